@@ -115,7 +115,8 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
     forgottenUpTo,
   };
   withReserve(dropReserve, () => hardState.writeNow(start));
-  withReserve(dropReserve, () => tidySnapshots(fileSystem, found));
+  // A closure would keep `found`, with all recovered entries, for as long as `onFatal` lives.
+  withReserve(dropReserve, tidySnapshots.bind(null, fileSystem, found));
   const reserve = new Reserve(fileSystem, limits.reserveBytes, onFatal, options.onReserveSpent);
   reserve.restoreNow();
   const { segments } = found.log;
