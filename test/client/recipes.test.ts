@@ -1,6 +1,6 @@
 /** The recipes of docs/coordination.md, run as they stand there. */
 import { afterAll, beforeEach, expect, spyOn, test } from "bun:test";
-import { createClient } from "../../src/client";
+import { createClient, isClientError } from "../../src/client";
 import { apiOnMap } from "../api/asking";
 import { readPage } from "../markdown";
 
@@ -34,6 +34,11 @@ function run(name: string, { wanted = "undefined", ...given }: Record<string, un
   const recipe = new AsyncFunction(...Object.keys(names), `${plain}\nreturn recipe();`);
   const ended: Promise<{ defined: never }> = recipe(...Object.values(names));
   return { ended, logged };
+}
+
+/** A recipe that loops for ever fails once the server has stopped, while other tests run. */
+function endsWithServer(error: unknown) {
+  if (!isClientError(error, "unreachable")) throw error;
 }
 
 const until = async (isSo: () => boolean) => {
@@ -116,7 +121,7 @@ test("each job is done once, by a worker that lives to delete it", async () => {
     await Bun.sleep(2);
     done.push(job);
   };
-  for (const _ of "12") void work(doing);
+  for (const _ of "12") work(doing).catch(endsWithServer);
   await until(() => node.items.size === 0);
   expect(done.toSorted()).toEqual(["a", "b", "c"]);
 });
