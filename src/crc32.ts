@@ -24,6 +24,9 @@ export function crc32ByTable(bytes: Uint8Array, before = 0): number {
 /**
  * The checksum of `bytes` as an unsigned 32-bit integer. `before` is the checksum of the bytes in
  * front of them, so that a checksum can run over several pieces.
+ *
+ * Pass it through a `DataView` as a signed number (`| 0`), which has the same bytes: the runtime
+ * may discard optimized code again and again in which `getUint32` or `setUint32` meets a large one.
  */
 export const crc32: (bytes: Uint8Array, before?: number) => number =
   typeof Bun === "undefined" ? crc32ByTable : Bun.hash.crc32;

@@ -33,6 +33,12 @@ export class MalformedError extends Error {
  */
 export type RecordCheck = "intact" | "absent" | "cut" | "damaged";
 
+/**
+ * The same whole number. The runtime may hold one that it has read as a float, and discards
+ * optimized code again and again that uses such a float as a position.
+ */
+export const asInteger: (whole: number) => number = Math.trunc;
+
 const NOTHING = new Uint8Array(0);
 
 /** Reads one field after another. Each method throws `MalformedError` where another one stands. */
@@ -52,9 +58,9 @@ export class ByteReader {
 
   /** Begins with other bytes, from `start` on. */
   open(bytes: Uint8Array, start = 0): this {
+    if (bytes !== this.bytes) this.#view = null;
     this.bytes = bytes;
     this.position = start;
-    this.#view = null;
     return this;
   }
 
@@ -82,7 +88,7 @@ export class ByteReader {
   skip(count: number): number {
     const start = this.position;
     if (count > this.bytes.length - start) this.fail("it ends within a field");
-    this.position = start + count;
+    this.position = asInteger(start + count);
     return start;
   }
 
@@ -90,10 +96,10 @@ export class ByteReader {
     return this.bytes[this.position++] ?? this.fail("it ends within a field");
   }
   u16(): number {
-    return this.u8() * 2 ** 8 + this.u8();
+    return (this.u8() << 8) | this.u8();
   }
   u32(): number {
-    return this.u16() * 2 ** 16 + this.u16();
+    return ((this.u16() << 16) | this.u16()) >>> 0;
   }
   f64(): number {
     return this.view.getFloat64(this.skip(8));
@@ -211,12 +217,13 @@ export class ByteReader {
     const remaining = this.bytes.length - offset;
     if (remaining < RECORD_HEADER_BYTES) return isZero(this.bytes, offset) ? "absent" : "cut";
     const length = this.view.getUint32(offset);
-    const checksum = this.view.getUint32(offset + 4);
+    // Signed: see `crc32`.
+    const checksum = this.view.getInt32(offset + 4);
     if (length === 0) return checksum === 0 ? "absent" : "damaged";
     if (length > RECORD_PAYLOAD_BYTES_MAX) return "damaged";
     if (length > remaining - RECORD_HEADER_BYTES) return "cut";
     const payload = offset + RECORD_HEADER_BYTES;
-    const actual = crc32(this.bytes.subarray(payload, payload + length));
+    const actual = crc32(this.bytes.subarray(payload, payload + length)) | 0;
     return actual === checksum ? "intact" : "damaged";
   }
   /** Where the record at `offset` ends, by its own claim: exclusive. */

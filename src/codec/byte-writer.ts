@@ -213,7 +213,7 @@ export class ByteWriter {
     assert(length > 0, "a record's payload is not empty");
     assert(length <= RECORD_PAYLOAD_BYTES_MAX, "a record's payload keeps to its limit");
     this.#view.setUint32(start, length);
-    this.#view.setUint32(start + 4, crc32(this.#bytes.subarray(payload, this.#length)));
+    this.#view.setInt32(start + 4, crc32(this.#bytes.subarray(payload, this.#length)) | 0);
     return this;
   }
 

@@ -66,9 +66,13 @@ export type CommandInPlace = KeyCommandInPlace | Exclude<Command, KeyCommand>;
 const writer = new ByteWriter();
 const reader = new ByteReader("command");
 
-/** A command's bytes, in an array of their own. */
-export function encodeCommand(command: Command): Uint8Array {
-  if (command.op !== "set" && command.op !== "delete") return encodeCommandV2(command);
+/** A command's bytes, in an array of their own, signed with the account that wants it. */
+export function encodeCommandOf(account: AccountId, command: Command): Uint8Array {
+  if (command.op !== "set" && command.op !== "delete") {
+    const bytes = encodeCommandV2(command);
+    return account === NOBODY ? bytes : writeAccount(account).append(bytes).take();
+  }
+  if (account !== NOBODY) writeAccount(account);
   const isSet = command.op === "set";
   writer
     .list(isSet ? SET_FIELDS : DELETE_FIELDS)
@@ -82,13 +86,11 @@ export function encodeCommand(command: Command): Uint8Array {
   return writer.take();
 }
 
-/** The same, signed with the account that wants it. */
-export function encodeCommandOf(account: AccountId, command: Command): Uint8Array {
-  const bytes = encodeCommand(command);
-  if (account === NOBODY) return bytes;
+/** The same for a command of no account. */
+export const encodeCommand = (command: Command): Uint8Array => encodeCommandOf(NOBODY, command);
+
+const writeAccount = (account: AccountId): ByteWriter =>
   writer.list(OF_ACCOUNT_FIELDS).integer(OF_ACCOUNT_VERSION).integer(account);
-  return writer.append(bytes).take();
-}
 
 /** Whose command begins at `start`; `NOBODY` for one of no account. Errors: `MalformedError`. */
 export function accountIn(bytes: Uint8Array, start = 0): AccountId {

@@ -18,7 +18,7 @@ import {
   type Term,
   term,
 } from "../types";
-import { ByteReader } from "./byte-reader";
+import { asInteger, ByteReader } from "./byte-reader";
 import { ByteWriter, RECORD_HEADER_BYTES } from "./byte-writer";
 import { accountIn, type CommandInPlace, decodeCommand, decodeCommandInPlace } from "./commands";
 import { configurationField, readConfiguration } from "./configurations";
@@ -106,7 +106,7 @@ export function decodeEntryAt(reader: ByteReader, offset: number): LogEntry {
   reader.list(ENTRY_FIELDS);
   const version = reader.integer();
   if (version !== ENTRY_VERSION) reader.fail(`entry version ${version} is not known here`);
-  const index = logIndex(reader.float() || reader.fail("the index is 0"));
+  const index = logIndex(asInteger(reader.float()) || reader.fail("the index is 0"));
   const entryTerm = term(reader.float());
   const kind = KINDS[reader.integer()] ?? reader.fail("unknown kind of entry");
   const timeMs = reader.float();

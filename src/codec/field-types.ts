@@ -167,6 +167,6 @@ export class MessageTypes<T extends { readonly type: string }> {
 
   read(reader: ByteReader, kind: number): T {
     const type = this.#byKind.get(kind) ?? reader.fail(`unknown kind ${kind}`);
-    return { type, ...this.#byType.get(type)?.read(reader) } as T;
+    return { ...this.#byType.get(type)?.read(reader), type } as T;
   }
 }

@@ -11,14 +11,14 @@
  * the link that carried it: behind a bad length nothing can be trusted to be the start of a frame.
  */
 import { crc32 } from "../crc32";
-import { MalformedError, viewOf } from "./byte-reader";
+import { ByteReader, MalformedError } from "./byte-reader";
 import { ByteWriter } from "./byte-writer";
 
 export const frameMagic = 0xba15;
 export const frameVersion = 1;
 /** Units: bytes. */
 export const frameHeaderBytes = 12;
-const at = { magic: 0, version: 2, checksum: 3, type: 7, length: 8 } as const;
+const at = { checksum: 3, type: 7 } as const;
 
 export const frameTypes = {
   hello: 1,
@@ -93,7 +93,7 @@ export class FrameWriter {
       .u32(body.length)
       .append(body);
     const checksum = crc32(writer.bytes.subarray(start + at.type, writer.length));
-    writer.view.setUint32(start + at.checksum, checksum);
+    writer.view.setInt32(start + at.checksum, checksum | 0);
     return true;
   }
 
@@ -147,7 +147,7 @@ export class FrameReader {
       const header = this.header(rest);
       const frameBytes = frameHeaderBytes + header.bodyBytes;
       if (rest.length < frameBytes) break;
-      if (!deliver(header, rest.subarray(0, frameBytes), onFrame)) return;
+      if (!deliver(header, rest, onFrame) || rest.length === frameBytes) return;
       rest = rest.subarray(frameBytes);
     }
     if (rest.length > 0) this.keep(rest);
@@ -181,27 +181,28 @@ export class FrameReader {
   }
 
   private header(bytes: Uint8Array): FrameHeader {
-    const view = viewOf(bytes);
-    if (view.getUint16(at.magic) !== frameMagic) throw new MalformedError("frame", "no magic");
-    const version = view.getUint8(at.version);
-    if (version !== frameVersion) throw new MalformedError("frame", `version ${version}`);
-    const typeNumber = view.getUint8(at.type);
-    const type = typeNames.get(typeNumber);
-    if (type === undefined) throw new MalformedError("frame", `type ${typeNumber}`);
-    const bodyBytes = view.getUint32(at.length);
+    const reader = new ByteReader("frame", bytes);
+    if (reader.u16() !== frameMagic) reader.fail("no magic");
+    const version = reader.u8();
+    if (version !== frameVersion) reader.fail(`version ${version}`);
+    const checksum = reader.u32();
+    const typeNumber = reader.u8();
+    const type = typeNames.get(typeNumber) ?? reader.fail(`type ${typeNumber}`);
+    const bodyBytes = reader.u32();
     if (bodyBytes > this.bodyBytesMax) {
-      const detail = `${bodyBytes} bytes where at most ${this.bodyBytesMax} are taken`;
-      throw new MalformedError("frame", detail);
+      reader.fail(`${bodyBytes} bytes where at most ${this.bodyBytesMax} are taken`);
     }
-    return { type, bodyBytes, checksum: view.getUint32(at.checksum) };
+    return { type, bodyBytes, checksum };
   }
 }
 
-function deliver(header: FrameHeader, frame: Uint8Array, onFrame: FrameListener): boolean {
-  if (crc32(frame.subarray(at.type)) !== header.checksum) {
+/** Checks the frame with which `bytes` begin, and hands it on. */
+function deliver(header: FrameHeader, bytes: Uint8Array, onFrame: FrameListener): boolean {
+  const end = frameHeaderBytes + header.bodyBytes;
+  if (crc32(bytes.subarray(at.type, end)) !== header.checksum) {
     throw new MalformedError("frame", "wrong checksum");
   }
-  return onFrame(header.type, frame.subarray(frameHeaderBytes));
+  return onFrame(header.type, bytes.subarray(frameHeaderBytes, end));
 }
 
 const noBody = new Uint8Array(0);

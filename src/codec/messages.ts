@@ -4,10 +4,9 @@
  * A message is one plain msgpack array: version, kind, an envelope, then the fields of its kind, in
  * the order of the tables below. Log entries are carried as the bytes of their records.
  */
-import { Packr } from "msgpackr";
+import { Packr, RESET_BUFFER_MODE } from "msgpackr";
 import { OUTCOMES, type Outcome, REQUEST_ERROR_CODES, type RequestErrorFacts } from "../errors";
 import type {
-  AppendEntries,
   InstallSnapshot,
   InstallSnapshotReply,
   NodeReport,
@@ -20,7 +19,6 @@ import type {
 } from "../messages";
 import {
   type DiskId,
-  type LogEntry,
   type LogIndex,
   type MembershipChange,
   type NodeId,
@@ -79,49 +77,45 @@ const snapshot = object<SnapshotInfo>({
   checksum: integer(),
 });
 
-/** An age is a promise of "at most", so it is rounded up. */
-const ageMs: FieldType<number> = {
-  write: (fields, ageMs) => fields.push(Math.ceil(ageMs)),
-  read: (reader) => reader.integer(),
+/** This and its reply are written out, because a table takes long for what each batch sends. */
+const appendEntries: MessageTable<RaftMessage>["AppendEntries"][1] = {
+  write(fields, message) {
+    const { confirmedAgeMs, entries, leaderCommit, prevLogIndex, prevLogTerm, timeMs } = message;
+    fields.push(message.term, prevLogIndex, prevLogTerm, leaderCommit, message.round);
+    // An age is a promise of "at most", so it is rounded up.
+    fields.push(confirmedAgeMs === null ? null : Math.ceil(confirmedAgeMs), joinRecords(entries));
+    if (timeMs !== undefined) fields.push(timeMs);
+  },
+  read(reader) {
+    const message = {
+      term: term.read(reader),
+      prevLogIndex: index.read(reader),
+      prevLogTerm: term.read(reader),
+      leaderCommit: index.read(reader),
+      round: reader.integer(),
+      confirmedAgeMs: reader.nil() ? null : reader.integer(),
+      // Entries are kept, so they are copied: views would keep the whole chunk that they came in.
+      entries: decodeEntries(new Uint8Array(reader.bytesField())),
+    };
+    // The entries must follow `prevLogIndex`, or the consistency check (§5.3) is void.
+    const first = message.entries[0]?.index;
+    if (first && first !== message.prevLogIndex + 1) reader.fail(`entry ${first} behind a gap`);
+    // Messages of earlier versions end before the time.
+    return reader.isAtEnd ? message : { ...message, timeMs: reader.integer() };
+  },
 };
-/** Entries are kept, so they are copied: views would keep the whole chunk that they came in. */
-const entries: FieldType<readonly LogEntry[]> = {
-  write: (fields, entries) => fields.push(joinRecords(entries)),
-  read: (reader) => decodeEntries(new Uint8Array(reader.bytesField())),
-};
-/** The last field, because earlier versions end before it. */
-const timeMs: FieldType<number | undefined> = {
-  write: (fields, timeMs) => timeMs !== undefined && fields.push(timeMs),
-  read: (reader) => (reader.isAtEnd ? undefined : reader.integer()),
-};
-const appendEntries = checked(
-  object<Omit<AppendEntries, "type">>({
-    term,
-    prevLogIndex: index,
-    prevLogTerm: term,
-    leaderCommit: index,
-    round: integer(),
-    confirmedAgeMs: orNull(ageMs),
-    entries,
-    timeMs,
-  }),
-  // The entries must follow `prevLogIndex`, or the consistency check (§5.3) is void.
-  ({ entries: [first], prevLogIndex }) =>
-    first !== undefined && first.index !== prevLogIndex + 1 && `entry ${first.index} behind a gap`,
-);
 
-const accepted = object({ matchIndex: index, counts: boolean });
 const rejected = object({ prevLogIndex: index, conflictTerm: orNull(term), conflictIndex: index });
 const appendEntriesReply: MessageTable<RaftMessage>["AppendEntriesReply"][1] = {
   write(fields, reply) {
     fields.push(reply.term, reply.round, reply.accepted);
-    if (reply.accepted) accepted.write(fields, reply);
+    if (reply.accepted) fields.push(reply.matchIndex, reply.counts);
     else rejected.write(fields, reply);
   },
   read(reader) {
     const header = { term: term.read(reader), round: reader.integer() };
-    if (reader.boolean()) return { ...header, accepted: true, ...accepted.read(reader) };
-    return { ...header, accepted: false, ...rejected.read(reader) };
+    if (!reader.boolean()) return { ...header, accepted: false, ...rejected.read(reader) };
+    return { ...header, accepted: true, matchIndex: index.read(reader), counts: reader.boolean() };
   },
 };
 
@@ -265,7 +259,8 @@ export function encodePeerMessage(peerMessage: PeerMessage): Uint8Array {
     fields.push(answers.kinds[answer.type], id);
     answers.write(fields, answer);
   }
-  return packr.pack(fields);
+  // Without the reset msgpackr allocates buffer after buffer, each as large as its largest so far.
+  return new Uint8Array(packr.pack(fields, RESET_BUFFER_MODE));
 }
 
 /**
