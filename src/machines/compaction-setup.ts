@@ -155,7 +155,7 @@ const DELAY_MS_MAX = 2 ** 31 - 1;
 const hasNews = ({ appliedIndex, last }: CompactionContext): boolean => appliedIndex > last.index;
 
 /** Whether the next snapshot is due, by the applied entries or by the log's bytes. */
-function isDue(context: CompactionContext): boolean {
+export function isDue(context: CompactionContext): boolean {
   const { appliedIndex, last, logBytes, logBytesAtLast, settings } = context;
   const spacing = entriesBetween(settings.snapshotEntries, last.parts);
   const isReached =

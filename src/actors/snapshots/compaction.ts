@@ -4,10 +4,11 @@
  */
 import { noLeader, outOfSpace, type RequestError, shuttingDown } from "../../errors";
 import { compactionMachine } from "../../machines/compaction.machine";
-import type {
-  CompactionEffect,
-  CompactionOutcome,
-  TakenSnapshot,
+import {
+  type CompactionEffect,
+  type CompactionOutcome,
+  isDue,
+  type TakenSnapshot,
 } from "../../machines/compaction-setup";
 import type { KvProjection } from "../../store/kv-projection";
 import { type LogStore, NoSpaceError } from "../../store/ports";
@@ -18,7 +19,7 @@ import type { NodeLimits } from "../limits";
 import type { Logger } from "../logger";
 import { hostMachine, type MachineHost } from "../machine-host";
 import type { MachineWatch } from "../machine-watch";
-import { SLICES_PER_TURN_MAX, TURN_MS_MAX, WritingPace } from "./writing-pace";
+import { BREATH_MS, SLICES_PER_TURN_MAX, TURN_MS_MAX, WritingPace } from "./writing-pace";
 
 /** When a node takes snapshots, beside those that somebody asks for. */
 export interface CompactionSettings {
@@ -50,10 +51,9 @@ export type SnapshotEnd = SnapshotInfo | RequestError;
 
 /** What an entry is taken for. Units: bytes. */
 const USUAL_ENTRY_BYTES = 1024;
-/** How soon the chart hears that entries were applied. Units: ms. */
+/** How soon the chart hears that entries were applied, if it acts on that; else. Units: ms. */
 const TELL_MS = 10;
-/** Between two slices other work has at least so long. Units: ms. */
-const BREATH_MS = 1;
+const TELL_MS_MAX = 100;
 
 /** What the chart needs to know of a snapshot of `state`. */
 const takenOf = ({ byteLength, lastIndex }: SnapshotInfo, state: StateSize): TakenSnapshot => ({
@@ -131,9 +131,19 @@ export class Compaction {
   onApplied(): void {
     if (this.isTelling) return;
     this.isTelling = true;
-    this.#options.clock.setTimeout(() => {
-      this.isTelling = false;
-      this.#tellApplied();
+    this.#tellWithin(TELL_MS_MAX);
+  }
+
+  /** Waits while no snapshot is due, because a step of the chart costs as much as a write. */
+  #tellWithin(leftMs: number): void {
+    const { clock, log, projection } = this.#options;
+    clock.setTimeout(() => {
+      const chart = this.#machine?.snapshot();
+      const news = { appliedIndex: projection.appliedIndex, logBytes: log.bytesWritten };
+      const staysIdle = chart?.value === "idle" && !isDue({ ...chart.context, ...news });
+      this.isTelling = staysIdle && leftMs > TELL_MS;
+      if (this.isTelling) this.#tellWithin(leftMs - TELL_MS);
+      else this.#tellApplied();
     }, TELL_MS);
   }
 

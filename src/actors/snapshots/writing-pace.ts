@@ -14,6 +14,8 @@ export const SLICES_PER_TURN_MAX = 64;
  * timeout, and a leader's heartbeats would wait behind them. Units: ms.
  */
 export const TURN_MS_MAX = 50;
+/** Between two slices other work has at least so long. Units: ms. */
+export const BREATH_MS = 1;
 
 export interface WritingPaceOptions {
   readonly log: Pick<LogStore, "bytesWritten">;

@@ -39,6 +39,9 @@ const askingSleeper = (kind: DeedKind, after: RightsWish["rights"]): Script => (
   play(stage) {
     const { kit } = stage;
     allow(stage, ALL);
+    // States are compared at every eighth entry, which would notice the bug before a client does.
+    const applied = () => kit.leader().running?.projection.appliedIndex ?? 0;
+    while (applied() % 8 !== 0) kit.set("filler", `${applied()}`).wait();
     const [sleeper] = kit.others(kit.leader());
     if (sleeper === undefined) throw new Error("three nodes");
     kit.pause(sleeper);
