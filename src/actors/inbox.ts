@@ -90,7 +90,7 @@ export class Inbox {
     if (hasRoom === host.context.fullDisks.has(sender.from)) this.#noteRoom(sender, hasRoom);
     const message = log.isFull ? withoutEntries(arrived) : arrived;
     const before = host.context;
-    host.step({ type: "received", ...sender, message });
+    host.step({ ...sender, type: "received", message });
     if (message.type !== "AppendEntries" || host.standing.leaderId !== sender.from) return;
     // Taken from every message, not only the first of a round: should this node lead next, its time
     // continues from this leader's.

@@ -4,7 +4,7 @@
  */
 import { type Actor, createActor } from "xstate";
 import { FatalError } from "../errors";
-import { isConfigurationPending } from "../machines/raft/context";
+import { isConfigurationPending, updated } from "../machines/raft/context";
 import { raftMachine } from "../machines/raft/raft.machine";
 import { isIn, stepPlainly } from "../machines/raft/steps";
 import type { RaftContext, RaftEffect, RaftEvent, RaftInput } from "../machines/raft/types";
@@ -168,7 +168,7 @@ export class RaftHost {
     if (update === null) return null;
     // A follower has heard its leader: the lease begins anew, as if `leased` was entered again.
     if (cause.type === "received" && context.leadership === null) this.#timers.restart();
-    this.#state = { value, context: { ...context, ...update.context } };
+    this.#state = { value, context: updated(context, update) };
     return update.effects ?? [];
   }
 

@@ -10,8 +10,9 @@ import {
 import { defaultStoreLimits, type StoreLimits } from "./limits";
 import { type AppendOptions, type LogStore, NoSpaceError } from "./ports";
 
-interface Batch extends AppendOptions {
+interface Batch {
   readonly entries: readonly LogEntry[];
+  readonly options: AppendOptions;
 }
 
 /**
@@ -51,7 +52,7 @@ export class BufferingLog implements LogStore {
   }
 
   append(entries: readonly LogEntry[], options: AppendOptions): void {
-    const batch = { entries, ...options };
+    const batch = { entries, options };
     if (this.isFull || !this.#isWritten(batch)) this.#wait(batch);
     this.#remember(entries);
   }
@@ -122,7 +123,7 @@ export class BufferingLog implements LogStore {
   }
 
   /** Writes a batch; false where the disk has no room for it. */
-  #isWritten({ entries, ...options }: Batch): boolean {
+  #isWritten({ entries, options }: Batch): boolean {
     try {
       this.#log.append(entries, options);
       return true;

@@ -51,6 +51,14 @@ export function initialContext({ input }: { input: RaftInput }): RaftContext {
 
 export const nothing: RaftUpdate = {};
 
+/** The context after an update. A whole one is taken as it is, because merging it is slow. */
+export function updated(before: RaftContext, { context = before }: RaftUpdate): RaftContext {
+  return isWhole(context) ? context : { ...before, ...context };
+}
+
+/** A node's id never changes, so only a whole context has it. */
+const isWhole = (fields: Partial<RaftContext>): fields is RaftContext => fields.id !== undefined;
+
 type Rule<Event> = (context: RaftContext, event: Event) => RaftUpdate;
 
 /** Calls several functions on an event; each sees what those before it have changed. */
@@ -60,7 +68,7 @@ export function inOrder<Event>(context: RaftContext, event: Event, ...rules: Rul
   const events: RaftEvent[] = [];
   for (const rule of rules) {
     const update = rule(after, event);
-    if (update.context !== undefined) after = { ...after, ...update.context };
+    after = updated(after, update);
     if (update.effects !== undefined) effects.push(...update.effects);
     if (update.events !== undefined) events.push(...update.events);
   }

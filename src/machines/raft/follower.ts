@@ -24,7 +24,7 @@ export function acknowledgeDurable(context: RaftContext, event: On<"log.durable"
 /** "If AppendEntries RPC received from new leader: convert to follower" (figure 2). */
 export function followLeader(context: RaftContext, { message, sender }: FromLeader): RaftUpdate {
   const leaderRound = Math.max(context.leaderRound, message.round);
-  return { context: { leaderId: sender.from, leaderRound } };
+  return { context: { ...context, leaderId: sender.from, leaderRound } };
 }
 type FromLeader = On<"AppendEntries" | "InstallSnapshot">;
 

@@ -30,7 +30,7 @@ export function appendDrafts(context: RaftContext, drafts: readonly EntryDraft[]
   const log = append(context.log, sizes);
   const told = tellPeers({ ...context, log }, "log.grew", null);
   const own = { type: "appendDrafts", term, firstIndex, drafts, generation } as const;
-  return { context: { log, ...told.context }, effects: [own, ...told.effects] };
+  return { context: { ...told.context, log }, effects: [own, ...told.effects] };
 }
 
 const sizeOf = (draft: EntryDraft): number =>
@@ -78,8 +78,8 @@ function send(context: RaftContext, to: NodeId, sending: Sending): RaftEffect {
   }
   const prevLogTerm = termAt(log, sending.prevLogIndex);
   assert(prevLogTerm !== null, "a peer's progress stays within the log");
-  const header = { type: "AppendEntries", term, prevLogTerm, leaderCommit, round } as const;
-  return { type: "send", to, message: { ...header, ...sending } };
+  const fields = { ...sending, term, prevLogTerm, leaderCommit, round };
+  return { type: "send", to, message: { ...fields, type: "AppendEntries" } };
 }
 
 /** What a leader does with each answer of a follower. */
@@ -151,7 +151,7 @@ function sendNext(context: RaftContext, { message, sender }: On<"AppendEntriesRe
  */
 export function advanceCommitIndex(context: RaftContext): RaftUpdate {
   const { leadership } = context;
-  if (leadership === null) return nothing;
+  if (leadership === null || context.commitIndex === context.log.lastIndex) return nothing;
   const held = votersOf(context).map(({ id }) =>
     id === context.id ? context.durableIndex : (leadership.matchIndex.get(id) ?? 0),
   );

@@ -292,7 +292,7 @@ export type On<Type extends RaftEvent["type"]> = Extract<RaftEvent, { readonly t
 
 /** What follows from an event. */
 export interface RaftUpdate {
-  /** The fields that change. */
+  /** The fields that change, or the whole context. */
   readonly context?: Partial<RaftContext>;
   readonly effects?: readonly RaftEffect[];
   /** For the chart itself, within the same step. */
