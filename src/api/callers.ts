@@ -4,18 +4,11 @@ import { ASSET_PATH } from "./dashboard/assets";
 import { pathOf } from "./origins";
 
 /** What says nothing of the cluster or its keys: health, the page itself, what routes there are. */
-const OPEN_PATHS = ["/livez", "/readyz", "/", "/openapi"];
-const OPEN_FOLDERS = ["/openapi/", ASSET_PATH];
+const OPEN_PATH = new RegExp(`^(?:/livez$|/readyz$|/$|/openapi$|/openapi/|${ASSET_PATH})`);
 
 /** Whether a request needs no account. Browsers send none before they ask for real. */
-export function isOpen({ method, url }: Request): boolean {
-  const path = pathOf(url);
-  return (
-    method === "OPTIONS" ||
-    OPEN_PATHS.includes(path) ||
-    OPEN_FOLDERS.some((folder) => path.startsWith(folder))
-  );
-}
+export const isOpen = ({ method, url }: Request): boolean =>
+  method === "OPTIONS" || OPEN_PATH.test(pathOf(url));
 
 /** The name in the certificate that a client has shown on its connection; null for none. */
 export type CertificateName = (request: Request) => string | null;
@@ -23,8 +16,21 @@ export type CertificateName = (request: Request) => string | null;
 /** Source: RFC 6750 for tokens, RFC 7617 for names with passwords. */
 export function credentialsOf(request: Request, certificateName?: CertificateName): Credentials {
   const sent = request.headers.get("authorization");
-  const [, token = null] = /^(?:bearer|basic) +(\S+)$/i.exec(sent ?? "") ?? [];
+  const token = sent === null ? null : tokenIn(sent);
   // A token counts more, and to find a connection's certificate takes a while.
   if (token !== null) return { token };
   return { certificate: certificateName?.(request), isUnreadable: sent !== null };
+}
+
+/** Tokens by their header fields, because a client sends the same field with each request. */
+const tokens = new Map<string, string>();
+const TOKENS_KEPT = 1_000;
+
+function tokenIn(field: string): string | null {
+  const known = tokens.get(field);
+  if (known !== undefined) return known;
+  const [, token = null] = /^(?:bearer|basic) +(\S+)$/i.exec(field) ?? [];
+  if (tokens.size >= TOKENS_KEPT) tokens.clear();
+  if (token !== null) tokens.set(field, token);
+  return token;
 }

@@ -24,8 +24,9 @@ interface RouteCounts {
 }
 
 export class HttpMetrics {
-  /** By `labels`. */
-  private readonly counts = new Map<string, RouteCounts>();
+  /** By route, then by method. */
+  private readonly byRoute = new Map<string, Map<string, RouteCounts>>();
+  private readonly counts: RouteCounts[] = [];
 
   constructor(
     private readonly tallies: RequestTallies,
@@ -34,14 +35,7 @@ export class HttpMetrics {
 
   /** `route` is the pattern, not the path, so that the number of series stays bounded. */
   observe(method: string, route: string, answered: { status: number; seconds: number }): void {
-    const labels = `method="${METHODS.has(method) ? method : "other"}",route="${route}"`;
-    let counts = this.counts.get(labels);
-    if (counts === undefined) {
-      const tally = this.tallyOf(method, route);
-      const buckets = BUCKETS.map(() => 0);
-      counts = { labels, byStatus: new Map(), buckets, secondsTotal: 0, count: 0, tally };
-      this.counts.set(labels, counts);
-    }
+    const counts = this.countsOf(METHODS.has(method) ? method : "other", route);
     const { status, seconds } = answered;
     counts.byStatus.set(status, (counts.byStatus.get(status) ?? 0) + 1);
     counts.count++;
@@ -49,6 +43,19 @@ export class HttpMetrics {
     counts.secondsTotal += seconds;
     const bucket = BUCKETS.findIndex((bound) => seconds <= bound);
     if (bucket >= 0) counts.buckets[bucket] = (counts.buckets[bucket] ?? 0) + 1;
+  }
+
+  private countsOf(method: string, route: string): RouteCounts {
+    const byMethod = this.byRoute.get(route) ?? new Map<string, RouteCounts>();
+    const known = byMethod.get(method);
+    if (known !== undefined) return known;
+    const labels = `method="${method}",route="${route}"`;
+    const tally = this.tallyOf(method, route);
+    const buckets = BUCKETS.map(() => 0);
+    const counts = { labels, byStatus: new Map(), buckets, secondsTotal: 0, count: 0, tally };
+    this.byRoute.set(route, byMethod.set(method, counts));
+    this.counts.push(counts);
+    return counts;
   }
 
   private tallyOf(method: string, route: string): RequestTally | null {
@@ -71,7 +78,7 @@ export class HttpMetrics {
   private renderRequests(): readonly string[] {
     const name = "balsa_http_requests_total";
     const head = headOf({ name, help: "Requests answered.", type: "counter" });
-    const samples = [...this.counts.values()].flatMap(({ labels, byStatus }) =>
+    const samples = this.counts.flatMap(({ labels, byStatus }) =>
       [...byStatus].map(([status, count]) => `${name}{${labels},status="${status}"} ${count}`),
     );
     return [...head, ...samples];
@@ -80,7 +87,7 @@ export class HttpMetrics {
   private renderDurations(): readonly string[] {
     const name = "balsa_http_request_duration_seconds";
     const help = "Time from a request's head to its answer.";
-    const samples = [...this.counts.values()].flatMap((counts) => {
+    const samples = this.counts.flatMap((counts) => {
       let upTo = 0;
       const buckets = BUCKETS.map((bound, at) => {
         upTo += counts.buckets[at] ?? 0;
