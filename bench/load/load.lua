@@ -8,6 +8,7 @@
 --             have been set, only gets of the first follow, so that there are never more sets than keys
 --   from      the sequence begins with this key
 --   stale     "yes" for gets from the peer's own copy
+--   token     of an account of Balsa, where requests need one
 -- Requests are put together from strings that were made before, so that the load generator takes
 -- little of the machine that it shares with the peers. It is meant for one thread (`wrk -t1`).
 
@@ -39,6 +40,7 @@ function init(args)
   math.randomseed(os.time())
   dofile(options.dialect)
   is_stale = options.stale == "yes"
+  token = options.token
   sets = tonumber(options.sets)
   keys = tonumber(options.keys)
   is_random = options.order == "random"

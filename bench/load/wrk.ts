@@ -19,6 +19,7 @@ export interface WrkRun {
   readonly dialect: Dialect;
   readonly load: Load;
   readonly sequence: KeySequence;
+  readonly token?: string | undefined;
 }
 
 /** What `wrk` saw, and the key it would have gone on with. */
@@ -36,7 +37,7 @@ const ANSWER_TIMEOUT_S = 20;
 const THREADS = 1;
 
 /** The command line. */
-export function wrkCommand({ url, dialect, load, sequence }: WrkRun): readonly string[] {
+export function wrkCommand({ url, dialect, load, sequence, token }: WrkRun): readonly string[] {
   const keys = load.keys.kind === "new" ? 0 : load.keys.count;
   return [
     ...["wrk", "-t", `${THREADS}`, "-c", `${load.connections}`, "-d", `${load.seconds}s`],
@@ -49,6 +50,7 @@ export function wrkCommand({ url, dialect, load, sequence }: WrkRun): readonly s
     `order=${sequence.order}`,
     `from=${sequence.from}`,
     `stale=${load.isStale ? "yes" : "no"}`,
+    ...(token === undefined ? [] : [`token=${token}`]),
   ];
 }
 

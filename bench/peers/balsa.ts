@@ -1,9 +1,11 @@
 /** Three nodes of Balsa, as its README starts them. */
+import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "../../test/cluster/harness/ports";
 import { projectRoot } from "../revision";
 import { etcdProduct } from "./etcd";
-import { askJson, HttpCluster, type HttpProduct } from "./http-cluster";
+import { type Admission, askJson, HttpCluster, type HttpProduct } from "./http-cluster";
 import type { PeerOptions } from "./peer";
 
 const IDS = [1, 2, 3];
@@ -13,7 +15,24 @@ interface Status {
   readonly leader: { readonly id: number; readonly address: string } | null;
 }
 
-export const balsaProduct: HttpProduct = {
+const questionsWith = (admission: Admission): Pick<HttpProduct, "standing" | "write" | "has"> => ({
+  async standing(url) {
+    const { term, leader } = (await askJson(`${url}/cluster/status`, admission)) as Status;
+    return { term, leader: leader?.id ?? null, leads: url.endsWith(`//${leader?.address}`) };
+  },
+
+  async write(url, key, value, timeoutMs) {
+    const body = { key, value };
+    await askJson(`${url}/set?timeout=${timeoutMs}ms`, { ...admission, body, timeoutMs });
+  },
+
+  async has(url, key) {
+    return (await fetch(`${url}/get/${encodeURIComponent(key)}`, admission)).status === 200;
+  },
+});
+
+const balsaProduct: HttpProduct = {
+  ...questionsWith({}),
   name: "balsa",
   dialect: "balsa",
 
@@ -30,19 +49,6 @@ export const balsaProduct: HttpProduct = {
       return { id, url: `http://${api}`, command };
     });
   },
-
-  async standing(url) {
-    const { term, leader } = (await askJson(`${url}/cluster/status`)) as Status;
-    return { term, leader: leader?.id ?? null, leads: `http://${leader?.address}` === url };
-  },
-
-  async write(url, key, value, timeoutMs) {
-    await askJson(`${url}/set?timeout=${timeoutMs}ms`, { body: { key, value }, timeoutMs });
-  },
-
-  async has(url, key) {
-    return (await fetch(`${url}/get/${encodeURIComponent(key)}`)).status === 200;
-  },
 };
 
 /** The same nodes, asked as etcd is. */
@@ -56,5 +62,36 @@ const balsaForEtcdClients: HttpProduct = {
     }),
 };
 
-export const startableBalsa = (options: PeerOptions) =>
-  new HttpCluster(options.api === "etcd" ? balsaForEtcdClients : balsaProduct, options);
+/** Runs the command line, and returns what it prints. */
+const balsa = (...words: readonly string[]): string =>
+  execFileSync(process.execPath, [join(projectRoot, "src/balsa.ts"), ...words], { stdio: "pipe" })
+    .toString()
+    .trim();
+
+/** The same nodes, closed as `docs/security.md` says. Writes their certificates to `folder`. */
+function securedBalsa(folder: string): HttpProduct {
+  balsa("certs", "--out", folder, ...IDS.map((id) => `${id}=127.0.0.1`));
+  const ca = join(folder, "ca.crt");
+  const headers = new Headers();
+  return {
+    ...balsaProduct,
+    ...questionsWith({ headers, tls: { ca: readFileSync(ca, "utf8") } }),
+    recipes: (options) =>
+      balsaProduct.recipes(options).map(({ command, id, url }) => {
+        const own = join(folder, `node-${id}`);
+        const flags = ["--tls-cert", `${own}.crt`, "--tls-key", `${own}.key`, "--peer-tls-ca", ca];
+        return { id, url: url.replace("http", "https"), command: [...command, ...flags] };
+      }),
+    makeToken(url) {
+      const token = balsa("--endpoints", url, "--ca", ca, "auth", "enable");
+      headers.set("authorization", `Bearer ${token}`);
+      return token;
+    },
+  };
+}
+
+export function startableBalsa(options: PeerOptions): HttpCluster {
+  const { api, folder, isSecured } = options;
+  if (isSecured) return new HttpCluster(securedBalsa(join(folder, "certs")), options);
+  return new HttpCluster(api === "etcd" ? balsaForEtcdClients : balsaProduct, options);
+}

@@ -49,14 +49,25 @@ export interface HttpProduct {
   readonly write: (url: string, key: string, value: string, timeoutMs: number) => Promise<void>;
   /** Whether the key is present. */
   readonly has: (url: string, key: string) => Promise<boolean>;
+  /** Makes the token that loads send, once the cluster runs; absent where they need none. */
+  readonly makeToken?: (url: string) => string;
+}
+
+/** What a request needs to be admitted. */
+export type Admission = Pick<BunFetchRequestInit, "headers" | "tls">;
+
+interface AskOptions extends Admission {
+  readonly body?: object;
+  readonly timeoutMs?: number;
 }
 
 /** JSON in, JSON out. Errors: another status than 200, or no answer in time. */
 export async function askJson(
   url: string,
-  { body, timeoutMs = PROBE_TIMEOUT_MS }: { body?: object; timeoutMs?: number } = {},
+  { body, timeoutMs = PROBE_TIMEOUT_MS, ...admission }: AskOptions = {},
 ): Promise<unknown> {
   const response = await fetch(url, {
+    ...admission,
     signal: AbortSignal.timeout(timeoutMs),
     ...(body && { method: "POST", body: JSON.stringify(body) }),
   });
@@ -117,6 +128,7 @@ export class HttpNode {
 export class HttpCluster implements Peer {
   readonly nodes: readonly HttpNode[];
   readonly #product: HttpProduct;
+  #token: string | undefined;
 
   constructor(product: HttpProduct, options: PeerOptions) {
     this.#product = product;
@@ -138,6 +150,7 @@ export class HttpCluster implements Peer {
         await leader.write("ready", "yes", PROBE_TIMEOUT_MS);
         return true;
       });
+      this.#token = this.#product.makeToken?.(leader.url);
     } catch (cause) {
       const logs = this.nodes.map((node) => node.log().slice(-LOG_CHARACTERS_SHOWN)).join("\n");
       throw new Error(`${this.name} did not start: ${cause}\n${logs}`, { cause });
@@ -215,7 +228,7 @@ export class HttpCluster implements Peer {
   async #drive(load: Load, sequence: KeySequence): Promise<DrivenReport & WrkReport> {
     const leader = await this.leader();
     const { url } = load.entrance === "leader" ? leader : this.followerOf(leader);
-    const run = { url, dialect: this.#product.dialect, load, sequence };
+    const run = { url, dialect: this.#product.dialect, load, sequence, token: this.#token };
     return metered(
       () => this.usage(),
       () => driveWrk(run),

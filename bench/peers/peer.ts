@@ -15,6 +15,8 @@ export interface PeerOptions {
   readonly root?: string;
   /** By which API Balsa is asked, if not by its own. */
   readonly api?: "etcd";
+  /** Balsa with TLS on all ports, whose clients need a token. */
+  readonly isSecured?: boolean;
 }
 
 /** With the CPU that all processes of the peer took meanwhile. */

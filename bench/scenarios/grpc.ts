@@ -51,10 +51,11 @@ async function drive(
 
 async function measure(lab: Lab, contestants: readonly HttpCluster[]): Promise<void> {
   const { rounds, seconds, warmUpSeconds } = lab.effort;
-  for (const cluster of contestants) {
-    for (const variant of [PUTS, RANGES]) await drive(lab, cluster, variant, warmUpSeconds / 2);
-  }
   const variants = [PUTS, RANGES, LONE_PUTS];
+  const secondsEach = Math.ceil(warmUpSeconds / variants.length);
+  for (const cluster of contestants) {
+    for (const variant of variants) await drive(lab, cluster, variant, secondsEach);
+  }
   await inTurns({ rounds, variants, contestants }, async ({ contestant, round, variant }) => {
     const metrics = await drive(lab, contestant, variant, seconds);
     lab.record({

@@ -11,6 +11,10 @@ export const set256: Comparison = { scenario: "set", variant: "256", metric: "ra
 export const singleClient: Comparison = { scenario: "set", variant: "1", metric: "p50Ms" };
 export const get64: Comparison = { scenario: "get", variant: "64", metric: "ratePerSecond" };
 export const tail256: Comparison = { scenario: "set", variant: "256", metric: "p99Ms" };
+const grpc = { scenario: "grpc", metric: "ratePerSecond" } as const;
+const puts: Comparison = { ...grpc, variant: "puts, 1,000 clients" };
+const ranges: Comparison = { ...grpc, variant: "ranges, 1,000 clients" };
+const lonePut: Comparison = { ...grpc, variant: "puts, 1 client", metric: "p50Ms" };
 
 const titles = new Map([
   [set64, "set, 64 connections"],
@@ -18,6 +22,9 @@ const titles = new Map([
   [singleClient, "single-client latency"],
   [get64, "linearizable get, 64 connections"],
   [tail256, "p99 of a set, 256 connections"],
+  [puts, "put, 1,000 clients"],
+  [ranges, "linearizable range, 1,000 clients"],
+  [lonePut, "latency of one client's put"],
 ]);
 
 /** What it is to be, ours by theirs. */
@@ -43,6 +50,11 @@ export const againstPeers: readonly Target[] = [
     [singleClient, 0.5],
     [get64, 8],
     [tail256, 0.3],
+  ]),
+  ...comparedWith({ peer: "etcd", title: "etcd by gRPC", isGoal: false }, [
+    [puts, 2],
+    [ranges, 2.5],
+    [lonePut, 0.7],
   ]),
   ...comparedWith({ peer: "redis", title: "one Redis, fsync always", isGoal: true }, [
     [set64, 0.5],

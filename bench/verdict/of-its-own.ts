@@ -39,7 +39,19 @@ const slowDisk = { scenario: "slow-disk", metric: "ratePerSecond" } as const;
 const peak = { scenario: "overload", variant: "first" } as const;
 const overload = { scenario: "overload", variant: "last" } as const;
 
+const securedSets = (connections: number): Target => {
+  const sets = { scenario: "secured", metric: "ratePerSecond" } as const;
+  const claim = `sets with TLS and a token, by plain ones, ${connections} at a time`;
+  return target(claim, times("at least", 0.85), (figures) =>
+    figures.ratio(
+      { ...sets, variant: `${connections}, secured` },
+      { ...sets, variant: `${connections}, plain` },
+    ),
+  );
+};
+
 export const ofItsOwn: readonly Target[] = [
+  ...[1, 64, 256].map(securedSets),
   target("sets with the most keys, by those with the fewest", times("at least", 0.9), (figures) =>
     figures.ratio(
       { ...growth, metric: "ratePerSecond" },

@@ -1,0 +1,44 @@
+/** What TLS and accounts cost. */
+import type { Lab } from "../lab";
+import { setsOfNewKeys } from "../load/load";
+import type { HttpCluster } from "../peers/http-cluster";
+import { WRK } from "../preflight";
+import { inTurns } from "../rounds";
+import { mediansOf, metricsOf, type Scenario, warmUpOf } from "../scenario";
+
+/** Of present keys, so that the faster cluster has no more keys to hold than the other. */
+const SETS = warmUpOf(setsOfNewKeys);
+/** A measurement takes so many times as long as others, because it begins with handshakes. */
+const LENGTH = 3;
+
+async function measure(lab: Lab, contestants: readonly HttpCluster[]): Promise<void> {
+  const { rounds, seconds, warmUpSeconds } = lab.effort;
+  const [plain] = contestants;
+  for (const cluster of contestants) {
+    await lab.drive(cluster, { ...SETS, seconds: warmUpSeconds }, "secured warm-up");
+  }
+  await inTurns({ rounds, variants: [1, 64, 256], contestants }, async (turn) => {
+    const { contestant: cluster, round, variant: connections } = turn;
+    const variant = `${connections}, ${cluster === plain ? "plain" : "secured"}`;
+    const load = { ...SETS, connections, seconds: connections === 1 ? seconds : LENGTH * seconds };
+    const metrics = metricsOf(await lab.drive(cluster, load, variant), cluster);
+    lab.record({ scenario: "secured", variant, peer: "balsa", round, metrics });
+  });
+}
+
+const scenario: Scenario = {
+  name: "secured",
+  place: 67,
+  title: "TLS and tokens",
+  about:
+    "Sets of 100,000 keys at random on connections that stay open, in turns on two clusters. The " +
+    "secured one has TLS for clients and between its nodes, and checks a token with each " +
+    "request. The load generator encrypts on the same cores.",
+  axis: "connections",
+  columns: mediansOf("ratePerSecond", "p50Ms", "p99Ms", "cpuMsPerThousand", "clientCpuShare"),
+  plots: [{ kind: "bars", metric: "ratePerSecond" }],
+  requirements: WRK,
+  run: (lab) =>
+    lab.withClusters("balsa", [{}, { isSecured: true }], (clusters) => measure(lab, clusters)),
+};
+export default scenario;
