@@ -84,7 +84,7 @@ export class Gateway {
       signal: AbortSignal.any([request.signal, client.signal]),
       deadlineMs: null,
       certificateName: null,
-      abort: () => client.abort(),
+      abort: ({ code, message }) => client.abort(new EtcdError(code, message)),
     };
     if (method.kind === "unary") {
       const answer = await (call as AnyUnary)(message, context);
@@ -92,19 +92,20 @@ export class Gateway {
     }
     const answers = (call as AnyStreaming)(only(message), context);
     const lineOf = (answer: object) => ({ result: toJson(method.answer, answer) });
-    const body = this.#lines(answers, { lineOf, onCancel: () => client.abort() });
+    const body = this.#lines(answers, { lineOf, client });
     return new Response(body, { headers: JSON_TYPE });
   }
 
   /** Each answer in a turn of the event loop of its own, which makes it a chunk of its own. */
   #lines(
     answers: AsyncIterable<object>,
-    { lineOf, onCancel }: { lineOf(answer: object): JsonObject; onCancel(): void },
+    { client, lineOf }: { lineOf(answer: object): JsonObject; client: AbortController },
   ): ReadableStream<Uint8Array> {
     const iterator = answers[Symbol.asyncIterator]();
     const next = async (): Promise<JsonObject | null> => {
       try {
         const { done, value } = await iterator.next();
+        if (client.signal.reason instanceof EtcdError) throw client.signal.reason;
         return done ? null : lineOf(value);
       } catch (error) {
         return { error: streamError(this.#errorOf(error)) };
@@ -119,7 +120,7 @@ export class Gateway {
         await nextTurn();
       },
       cancel() {
-        onCancel();
+        client.abort();
         // What waits for the next one to be asked for hears of no signal.
         void iterator.return?.();
       },

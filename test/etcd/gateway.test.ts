@@ -1,6 +1,8 @@
 /** The JSON gateway on a real port, as the programs that use it spell and read things. */
 import { afterEach, expect, test } from "bun:test";
 import { connect } from "node:net";
+import type { Calls } from "../../src/etcd/calls";
+import { etcdError } from "../../src/etcd/errors";
 import { Gateway } from "../../src/etcd/gateway";
 import { type EtcdPort, listenEtcd } from "../../src/etcd/listen";
 import { etcdOnMap } from "./calling";
@@ -190,4 +192,20 @@ test("watches end with their clients, whenever these leave", async () => {
   await Promise.all(Array.from({ length: 60 }, (_, at) => watchFor(at)));
   for (let turn = 0; turn < 100 && node.watches.count > 0; turn++) await Bun.sleep(10);
   expect(node.watches.count).toBe(0);
+});
+
+test("a stream that the node aborts ends with the reason", async () => {
+  const calls: Calls = {
+    "/etcdserverpb.Watch/Watch": async function* (_, context) {
+      yield { created: true };
+      context.abort(etcdError("noLeader"));
+    },
+  };
+  const request = new Request("http://localhost/v3/watch", { method: "POST", body: "{}" });
+  const response = await new Gateway(etcdOnMap().access, calls, () => {}).answer(request);
+  const lines = (await response.text()).trimEnd().split("\n");
+  expect(lines.map((line) => JSON.parse(line))).toEqual([
+    { result: { created: true } },
+    { error: { grpc_code: 14, http_code: 503, message: "etcdserver: no leader" } },
+  ]);
 });
