@@ -8,6 +8,9 @@ import { Headers } from "./mapping";
 import type { Message } from "./protocol/messages";
 import { METHODS, type MethodPath } from "./protocol/methods";
 
+/** More than any name with its password has. Units: characters. */
+const LOGIN_LENGTH_MAX = 4_096;
+
 /** For everybody: who signs in has no rights yet. */
 export function authCalls(access: AccessService): Calls {
   const { node } = access.of(NOBODY);
@@ -27,6 +30,8 @@ export function authCalls(access: AccessService): Calls {
       password,
     }: Message<"AuthenticateRequest">) => {
       if (!node.access.isEnabled) throw etcdError("authNotEnabled");
+      // A node remembers the latest logins, wrong ones too, and a message may have megabytes.
+      if (name.length + password.length > LOGIN_LENGTH_MAX) throw etcdError("wrongPassword");
       const token = loginOf({ name, password });
       await asEtcd(access.admit({ token }), { unauthenticated: "wrongPassword" });
       return { header: new Headers(node).at(), token };

@@ -203,7 +203,7 @@ class StreamingCall extends GrpcCall<StreamingMethod> {
   }
 
   protected onMessage(message: unknown, bytes: number): void {
-    this.unreadBytes += bytes;
+    this.unreadBytes += PREFIX_BYTES + bytes;
     this.requests.push(message);
   }
 

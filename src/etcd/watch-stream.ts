@@ -13,7 +13,7 @@ import type { CallContext } from "./calls";
 import { etcdError, etcdErrorOf } from "./errors";
 import { fromEtcd, type Headers, toEtcd } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
-import { WatchedKeys, watchedSpan } from "./watched-keys";
+import { nextOf, valueBytes, WatchedKeys, watchedSpan } from "./watched-keys";
 
 type Answer = Draft<"WatchResponse">;
 
@@ -21,6 +21,8 @@ type Answer = Draft<"WatchResponse">;
 const QUEUE_MAX = 64;
 /** The same for the values in them: a client may have many streams, and read none. */
 const QUEUE_BYTES_MAX = 65_536;
+/** Answers that wait for the client before its requests do, because each adds one. */
+export const UNREAD_ANSWERS_MAX = 10_000;
 /** How long a watch that begins later waits for a leader before it tries again. Units: ms. */
 const BEGIN_MS = 5_000;
 /** Stands for no watch, or for all of them. */
@@ -51,6 +53,7 @@ export class WatchStream {
   #isOver = false;
   #failure: { readonly error: unknown } | null = null;
   #wake = () => {};
+  #emptied: PromiseWithResolvers<void> | null = null;
 
   constructor({ headers, node, watches }: WatchParts) {
     this.#service = watches;
@@ -86,6 +89,7 @@ export class WatchStream {
   /** The client has taken all that there was. */
   #nextAnswer(): Promise<void> {
     this.#queuedBytes = 0;
+    this.#emptied?.resolve();
     for (const watched of this.#full) {
       if (watched.isOver) this.#begin(watched);
       else watched.watch?.resume();
@@ -115,6 +119,9 @@ export class WatchStream {
         if (create_request !== null) await this.#create(create_request);
         else if (cancel_request !== null) this.#cancel(cancel_request.watch_id);
         else if (progress_request !== null) this.#askHowFar();
+        if (this.#queue.length < UNREAD_ANSWERS_MAX) continue;
+        this.#emptied = Promise.withResolvers();
+        await this.#emptied.promise;
       }
       this.#hasAllRequests = true;
       this.#wake();
@@ -289,10 +296,3 @@ export class WatchStream {
     if (at >= this.#told) this.#send({ watch_id: NO_ID }, at);
   }
 }
-
-const valueBytes = ({ events = [] }: Answer): number =>
-  events.reduce((sum, { kv, prev_kv }) => {
-    return sum + (kv?.value?.length ?? 0) + (prev_kv?.value?.length ?? 0);
-  }, 0);
-
-const nextOf = (at: Revision): Revision => revision(at + 1);

@@ -53,7 +53,7 @@ export class WatchedKeys {
       if (this.#repeated > 0) this.#repeated--;
       else this.#events.push(eventOf(change, at));
     }
-    if (!more) this.next = revision(at + 1);
+    if (!more) this.next = nextOf(at);
     if (more && !fragment) return null;
     if (this.#events.length === 0 && (more || !this.#isWithinFragments)) return null;
     this.#isWithinFragments = more;
@@ -80,3 +80,12 @@ const tombstoneOf = (key: Key, at: Revision): Draft<"KeyValue"> => ({
   key: bytesOf(key),
   mod_revision: toEtcd(at),
 });
+
+/** The size of the values in an answer. */
+export const valueBytes = ({ events = [] }: Answer): number =>
+  events.reduce((sum, { kv, prev_kv }) => {
+    return sum + (kv?.value?.length ?? 0) + (prev_kv?.value?.length ?? 0);
+  }, 0);
+
+/** The revision after `at`. */
+export const nextOf = (at: Revision): Revision => revision(at + 1);

@@ -1,0 +1,48 @@
+/** What a client sends must not pile up in a node. */
+import { expect, spyOn, test } from "bun:test";
+import { DEFAULT_WINDOW, FRAME } from "../../src/etcd/h2/frames";
+import { UNREAD_ANSWERS_MAX } from "../../src/etcd/watch-stream";
+import { NOBODY } from "../../src/types";
+import { complete, contextOf, etcdOnMap } from "./calling";
+import { FrameClient, settle } from "./frame-client";
+
+test("an overlong name or password is refused before the node remembers it", async () => {
+  const { access, refusal } = etcdOnMap();
+  await access.of(NOBODY).accounts.enable("admin", 1000);
+  const admit = spyOn(access, "admit");
+  for (const field of ["name", "password"]) {
+    const login = { name: "ann", password: "secret", [field]: "x".repeat(100_000) };
+    expect(await refusal("/etcdserverpb.Auth/Authenticate", login)).toContain("invalid user ID");
+  }
+  expect(admit).toHaveBeenCalledTimes(0);
+});
+
+test("requests of a watch stream wait while its client reads no answers", async () => {
+  const total = UNREAD_ANSWERS_MAX + 100;
+  const refused = complete("WatchRequest", { create_request: { start_revision: -1 } });
+  let taken = 0;
+  async function* requests() {
+    for (; taken < total; taken++) yield refused;
+  }
+  const answers = etcdOnMap().calls["/etcdserverpb.Watch/Watch"]?.(requests(), contextOf());
+  let answered = 0;
+  for await (const _ of answers ?? []) {
+    if (answered++ > 0) continue;
+    await settle();
+    expect(taken).toBe(UNREAD_ANSWERS_MAX);
+  }
+  expect(answered).toBe(total);
+});
+
+test("empty messages that wait to be read use up the window of their stream", async () => {
+  const client = new FrameClient({
+    "/etcdserverpb.Watch/Watch": async function* () {
+      yield await new Promise<object>(() => {});
+    },
+  });
+  client.open(1, "Watch/Watch");
+  for (let part = 0; part < 5; part++) {
+    client.send(FRAME.DATA, 0, 1, Buffer.alloc(DEFAULT_WINDOW / 5));
+  }
+  expect(await client.told()).not.toContain("WINDOW_UPDATE 1");
+});
