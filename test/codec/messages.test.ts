@@ -29,6 +29,11 @@ describe("peer messages", () => {
     expect(Buffer.from(bytes).toString("hex")).toBe("950102c302c3");
   });
 
+  test("keeps its bytes while later messages are encoded", () => {
+    const encoded = messages.map(encodePeerMessage);
+    expect(encoded.map(decodePeerMessage).map(plain)).toEqual(messages.map(plain));
+  });
+
   test("carries entries as their very records", () => {
     const carried = entries(11, 2);
     const bytes = encodePeerMessage({

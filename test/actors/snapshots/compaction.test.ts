@@ -86,6 +86,14 @@ describe("compaction", () => {
     ]);
   });
 
+  test("takes a snapshot after its interval, although too few entries were applied", () => {
+    const { clock, told } = compacting();
+    clock.advance(59_000);
+    expect(told).toEqual([]);
+    clock.advance(1_100);
+    expect(told.at(-1)).toBe("log: 0 of 10");
+  });
+
   test("gives up a snapshot whose sync found the disk full, and says so", () => {
     const { clock, compaction, told } = compacting({ isDurable: false });
     compaction.request((end) => told.push(`asker: ${"code" in end && end.code}`));
