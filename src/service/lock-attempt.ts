@@ -143,14 +143,17 @@ export class LockAttempt {
     const { name, waitMs } = this.#wish;
     const { idempotencyKey, signal, timeoutMs } = this.#options;
     // A retry is then told that the first try has made the key. With a new lease the grant says so.
-    const isToldApart = waitMs > 0 && "id" in this.#wish.lease;
-    let token = await this.#enter(key, lease, (isToldApart && idempotencyKey) || once());
+    const sharedKey = waitMs > 0 && "id" in this.#wish.lease ? idempotencyKey : null;
+    const entered = await this.#enter(key, lease, sharedKey ?? once());
+    // The place that an earlier try has made may be gone by now, so only the queue tells.
+    let mayBeOld = sharedKey !== null;
+    let token = mayBeOld ? null : entered;
     while (token === null && !signal.aborted) {
       const queue = await queueOf(this.#node, name, { keysOnly: true, timeoutMs });
       const place = queue.places.findIndex((one) => one.key === key);
       const [holder] = queue.places;
       const before = queue.places[place - 1];
-      if (holder === undefined) {
+      if (holder === undefined || (mayBeOld && place < 0)) {
         token = await this.#enter(key, lease, once());
       } else if (place === 0) {
         // From here on its client renews the new lease, and has its whole time for it. One that
@@ -166,6 +169,7 @@ export class LockAttempt {
       } else {
         await this.#untilChanged(before.key, { from: revision(queue.revision + 1), lease });
       }
+      mayBeOld = false;
     }
     if (token !== null && !signal.aborted) return token;
     throw invalidRequest("the connection broke before the lock was there");

@@ -139,6 +139,28 @@ describe("a lock", () => {
     expect([...node.items.keys()]).toEqual([holder.key]);
   });
 
+  test("is not granted to a retry whose first try has released it since", async () => {
+    const { acquire, leaseOf, locks, node } = service();
+    const wish = { lease: { id: await leaseOf(5000) }, waitMs: 20 };
+    const first = await acquire(wish, { idempotencyKey: "k" });
+    expect((await acquire(wish, { idempotencyKey: "k" })).token).toBe(first.token);
+    await locks.release("job", first.token, 1000);
+    const holder = await acquire();
+    expect(await codeOf(acquire(wish, { idempotencyKey: "k" }))).toBe("lock_held");
+    expect([...node.items.keys()]).toEqual([holder.key]);
+  });
+
+  test("is waited for again by a retry whose first try has given up", async () => {
+    const { acquire, leaseOf, locks, node } = service();
+    const holder = await acquire();
+    const wish = { lease: { id: await leaseOf(5000) }, waitMs: 20 };
+    expect(await codeOf(acquire(wish, { idempotencyKey: "k" }))).toBe("lock_held");
+    const retry = acquire({ ...wish, waitMs: 5000 }, { idempotencyKey: "k" });
+    await Promise.race([retry, until(() => node.items.size === 2)]);
+    await locks.release("job", holder.token, 1000);
+    expect((await retry).token).toBeGreaterThan(holder.token);
+  });
+
   test("goes to the next one at once, though its lease is being renewed", async () => {
     const { acquire, locks, node } = service();
     const holder = await acquire();
