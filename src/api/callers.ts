@@ -16,21 +16,8 @@ export type CertificateName = (request: Request) => string | null;
 /** Source: RFC 6750 for tokens, RFC 7617 for names with passwords. */
 export function credentialsOf(request: Request, certificateName?: CertificateName): Credentials {
   const sent = request.headers.get("authorization");
-  const token = sent === null ? null : tokenIn(sent);
+  const [, token = null] = /^(?:bearer|basic) +(\S+)$/i.exec(sent ?? "") ?? [];
   // A token counts more, and to find a connection's certificate takes a while.
   if (token !== null) return { token };
   return { certificate: certificateName?.(request), isUnreadable: sent !== null };
-}
-
-/** Tokens by their header fields, because a client sends the same field with each request. */
-const tokens = new Map<string, string>();
-const TOKENS_KEPT = 1_000;
-
-function tokenIn(field: string): string | null {
-  const known = tokens.get(field);
-  if (known !== undefined) return known;
-  const [, token = null] = /^(?:bearer|basic) +(\S+)$/i.exec(field) ?? [];
-  if (tokens.size >= TOKENS_KEPT) tokens.clear();
-  if (token !== null) tokens.set(field, token);
-  return token;
 }
