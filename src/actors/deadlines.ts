@@ -1,3 +1,4 @@
+/** Timeouts of requests. Leases, and keys with them, expire in `leases/lease-expiry.ts`. */
 import type { Clock } from "./clock";
 
 /** Something that must not wait for ever. */

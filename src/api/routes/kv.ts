@@ -1,4 +1,4 @@
-/** All operations on keys. */
+/** Keys under `/v1`. `POST /set` and `GET /get/{key}` are in `basic.ts`. */
 import { Elysia } from "elysia";
 import { keyFromText } from "../../service/keys";
 import { readValueBody } from "../bodies";
