@@ -21,7 +21,8 @@ interface RegistrationParts {
 export class Registration {
   private readonly ended = new AbortController();
   private lease: Lease | null = null;
-  private value: unknown;
+  /** The last operation that was not refused, as JSON, because the caller may change its value. */
+  private operation = "";
   /** Settles when the key was last set, or could not be: one request follows the other. */
   private turn: Promise<void> = Promise.resolve();
 
@@ -30,9 +31,8 @@ export class Registration {
 
   /** @internal */
   async begin(value: unknown, options: CallOptions): Promise<this> {
-    this.value = value;
     try {
-      await this.put(options);
+      await this.put(options, this.operationOf(value));
     } catch (error) {
       await this.end(options).catch(() => {});
       throw error;
@@ -46,8 +46,7 @@ export class Registration {
     value: NewValue | (Value & Storable<Value>),
     options: CallOptions = {},
   ): Promise<void> {
-    this.value = value;
-    await this.put(options);
+    await this.put(options, this.operationOf(value));
   }
 
   /** Deletes the key. Where that fails, it ends when the time of its lease is over. */
@@ -57,13 +56,33 @@ export class Registration {
     await this.lease?.end(options);
   }
 
-  private put(options: CallOptions): Promise<void> {
-    const isSet = this.turn.then(() => this.setNewest(options));
+  private operationOf(value: unknown): string {
+    return txnBody({ set: this.parts.key, value });
+  }
+
+  /** Sets the key after the requests before; without an `operation`, to its last value. */
+  private put(options: CallOptions, operation?: string): Promise<void> {
+    const ends = options.signal === undefined ? [] : [options.signal];
+    const signal = AbortSignal.any([this.ended.signal, ...ends]);
+    const isSet = this.turn.then(async () => {
+      const before = this.operation;
+      this.operation = operation ?? before;
+      try {
+        await this.setWithLease({ ...options, signal });
+      } catch (error) {
+        if (this.ended.signal.aborted) return;
+        // With a value that no node takes, the key could never be set again.
+        if (isClientError(error, "invalid_request") || isClientError(error, "too_large")) {
+          this.operation = before;
+        }
+        throw error;
+      }
+    });
     this.turn = isSet.catch(() => {});
     return isSet;
   }
 
-  private async setNewest(options: CallOptions): Promise<void> {
+  private async setWithLease(options: CallOptions): Promise<void> {
     while (!this.ended.signal.aborted) {
       const lease = this.lease?.signal.aborted === false ? this.lease : null;
       this.lease = lease ?? (await this.parts.grant(options));
@@ -78,10 +97,10 @@ export class Registration {
   }
 
   private async send({ id: lease }: Lease, options: CallOptions): Promise<void> {
-    const { calls, key } = this.parts;
+    const { calls } = this.parts;
     const idempotencyKey = calls.surroundings.drawIdempotencyKey();
     const headers = { "content-type": "application/json", "idempotency-key": idempotencyKey };
-    const body = txnBody({ then: [{ set: key, value: this.value, lease }] });
+    const body = `{"then":[{"lease":"${lease}",${this.operation.slice(1)}]}`;
     const send = ask({ method: "POST", path: "/v1/txn", headers, body });
     const call = { repetition: "repeatable", idempotencyKey, shape: txnShape, send } as const;
     await calls.run(call, options);
@@ -94,7 +113,7 @@ export class Registration {
       if (isSet) await whenAborted(this.lease?.signal);
       else await pause(this.parts.calls.surroundings, REOPEN_MS_MAX, signal);
       if (signal.aborted) return;
-      isSet = await this.put({ signal }).then(
+      isSet = await this.put({}).then(
         () => true,
         () => false,
       );

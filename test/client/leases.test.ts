@@ -129,6 +129,30 @@ describe("a registration", () => {
     expect(items.size).toBe(0);
   });
 
+  test.each([
+    ["the client", Number.NaN],
+    ["a node", "x".repeat(1_100_000)],
+  ])("comes back with its last value after %s has refused another", async (_, port) => {
+    const { client, items, network, registration } = await begin();
+    const value: { port: number | string } = { port: 81 };
+    const sets = [registration.set(value), registration.set(Object.assign(value, { port }))];
+    const outcomes = await network.settle(Promise.allSettled(sets));
+    await network.settle(client.leases.revoke(`${items.get("web/1").lease}`));
+    await network.settle(network.passes(5_000));
+    expect(await network.settle(client.get("web/1"))).toMatchObject({ value: { port: 81 } });
+    expect(outcomes.map(({ status }) => status)).toEqual(["fulfilled", "rejected"]);
+    await network.settle(registration.end());
+  });
+
+  test("ends within its timeout while a change of its value hangs", async () => {
+    const { network, registration } = await begin();
+    network.tell(A, "frozen");
+    const set = registration.set({ port: 81 });
+    await network.settle(network.passes(100));
+    await network.settle(Promise.allSettled([set, registration.end({ timeoutMs: 500 })]));
+    expect(network.now).toBeLessThanOrEqual(600);
+  });
+
   test("that is refused leaves nothing behind", async () => {
     const { client, network } = await begin();
     for (const [key, value] of Object.entries({ a: () => 1, ".": 1 })) {
