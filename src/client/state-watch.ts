@@ -57,8 +57,8 @@ async function readState(
   let revision: number | undefined;
   const read = async (asked: PageOptions) => {
     // Revision 0, of a store without any change, cannot be asked for: the watch tells what follows.
-    const at = revision || undefined;
-    const page = await readPage(calls, { ...asked, revision: at, signal, timeoutMs });
+    if (revision === 0) return { items: [], next_cursor: null };
+    const page = await readPage(calls, { ...asked, revision, signal, timeoutMs });
     revision ??= page.revision;
     return page;
   };

@@ -1,0 +1,20 @@
+/** Watches that begin with the keys as they are. */
+import { expect, test } from "bun:test";
+import { A, clientOf } from "./three-endpoints";
+
+test("the initial state of an empty store has no key that is set while it is read", async () => {
+  const { client, network } = clientOf(A);
+  const answerThenWrite = async (request: Request) => {
+    const response = await network.backend.api.handle(request);
+    await client.txn({ then: ["a", "b"].map((set) => ({ set, value: 1 })) });
+    return response;
+  };
+  network.tell(A, answerThenWrite, "up");
+  const watch = client.watch({ key: ["a", "b"], initial: true });
+  const told = [(await watch.next()).value, (await watch.next()).value];
+  await watch.return();
+  expect(told).toMatchObject([
+    { revision: 0, events: [] },
+    { revision: 1, events: [{ key: "a" }, { key: "b" }] },
+  ]);
+});
