@@ -70,7 +70,8 @@ function describeFile(name: string, { environment, folder }: GivenSettings): rea
 function isCut(written: string, value: string | undefined, environment: Environment): boolean {
   let isCut = false;
   const expanded = written
-    .replace(/^(["'`])(.*)\1$/, "$2")
+    // Removes the quotes, and a comment behind the value.
+    .replace(/^(["'`])(.*?)\1\s*(?:#.*)?$|\s*#.*$/, "$2")
     .replaceAll(/\\\$|\$\{?(\w+)\}?/g, (_, name?: string) => {
       if (name === undefined) return "$";
       isCut ||= environment[name] === undefined;

@@ -67,6 +67,14 @@ test("warns of a $ that the runtime takes for a variable, and of no other", () =
   expect(warningsOf({ ...read, BALSA_TOKEN: "that of the shell" })).toEqual([]);
 });
 
+test.each([
+  ["pa$word # of ada", "pa"],
+  ['"p#a$word" # of "ada"', "p#a"],
+])("warns of the $ before a comment in %s", (written, read) => {
+  writeFileSync(join(folder, ".env"), `BALSA_TOKEN=${written}`);
+  expect(warningsOf({ BALSA_TOKEN: read })).toEqual([expect.stringContaining("has a $")]);
+});
+
 test("warns of each BALSA_ variable that does not exist", () => {
   const ofAService = { BALSA_PORT: "tcp://10.0.0.1:80", BALSA_SERVICE_HOST: "10.0.0.1" };
   const known = { BALSA_ENDPOINTS: "x:1", BALSA_DATA: "x", PATH: "/bin", ...ofAService };
