@@ -99,10 +99,10 @@ export class LockAttempt {
   readonly #clock: WaitClock;
   readonly #startMs: number;
   /**
-   * Whether its key is in the queue, so that the lease may get the lock: made by this request, or
-   * found there, made by another one with the same lease.
+   * Whether its key is in the queue, so that the lease may get the lock: the token with which this
+   * request has made it, or "found" where another one with the same lease has.
    */
-  #place: "none" | "found" | "made" = "none";
+  #place: "none" | "found" | Revision = "none";
 
   constructor(node: NodeHandle, wish: LockWish, options: LockOptions & { clock: WaitClock }) {
     this.#node = node;
@@ -145,15 +145,15 @@ export class LockAttempt {
     // A retry is then told that the first try has made the key. With a new lease the grant says so.
     const sharedKey = waitMs > 0 && "id" in this.#wish.lease ? idempotencyKey : null;
     const entered = await this.#enter(key, lease, sharedKey ?? once());
-    // The place that an earlier try has made may be gone by now, so only the queue tells.
-    let mayBeOld = sharedKey !== null;
-    let token = mayBeOld ? null : entered;
+    // Another try may have given the place up since, so only the queue tells.
+    let token = sharedKey === null ? entered : null;
     while (token === null && !signal.aborted) {
       const queue = await queueOf(this.#node, name, { keysOnly: true, timeoutMs });
       const place = queue.places.findIndex((one) => one.key === key);
       const [holder] = queue.places;
-      const before = queue.places[place - 1];
-      if (holder === undefined || (mayBeOld && place < 0)) {
+      const [before, own] = [queue.places[place - 1], queue.places[place]];
+      if (own !== undefined && own.token !== this.#place) this.#place = "found";
+      if (holder === undefined || (sharedKey !== null && place < 0)) {
         token = await this.#enter(key, lease, once());
       } else if (place === 0) {
         // From here on its client renews the new lease, and has its whole time for it. One that
@@ -164,12 +164,13 @@ export class LockAttempt {
         token = holder.token;
       } else if (before === undefined && waitMs > 0) {
         throw refused("lease_not_found", "its place in the queue has ended with its lease");
-      } else if (before === undefined || this.#leftMs === 0) {
+      } else if (before === undefined || own === undefined) {
         throw heldBy(holder);
+      } else if (this.#leftMs === 0) {
+        if (await this.#stopWaiting({ before, own })) throw heldBy(holder);
       } else {
         await this.#untilChanged(before.key, { from: revision(queue.revision + 1), lease });
       }
-      mayBeOld = false;
     }
     if (token !== null && !signal.aborted) return token;
     throw invalidRequest("the connection broke before the lock was there");
@@ -196,9 +197,28 @@ export class LockAttempt {
     const options = { idempotencyKey, timeoutMs: this.#options.timeoutMs };
     const { result } = await this.#node.transact(ifAbsent, options);
     const { path, revision: token } = decidedAs(["txn"], result);
-    if (path === "11" || (path === "10" && waitMs > 0)) this.#place = "made";
+    if (path === "11" || (path === "10" && waitMs > 0)) this.#place = token;
     else if (path === "0" && this.#place === "none") this.#place = "found";
     return path === "11" ? token : null;
+  }
+
+  /**
+   * Leaves the queue with a lease that goes on. Returns false where the queue has changed, because
+   * another try may have been told by now that the lease has the lock.
+   */
+  async #stopWaiting({ before, own }: Record<"before" | "own", LockPlace>): Promise<boolean> {
+    if ("ttlMs" in this.#wish.lease || this.#place === "found") return true;
+    const isAsMade = { end: null, target: "create", relation: "equal" } as const;
+    const txn: Txn = {
+      compares: [before, own].map(({ key, token }) => ({ ...isAsMade, key, operand: token })),
+      success: [{ op: "delete", key: own.key, end: null, wantsPrevious: false }],
+      failure: [],
+    };
+    const options = { idempotencyKey: once(), timeoutMs: this.#options.timeoutMs };
+    const { result } = await this.#node.transact(txn, options);
+    if (decidedAs(["txn"], result).path !== "1") return false;
+    this.#place = "none";
+    return true;
   }
 
   /** Keeps the lease until something has become of `key` since `from`, or the wait is over. */
@@ -238,7 +258,7 @@ export class LockAttempt {
     const command = { op: "delete", key, condition: null, idempotencyKey: once() } as const;
     const done = async () => {
       if (lease !== null) await this.#leases.revoke(lease.id, timeoutMs);
-      else if (this.#place === "made") await this.#node.propose(command, timeoutMs);
+      else if (typeof this.#place === "number") await this.#node.propose(command, timeoutMs);
       return true;
     };
     return done().catch(() => false);

@@ -161,6 +161,46 @@ describe("a lock", () => {
     expect((await retry).token).toBeGreaterThan(holder.token);
   });
 
+  test("is still waited for by a retry when its first try gives up meanwhile", async () => {
+    const { acquire, leaseOf, locks } = service();
+    const holder = await acquire();
+    const lease = { id: await leaseOf(5000) };
+    const first = codeOf(acquire({ lease, waitMs: 20 }, { idempotencyKey: "k" }));
+    const retry = acquire({ lease, waitMs: 5000 }, { idempotencyKey: "k" });
+    expect(await first).toBe("lock_held");
+    const next = acquire({ waitMs: 5000 });
+    await locks.release("job", holder.token, 1000);
+    await locks.release("job", (await Promise.race([next, retry])).token, 1000);
+    expect((await retry).token).not.toBe((await next).token);
+  });
+
+  test("keeps the place of a later request when an earlier one is tried again", async () => {
+    const { acquire, leaseOf, locks, node } = service();
+    const holder = await acquire();
+    const wish = { lease: { id: await leaseOf(5000) }, waitMs: 20 };
+    expect(await codeOf(acquire(wish, { idempotencyKey: "k" }))).toBe("lock_held");
+    const later = acquire({ ...wish, waitMs: 5000 }, { idempotencyKey: "later" });
+    await until(() => node.items.size === 2);
+    const late = await codeOf(acquire(wish, { idempotencyKey: "k" }));
+    expect([late, node.items.size]).toEqual(["lock_held", 2]);
+    await locks.release("job", holder.token, 1000);
+    await later;
+  });
+
+  test("is granted to a request that was about to give up when it became free", async () => {
+    const { acquire, leaseOf, locks, node } = service();
+    const holder = await acquire();
+    const transact = node.transact.bind(node);
+    node.transact = async (txn, options) => {
+      if (txn.success[0]?.op !== "delete") return transact(txn, options);
+      node.transact = transact;
+      await locks.release("job", holder.token, 1000);
+      return transact(txn, options);
+    };
+    const { key } = await acquire({ lease: { id: await leaseOf(5000) }, waitMs: 20 });
+    expect([...node.items.keys()]).toEqual([key]);
+  });
+
   test("goes to the next one at once, though its lease is being renewed", async () => {
     const { acquire, locks, node } = service();
     const holder = await acquire();
