@@ -48,6 +48,11 @@ export interface Access {
   readonly accounts: readonly Account[];
 }
 
+/** All accounts, and the entry that they are of. */
+export interface ReadAccess extends Access {
+  readonly basis: LogIndex;
+}
+
 /** Replaces all accounts, unless another change came between. */
 export interface AccessCommand {
   readonly op: "access";
@@ -112,6 +117,8 @@ export const NO_ACCESS = new AccessTable(logIndex(0), {
 
 /** The account number of commands that `--disable-accounts` sends; no account has it. */
 export const OPERATOR = accountId(Number.MAX_SAFE_INTEGER);
+/** Of commands that are to be refused if accounts are needed at their entry; no account has it. */
+export const ANONYMOUS = accountId(Number.MAX_SAFE_INTEGER - 1);
 
 export const hasClusterRight = ({ cluster }: Rights, wanted: ClusterRight): boolean =>
   CLUSTER_RIGHTS.indexOf(cluster) >= CLUSTER_RIGHTS.indexOf(wanted);

@@ -21,6 +21,8 @@ export interface RenewalOptions {
   readonly timeoutMs: number;
   /** Others wait for the caller meanwhile: it is not to wait for renewals that share its entry. */
   readonly isUrgent?: boolean;
+  /** Its rights were not checked. If accounts are needed, it renews nothing and tells no times. */
+  readonly isAnonymous?: boolean;
 }
 
 /** Which leases to list, in the order of their numbers. */

@@ -26,7 +26,7 @@ export class LocalCoordination extends LocalState {
   readonly renewals = new Renewals({
     ...this.options,
     deadlines: this.parts.deadlines,
-    submit: (command, timeoutMs, settle) => this.submit(command, timeoutMs, settle),
+    submit: (command, timeoutMs, settle, id) => this.submit(command, timeoutMs, settle, id),
   });
 
   watch(request: WatchRequest, timeoutMs: number, sink: WatchSink): Promise<Watch> {

@@ -2,8 +2,7 @@
  * The replicated state as this node's clients use it: changes go to the leader, reads are answered
  * from this node's copy, at the present or at a revision that is kept.
  */
-
-import type { AccessCommand, AccessTable } from "../access";
+import { type AccessCommand, type AccessTable, ANONYMOUS } from "../access";
 import { encodeCommandOf } from "../codec/commands";
 import {
   beforeWrite,
@@ -85,7 +84,9 @@ export class LocalState {
   submit(command: Command, timeoutMs: number, settle: SettleCommand, account = NOBODY): void {
     // A lease may be renewed twice.
     const isRepeatable = command.idempotencyKey !== null || command.op === "renew";
-    const bytes = encodeCommandOf(account, command);
+    // Below that level there are no accounts, and members may not be able to read a signature.
+    const isUnsigned = account === ANONYMOUS && this.options.projection.level < ACCESS_LEVEL;
+    const bytes = encodeCommandOf(isUnsigned ? NOBODY : account, command);
     const { proposals } = this.parts;
     proposals.submit({ command: bytes, isRepeatable, isForwarded: false, timeoutMs, settle });
   }

@@ -5,14 +5,15 @@
  * node's copy is as new as the request: so a right that was revoked allows neither.
  */
 import {
-  type Access,
   type AccessCommand,
   type Account,
+  ANONYMOUS,
   hasClusterRight,
   type JudgedCommand,
   mayChange,
   mayPropose,
   mayRead,
+  type ReadAccess,
 } from "../access";
 import type {
   Backup,
@@ -49,11 +50,6 @@ import type {
 import type { Watch, WatchRequest, WatchSink } from "../watch";
 import { OpenNode } from "./open-node";
 
-/** All accounts, and the entry that they are of. */
-export interface ReadAccess extends Access {
-  readonly basis: LogIndex;
-}
-
 type Judge = (account: Account) => boolean;
 
 const ALL = Number.POSITIVE_INFINITY;
@@ -64,7 +60,7 @@ const administers: Judge = (account) => hasClusterRight(account, "administer");
 const readsAll: Judge = (account) => mayRead(account, ALL_KEYS);
 /** The log and a backup hold everything. */
 const seesAll: Judge = (account) => operates(account) && readsAll(account);
-/** How long a call may wait until this copy is new enough to judge it. Units: ms. */
+/** How long a call that this copy refuses may wait for a newer one. Units: ms. */
 const CATCH_UP_MS = 1000;
 
 export class GuardedNode extends OpenNode implements NodeHandle {
@@ -157,14 +153,16 @@ export class GuardedNode extends OpenNode implements NodeHandle {
     leases: readonly LeaseId[],
     renewal: RenewalOptions,
   ): Promise<readonly number[]> {
-    // A node that has just been started may not know yet that accounts are needed.
-    if (this.node.access.isEnabled || this.node.unreadiness() !== null) {
-      const options = { ...renewal, consistency: "linearizable", keysMax: ALL } as const;
-      const shown = await Promise.all(leases.map((id) => this.node.lease(id, options)));
-      const isOf = (account: Account, { keys }: LeaseStatus) =>
-        keys.length === 0 || keys.some((key) => mayChange(account, one(key)));
-      this.#assertAllowed((account) => shown.every(({ lease }) => !lease || isOf(account, lease)));
+    if (!this.node.access.isEnabled) {
+      // This copy may be too old to know that accounts are needed, so the log decides that.
+      const ttlsMs = await this.node.renewLeases(leases, { ...renewal, isAnonymous: true });
+      if (ttlsMs.length === leases.length) return ttlsMs;
     }
+    const options = { ...renewal, consistency: "linearizable", keysMax: ALL } as const;
+    const shown = await Promise.all(leases.map((id) => this.node.lease(id, options)));
+    const isOf = (account: Account, { keys }: LeaseStatus) =>
+      keys.length === 0 || keys.some((key) => mayChange(account, one(key)));
+    this.#assertAllowed((account) => shown.every(({ lease }) => !lease || isOf(account, lease)));
     return this.node.renewLeases(leases, renewal);
   }
   async lease(id: LeaseId, options: ReadOptions & LeaseDetail): ReturnType<NodeHandle["lease"]> {
@@ -181,9 +179,9 @@ export class GuardedNode extends OpenNode implements NodeHandle {
 
   // What operators do.
   compactHistory(revision: Revision, timeoutMs: number): Promise<CommandResult> {
-    return this.#when(operates, timeoutMs, () =>
-      this.node.compactHistory(revision, timeoutMs, this.account),
-    );
+    // The log would take one without an account for a node's own, and let it pass.
+    const compact = () => this.node.compactHistory(revision, timeoutMs, this.account || ANONYMOUS);
+    return this.#when(operates, timeoutMs, compact);
   }
   takeSnapshot(timeoutMs: number): Promise<SnapshotInfo> {
     return this.#when(operates, timeoutMs, () => this.node.takeSnapshot(timeoutMs));
@@ -259,12 +257,11 @@ export class GuardedNode extends OpenNode implements NodeHandle {
     return this.#assertNow(isEnough, timeoutMs).then(act);
   }
 
-  /** Judges by a copy that is as new as the call. An old one may hold a right that has ended. */
+  /** Judges by a copy that is as new as the call. An old one may not even know of accounts. */
   async #assertNow(isEnough: Judge, timeoutMs: number): Promise<void> {
-    const caughtUp = this.node.catchUp(Math.min(timeoutMs, CATCH_UP_MS));
-    const failure = await caughtUp.then(() => null, beforeWrite);
-    // An old copy may also lack a right that was given since.
-    if (failure !== null && this.node.access.isEnabled) throw failure;
+    const waitMs = this.refusal(isEnough) === null ? timeoutMs : Math.min(timeoutMs, CATCH_UP_MS);
+    const failure = await this.node.catchUp(waitMs).then(() => null, beforeWrite);
+    if (failure !== null) throw failure;
     this.#assertAllowed(isEnough);
   }
 

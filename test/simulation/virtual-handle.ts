@@ -11,6 +11,7 @@ import type { WaitClock } from "../../src/service/lock-attempt";
 import type { Life } from "../../src/simulation/life";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { VirtualClock } from "../../src/simulation/virtual-clock";
+import { LEASE_LEVEL } from "../../src/store/kv-state";
 import { isWriting } from "../../src/txn";
 import type { AccountId, Command, CommandResult, LeaseId } from "../../src/types";
 import type { Watch } from "../../src/watch";
@@ -86,7 +87,6 @@ export class VirtualHandle {
         return handle()?.access ?? NO_ACCESS;
       },
       onAccessChanged: (listener) => handle()?.onAccessChanged(listener) ?? (() => {}),
-      unreadiness: () => handle()?.unreadiness() ?? null,
       catchUp: (timeoutMs) => this.#catchUp(timeoutMs),
       transact: async (txn, { account, idempotencyKey, timeoutMs }) => {
         if (!isWriting(txn)) return this.#read(txn, timeoutMs);
@@ -159,6 +159,9 @@ export class VirtualHandle {
 
   async #renew(leases: readonly LeaseId[], options: RenewalOptions): Promise<readonly number[]> {
     const sentMs = this.#run.cluster.clock.nowMs;
+    // As in the product, a node first has to learn that there are leases.
+    const { level = 0 } = this.#node.running?.projection ?? {};
+    if (level < LEASE_LEVEL) await this.#catchUp(options.timeoutMs);
     const ttlsMs = await this.#ask<readonly number[]>((actor, answer) =>
       actor.handle.renewals.renew(leases, options, answer),
     );

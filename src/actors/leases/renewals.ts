@@ -2,9 +2,10 @@
  * Gathers renewals, because an entry costs nearly the same whatever it holds: ten thousand leases
  * that are renewed three times in their time are a thousand renewals a second.
  */
+import { ANONYMOUS } from "../../access";
 import { RequestError, shuttingDown, timedOut } from "../../errors";
 import type { RenewalOptions } from "../../lease";
-import type { Command, CommandResult, LeaseId } from "../../types";
+import type { AccountId, Command, CommandResult, LeaseId } from "../../types";
 import type { Clock } from "../clock";
 import type { Deadline, Deadlines } from "../deadlines";
 import type { NodeLimits } from "../limits";
@@ -14,7 +15,7 @@ export interface RenewalsOptions {
   readonly clock: Clock;
   readonly deadlines: Deadlines;
   readonly limits: Pick<NodeLimits, "leasesRenewedMax" | "renewalsEveryMs" | "renewalTimeoutMs">;
-  submit(command: Command, timeoutMs: number, settle: Settle<CommandResult>): void;
+  submit(command: Command, timeoutMs: number, settle: Settle<CommandResult>, id?: AccountId): void;
 }
 
 interface Renewal {
@@ -28,6 +29,8 @@ export class Renewals {
   #waiting: Renewal[] = [];
   /** Of all callers that wait. */
   #leases = 0;
+  /** Of all callers that wait, too: the log accepts or refuses an entry as a whole. */
+  #isAnonymous = false;
   #sentAtMs = Number.NEGATIVE_INFINITY;
   #timer: unknown = null;
   #isStopped = false;
@@ -39,7 +42,7 @@ export class Renewals {
   /** Ends with each lease's whole time, which it has again; 0 where there is no such lease. */
   renew(
     leases: readonly LeaseId[],
-    { isUrgent = false, timeoutMs }: RenewalOptions,
+    { isAnonymous = false, isUrgent = false, timeoutMs }: RenewalOptions,
     settle: Settle<readonly number[]>,
   ): void {
     const { clock, deadlines, limits } = this.#options;
@@ -47,6 +50,8 @@ export class Renewals {
       settle(shuttingDown());
       return;
     }
+    if (isAnonymous !== this.#isAnonymous && this.#waiting.length > 0) this.#send();
+    this.#isAnonymous = isAnonymous;
     const nowMs = clock.nowMs();
     const deadline = deadlines.add(nowMs + timeoutMs, () =>
       settle(timedOut("the leases may have been renewed", "unknown")),
@@ -54,7 +59,6 @@ export class Renewals {
     this.#waiting.push({ leases, settle, deadline });
     this.#leases += leases.length;
     if (isUrgent || this.#leases >= limits.leasesRenewedMax) {
-      clock.clearTimeout(this.#timer);
       this.#send();
       return;
     }
@@ -74,18 +78,23 @@ export class Renewals {
     const callers = this.#waiting;
     this.#waiting = [];
     this.#leases = 0;
+    clock.clearTimeout(this.#timer);
     this.#timer = null;
     this.#sentAtMs = clock.nowMs();
     const leases = [...new Set(callers.flatMap((caller) => caller.leases))];
     const command = { op: "renew", idempotencyKey: null, leases } as const;
-    submit(command, limits.renewalTimeoutMs, (end) => {
-      const ttlsMs = end instanceof RequestError || end.kind !== "renewed" ? [] : end.ttlsMs;
-      const times = new Map(leases.map((lease, place) => [lease, ttlsMs[place] ?? 0]));
+    const settle: Settle<CommandResult> = (end) => {
+      if (end instanceof RequestError || end.kind !== "renewed") {
+        for (const caller of callers) this.#settle(caller, end instanceof RequestError ? end : []);
+        return;
+      }
+      const times = new Map(leases.map((lease, place) => [lease, end.ttlsMs[place] ?? 0]));
       for (const caller of callers) {
         const own = caller.leases.map((lease) => times.get(lease) ?? 0);
-        this.#settle(caller, end instanceof RequestError ? end : own);
+        this.#settle(caller, own);
       }
-    });
+    };
+    submit(command, limits.renewalTimeoutMs, settle, this.#isAnonymous ? ANONYMOUS : undefined);
   }
 
   #settle({ deadline, settle }: Renewal, end: readonly number[] | RequestError): void {
