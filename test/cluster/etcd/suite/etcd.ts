@@ -16,6 +16,7 @@ const { values } = parseArgs({
     "initial-cluster": { type: "string" },
     "listen-client-urls": { type: "string" },
     "listen-peer-urls": { type: "string" },
+    "client-cert-auth": { type: "boolean" },
   },
 });
 const given = (name: string): string => {
@@ -34,16 +35,25 @@ const members = given("initial-cluster")
 const id = members.findIndex(([name]) => name === given("name")) + 1;
 const founders = members.map(([, url = ""], at) => `${at + 1}=${addressIn(url)}`).join(",");
 const etcd = addressIn(given("listen-client-urls"));
+
+// Each node needs a certificate of its own, so those of the suite's folder stand in for etcd's one.
+const [cert, key, ca] = [`node-${id}.crt`, `node-${id}.key`, "ca.crt"];
+const hasTls = given("listen-client-urls").startsWith("https");
+const hasPeerTls = given("listen-peer-urls").startsWith("https");
 const node = runNodeProgram([
   ...["--id", `${id}`, "--cluster", founders, "--data", given("data-dir")],
   ...["--api", "127.0.0.1:0", "--etcd", etcd],
+  ...(hasTls ? ["--tls-cert", cert, "--tls-key", key] : []),
+  ...(hasTls && values["client-cert-auth"] ? ["--tls-client-ca", ca] : []),
+  ...(hasPeerTls ? ["--peer-tls-cert", cert, "--peer-tls-key", key, "--peer-tls-ca", ca] : []),
 ]);
 void node.then((code) => {
   if (code !== 0) process.exit(code);
 });
 
 await eventually("the node to serve", EVENT_MS_MAX, async () => {
-  const health = await fetch(`http://${etcd}/health`);
+  const tls = { ca: Bun.file(ca), cert: Bun.file(cert), key: Bun.file(key) };
+  const health = await fetch(`${hasTls ? "https" : "http"}://${etcd}/health`, { tls });
   return health.ok ? true : null;
 });
 for (const line of ["enabled capabilities for version 3.5", "published"]) console.error(line);

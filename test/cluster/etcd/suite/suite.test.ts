@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { chmodSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { balsa } from "../../harness/command";
 import { hasPrograms } from "../programs";
 
 const GOPATH = "/usr/share/gocode";
@@ -14,10 +15,8 @@ const TEST_MS_MAX = 60_000;
 
 /** The first pattern that fits a test says why it is skipped. */
 const SKIPPED: readonly (readonly [pattern: RegExp, reason: string])[] = [
-  [
-    /(?<!No)TLS|CRL|CipherSuites|CertCN|MoveLeader|HTTPScheme/,
-    "the certificates that come with the tests have expired",
-  ],
+  [/CRL/, "there are no lists of revoked certificates: an account is removed instead"],
+  [/CipherSuites/, "cipher suites are no setting"],
   [/Auth|Role|User/, "accounts and their rights are managed by balsa auth"],
   [/Snapshot/, "a snapshot in etcd's format is not offered"],
   [/Migrate/, "there is no data of etcd's second version"],
@@ -46,7 +45,12 @@ async function namesOfTests(): Promise<readonly string[]> {
 }
 const names = isPossible ? await namesOfTests() : [];
 
-beforeAll(() => {
+beforeAll(async () => {
+  // The certificates that come with the tests have expired.
+  const nodes = [1, 2, 3, 4, 5].map((id) => `${id}=localhost,${id}=127.0.0.1`);
+  const made = await balsa([], ["certs", ...nodes, "--out", folder, "--client", "server"]);
+  expect(made).toMatchObject({ code: 0 });
+  symlinkSync("server.key", join(folder, "server.key.insecure"));
   const etcd = join(folder, "etcd");
   writeFileSync(etcd, `#!/bin/sh\nexec ${process.execPath} ${import.meta.dir}/etcd.ts "$@"\n`);
   chmodSync(etcd, 0o755);
@@ -61,7 +65,8 @@ describe.skipIf(!isPossible)("etcd's end-to-end tests", () => {
     test.skipIf(reason !== undefined)(
       reason === undefined ? name : `${name}: ${reason}`,
       async () => {
-        const run = Bun.spawn([program, "-bin-dir", folder, "-test.run", `^${name}$`], {
+        const folders = ["-bin-dir", folder, "-cert-dir", folder];
+        const run = Bun.spawn([program, ...folders, "-test.run", `^${name}$`], {
           cwd: folder,
           stdio: ["ignore", "pipe", "pipe"],
           timeout: TEST_MS_MAX,
