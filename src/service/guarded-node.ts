@@ -259,9 +259,10 @@ export class GuardedNode extends OpenNode implements NodeHandle {
 
   /** Judges by a copy that is as new as the call. An old one may not even know of accounts. */
   async #assertNow(isEnough: Judge, timeoutMs: number): Promise<void> {
-    const waitMs = this.refusal(isEnough) === null ? timeoutMs : Math.min(timeoutMs, CATCH_UP_MS);
+    const mayWait = this.refusal(isEnough) === null && !this.leadsOpenCluster;
+    const waitMs = mayWait ? timeoutMs : Math.min(timeoutMs, CATCH_UP_MS);
     const failure = await this.node.catchUp(waitMs).then(() => null, beforeWrite);
-    if (failure !== null) throw failure;
+    if (failure !== null && !this.leadsOpenCluster) throw failure;
     this.#assertAllowed(isEnough);
   }
 
