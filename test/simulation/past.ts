@@ -78,7 +78,7 @@ export class Past {
         const key = keyOfText(this.#run.scenario.setup.keys[0] ?? "");
         this.#look(node, { key, range, revision: this.revisionAt(look / LOOKS) });
       }
-      if (this.isKeptOn(node)) this.#demandEveryChange(node);
+      if (this.isKeptOn(node) && !this.#run.wrongCopies.has(node)) this.#demandEveryChange(node);
     }
   }
 
