@@ -9,7 +9,7 @@ type Variant = (typeof VARIANTS)[number];
 /** Until what was under way when the disk changed is done. Units: ms. */
 const SETTLE_MS = 500;
 /** What a node says of a slow disk, on a line of its log. */
-const TOLD = /disk is slow|slow disk|slow sync/i;
+const TOLD = /disk of this node is slow/;
 
 const load: Omit<Load, "seconds"> = setsOfNewKeys;
 
