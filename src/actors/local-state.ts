@@ -84,7 +84,7 @@ export class LocalState {
   submit(command: Command, timeoutMs: number, settle: SettleCommand, account = NOBODY): void {
     // A lease may be renewed twice.
     const isRepeatable = command.idempotencyKey !== null || command.op === "renew";
-    // Below that level there are no accounts, and members may not be able to read a signature.
+    // Below `ACCESS_LEVEL` there are no accounts, and members may not read an account's number.
     const isUnsigned = account === ANONYMOUS && this.options.projection.level < ACCESS_LEVEL;
     const bytes = encodeCommandOf(isUnsigned ? NOBODY : account, command);
     const { proposals } = this.parts;

@@ -29,7 +29,7 @@ export class Renewals {
   #waiting: Renewal[] = [];
   /** Of all callers that wait. */
   #leases = 0;
-  /** Of all callers that wait, too: the log accepts or refuses an entry as a whole. */
+  /** The same for all callers that wait, because the log accepts or refuses a whole entry. */
   #isAnonymous = false;
   #sentAtMs = Number.NEGATIVE_INFINITY;
   #timer: unknown = null;

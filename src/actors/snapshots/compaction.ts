@@ -51,7 +51,7 @@ export type SnapshotEnd = SnapshotInfo | RequestError;
 
 /** What an entry is taken for. Units: bytes. */
 const USUAL_ENTRY_BYTES = 1024;
-/** How soon the chart hears that entries were applied, if it acts on that; else. Units: ms. */
+/** The shortest and the longest wait until the chart hears of applied entries. Units: ms. */
 const TELL_MS = 10;
 const TELL_MS_MAX = 100;
 
