@@ -5,6 +5,7 @@
  */
 import type { RequestErrorCode, RequestErrorFacts } from "./errors";
 import type {
+  AccountId,
   Address,
   ClusterId,
   CommandResult,
@@ -185,6 +186,8 @@ export interface Hello {
   readonly levelMax: number;
   /** Where etcd's clients find the sender; null where it serves none. */
   readonly etcdUrl: string | null;
+  /** Whether it reads and checks the account in a request to change members or leader. */
+  readonly judgesOperators: boolean;
 }
 
 /** Why a connection is refused; the words appear in log and status. */
@@ -226,6 +229,11 @@ export interface StateMark {
   readonly hash: string;
 }
 
+/** The account that wants a change of members or leader; absent where a node itself does. */
+export interface OfOperator {
+  readonly account?: AccountId | undefined;
+}
+
 /** What a node asks of another on a client's behalf. */
 export type PeerRequest =
   /** To the leader: commit and apply this encoded command. */
@@ -236,9 +244,9 @@ export type PeerRequest =
   /** The hashes of the state that this node has noted; only from level 1 on. */
   | { readonly type: "stateMarks" }
   /** To the leader: change who takes part. */
-  | { readonly type: "changeMembers"; readonly change: MembershipChange }
+  | ({ readonly type: "changeMembers"; readonly change: MembershipChange } & OfOperator)
   /** To the leader: transfer leadership to this voter, or to the best one. */
-  | { readonly type: "transfer"; readonly to: NodeId | null };
+  | ({ readonly type: "transfer"; readonly to: NodeId | null } & OfOperator);
 
 export type PeerAnswer =
   | { readonly type: "proposed"; readonly result: CommandResult }

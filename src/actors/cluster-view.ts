@@ -15,6 +15,7 @@ interface Contact {
   report: NodeReport | null;
   apiAddress: Address | null;
   etcdUrl: string | null;
+  judgesOperators?: boolean;
 }
 
 export interface ClusterViewOptions {
@@ -57,9 +58,14 @@ export class ClusterView {
   }
 
   onMet(hello: Hello): void {
-    const { apiAddress, etcdUrl } = hello;
-    Object.assign(this.#contact(hello.nodeId), { apiAddress, etcdUrl });
+    const { apiAddress, etcdUrl, judgesOperators } = hello;
+    Object.assign(this.#contact(hello.nodeId), { apiAddress, etcdUrl, judgesOperators });
     this.heardMs.set(hello.nodeId, this.#options.clock.nowMs());
+  }
+
+  /** What the peer's last greeting said of that. */
+  judgesOperators(id: NodeId): boolean {
+    return this.#contacts.get(id)?.judgesOperators ?? false;
   }
 
   onStanding({ leaderId, state }: Pick<Standing, "leaderId" | "state">): void {

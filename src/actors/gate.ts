@@ -56,6 +56,7 @@ export class Gate {
       startId,
       levelMax: LEVEL_MAX,
       etcdUrl,
+      judgesOperators: true,
     };
   }
 

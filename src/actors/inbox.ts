@@ -135,12 +135,12 @@ export class Inbox {
         break;
       case "changeMembers": {
         const caller = forwarded<ChangeAnswer>((done) => ({ type: "membersChanged", ...done }));
-        changes.submit({ ...caller, change: request.change });
+        changes.submit({ ...caller, change: request.change, account: request.account });
         break;
       }
       case "transfer": {
         const caller = forwarded<NodeId>((leaderId) => ({ type: "transferred", leaderId }));
-        transfers.submit({ ...caller, to: request.to });
+        transfers.submit({ ...caller, to: request.to, account: request.account });
         break;
       }
     }

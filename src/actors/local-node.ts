@@ -2,7 +2,14 @@
 import { shuttingDown, timedOut } from "../errors";
 import { configurationAt, configurationOf } from "../machines/raft/context";
 import { encodeSnapshot } from "../store/snapshot-format";
-import type { Address, LogIndex, MembershipChange, NodeId, SnapshotInfo } from "../types";
+import type {
+  AccountId,
+  Address,
+  LogIndex,
+  MembershipChange,
+  NodeId,
+  SnapshotInfo,
+} from "../types";
 import { logIndex, membersOf } from "../types";
 import { LocalCoordination } from "./local-coordination";
 import type { Release } from "./memory-budget";
@@ -147,26 +154,40 @@ export class LocalNode extends LocalCoordination implements NodeHandle {
     });
   }
 
-  changeMembers(change: MembershipChange, timeoutMs: number): Promise<ChangeAnswer> {
-    return promised((settle) => this.requestChange(change, timeoutMs, settle));
+  changeMembers(
+    change: MembershipChange,
+    timeoutMs: number,
+    account?: AccountId,
+  ): Promise<ChangeAnswer> {
+    return promised((settle) => this.requestChange(change, timeoutMs, settle, account));
   }
 
   /** `changeMembers` without a promise. */
-  requestChange(change: MembershipChange, timeoutMs: number, settle: Settle<ChangeAnswer>): void {
-    this.parts.changes.submit({ change, isForwarded: false, timeoutMs, settle });
+  requestChange(
+    change: MembershipChange,
+    timeoutMs: number,
+    settle: Settle<ChangeAnswer>,
+    account?: AccountId,
+  ): void {
+    this.parts.changes.submit({ account, change, isForwarded: false, timeoutMs, settle });
   }
 
   memberSettled(id: NodeId, timeoutMs: number): Promise<boolean> {
     return new Promise((resolve) => this.parts.membership.whenSettled(id, timeoutMs, resolve));
   }
 
-  transferLeadership(to: NodeId | null, timeoutMs: number): Promise<NodeId> {
-    return promised((settle) => this.requestTransfer(to, timeoutMs, settle));
+  transferLeadership(to: NodeId | null, timeoutMs: number, account?: AccountId): Promise<NodeId> {
+    return promised((settle) => this.requestTransfer(to, timeoutMs, settle, account));
   }
 
   /** `transferLeadership` without a promise. */
-  requestTransfer(to: NodeId | null, timeoutMs: number, settle: Settle<NodeId>): void {
-    this.parts.transfers.submit({ to, isForwarded: false, timeoutMs, settle });
+  requestTransfer(
+    to: NodeId | null,
+    timeoutMs: number,
+    settle: Settle<NodeId>,
+    account?: AccountId,
+  ): void {
+    this.parts.transfers.submit({ account, to, isForwarded: false, timeoutMs, settle });
   }
 
   unreadiness(): string | null {

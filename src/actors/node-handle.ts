@@ -237,9 +237,14 @@ export interface NodeHandle extends AccessHandle {
   members(timeoutMs: number): Promise<Members>;
   /**
    * Has who takes part changed, by whichever node leads; done when that is committed. Errors:
-   * `RequestError` `membership_conflict`, `not_found`, and those of a write.
+   * `RequestError` `membership_conflict`, `not_found`, and those of a write. The leader checks the
+   * rights of `account`, as it does for a transfer.
    */
-  changeMembers(change: MembershipChange, timeoutMs: number): Promise<ChangeAnswer>;
+  changeMembers(
+    change: MembershipChange,
+    timeoutMs: number,
+    account?: AccountId,
+  ): Promise<ChangeAnswer>;
   /**
    * Waits, as far as this node's log shows, until a node that was added is what it is to become: a
    * voter, or a learner that has been met. False when the time is up before.
@@ -249,7 +254,7 @@ export interface NodeHandle extends AccessHandle {
    * Has leadership transferred to `to`, or to the best voter; answers who leads then. Errors:
    * `RequestError` `membership_conflict`, `not_found`, `no_leader`, `timeout`.
    */
-  transferLeadership(to: NodeId | null, timeoutMs: number): Promise<NodeId>;
+  transferLeadership(to: NodeId | null, timeoutMs: number, account?: AccountId): Promise<NodeId>;
   /** null when able to serve, else why not. */
   unreadiness(): string | null;
   metrics(): readonly Metric[];

@@ -20,6 +20,7 @@ import type { NodeSettings } from "./node-options";
 import { type Reach, reachOf } from "./peer-reach";
 import { RaftHost, type RaftHostOptions } from "./raft-host";
 import { MemberChanges } from "./requests/member-changes";
+import { OperatorRights } from "./requests/operator-rights";
 import { PeerRequests } from "./requests/peer-requests";
 import { Proposals } from "./requests/proposals";
 import { Reads } from "./requests/reads";
@@ -68,15 +69,15 @@ export class NodeParts {
     this.deadlines = new Deadlines(clock);
     this.rounds = new RoundClock(clock);
     this.time = new ClusterTime(clock, options.timing.electionTimeoutMs);
-    const { deadlines } = this;
-    this.requests = new PeerRequests(startId, { transport, clock, deadlines });
+    this.requests = new PeerRequests(startId, { transport, clock, deadlines: this.deadlines });
     this.applier = this.#makeApplier();
     this.view = this.#makeView();
     this.diskKeeper = new DiskKeeper({ ...options, host: () => this.host });
     this.proposals = this.#makeProposals();
     this.reads = this.#makeReads();
-    this.changes = this.#makeChanges();
-    this.transfers = this.#makeTransfers();
+    const operators = new OperatorRights(options.projection, this);
+    this.changes = this.#makeChanges(operators);
+    this.transfers = this.#makeTransfers(operators);
     this.upkeep = this.#makeUpkeep();
     this.watches = new Watches({ ...options, isLed: () => this.host.isLed });
     this.comparison = this.#makeComparison(hostParts);
@@ -204,9 +205,10 @@ export class NodeParts {
     });
   }
 
-  #makeChanges(): MemberChanges {
+  #makeChanges(operators: OperatorRights): MemberChanges {
     return new MemberChanges({
       ...this.#queueParts(),
+      operators,
       offer: (request, change) => {
         const reachable = this.view.reachable();
         this.host.step({ type: "member.changeRequested", request, change, reachable });
@@ -218,11 +220,10 @@ export class NodeParts {
     });
   }
 
-  #makeTransfers(): Transfers {
+  #makeTransfers(operators: OperatorRights): Transfers {
     return new Transfers({
       ...this.#queueParts(),
-      id: this.#options.identity.nodeId,
-      configuration: () => configurationOf(this.host.context),
+      operators,
       begin: (to) => {
         this.host.step({ type: "transfer.requested", to });
         return !this.host.isServing;
@@ -269,10 +270,8 @@ export class NodeParts {
 
   /** What all queues of requests share. */
   #queueParts() {
-    const { clock, limits } = this.#options;
     return {
-      clock,
-      limits,
+      ...this.#shared(),
       deadlines: this.deadlines,
       requests: this.requests,
       route: () => this.route(),

@@ -64,6 +64,11 @@ export const optional = <T>(type: FieldType<T>): FieldType<T | undefined> => ({
   write: (fields, value) => (value === undefined ? fields.push(null) : type.write(fields, value)),
   read: (reader) => (reader.nil() ? undefined : type.read(reader)),
 });
+/** A field that the message of an earlier version ends before; so does one with `undefined`. */
+export const appended = <T, Absent>(type: FieldType<T>, absent: Absent): FieldType<T | Absent> => ({
+  write: (fields, value) => value !== undefined && type.write(fields, value as T),
+  read: (reader) => (reader.isAtEnd ? absent : type.read(reader)),
+});
 /** Any number of values, after their count. */
 export const list = <T>(type: FieldType<T>): FieldType<readonly T[]> => ({
   write(fields, values) {

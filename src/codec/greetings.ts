@@ -3,6 +3,8 @@ import type { Hello, Refusal, RefusalCode } from "../messages";
 import type { ClusterId, DiskId, Incarnation, LogIndex, NodeId, StartId, Term } from "../types";
 import type { Field } from "./byte-writer";
 import {
+  appended,
+  boolean,
   cutText,
   type FieldType,
   integer,
@@ -21,11 +23,6 @@ export const GREETING_TEXT_MAX = 512;
 const REFUSAL_DETAIL_MAX = 2_048;
 
 const address = text(GREETING_TEXT_MAX);
-/** A field that the hello of an earlier version ends before. */
-const appended = <T>(type: FieldType<T>, absent: T): FieldType<T> => ({
-  write: (fields, value) => type.write(fields, value),
-  read: (reader) => (reader.isAtEnd ? absent : type.read(reader)),
-});
 
 const helloType = object<Hello>({
   protocolVersion: integer(),
@@ -41,6 +38,7 @@ const helloType = object<Hello>({
   startId: appended(orNull(positive<StartId>()), null),
   levelMax: appended(integer(), 0),
   etcdUrl: appended(orNull(address), null),
+  judgesOperators: appended(boolean, false),
 });
 
 const REFUSAL_CODES: readonly RefusalCode[] = [

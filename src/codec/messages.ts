@@ -18,6 +18,7 @@ import type {
   StateMark,
 } from "../messages";
 import {
+  type AccountId,
   type DiskId,
   type LogIndex,
   type MembershipChange,
@@ -31,6 +32,7 @@ import { ByteReader } from "./byte-reader";
 import type { Field } from "./byte-writer";
 import { decodeEntries, joinRecords } from "./entries";
 import {
+  appended,
   boolean,
   bytes,
   checked,
@@ -162,12 +164,14 @@ const change = oneOf<MembershipChange>({
   promote: { id: nodeId },
 });
 
+const account = appended(positive<AccountId>(), undefined);
+
 const requests = new MessageTypes<PeerRequest>({
   propose: [32, object({ command: bytes })],
   readIndex: [33, object({})],
   report: [34, object({})],
-  changeMembers: [35, object({ change })],
-  transfer: [36, object({ to: orNull(nodeId) })],
+  changeMembers: [35, object({ change, account })],
+  transfer: [36, object({ to: orNull(nodeId), account })],
   stateMarks: [37, object({})],
 });
 

@@ -1,8 +1,9 @@
 /**
  * A node as one account may use it. Here stands which right each call needs, for every front end.
  *
- * Writes are judged again where they are applied (see `store/access-fold.ts`), reads once this
- * node's copy is as new as the request: so a right that was revoked allows neither.
+ * Writes are judged again where they are applied (`store/access-fold.ts`), changes of members and
+ * leader by the leader (`actors/requests/operator-rights.ts`), and reads once this node's copy is
+ * as new as the request: so a right that was revoked allows none of them.
  */
 import {
   type AccessCommand,
@@ -177,22 +178,24 @@ export class GuardedNode extends OpenNode implements NodeHandle {
     return { ...answer, leases: answer.leases.map((lease) => this.#visible(lease)) };
   }
 
-  // What operators do.
+  // What operators do. A request without an account would pass as a node's own.
+  get #operator(): AccountId {
+    return this.account || ANONYMOUS;
+  }
   compactHistory(revision: Revision, timeoutMs: number): Promise<CommandResult> {
-    // The log would take one without an account for a node's own, and let it pass.
-    const compact = () => this.node.compactHistory(revision, timeoutMs, this.account || ANONYMOUS);
+    const compact = () => this.node.compactHistory(revision, timeoutMs, this.#operator);
     return this.#when(operates, timeoutMs, compact);
   }
   takeSnapshot(timeoutMs: number): Promise<SnapshotInfo> {
     return this.#when(operates, timeoutMs, () => this.node.takeSnapshot(timeoutMs));
   }
-  async changeMembers(change: MembershipChange, timeoutMs: number): Promise<ChangeAnswer> {
-    await this.#assertNow(operates, timeoutMs);
-    return this.node.changeMembers(change, timeoutMs);
+  changeMembers(change: MembershipChange, timeoutMs: number): Promise<ChangeAnswer> {
+    const act = () => this.node.changeMembers(change, timeoutMs, this.#operator);
+    return this.#when(operates, timeoutMs, act);
   }
-  async transferLeadership(to: NodeId | null, timeoutMs: number): Promise<NodeId> {
-    await this.#assertNow(operates, timeoutMs);
-    return this.node.transferLeadership(to, timeoutMs);
+  transferLeadership(to: NodeId | null, timeoutMs: number): Promise<NodeId> {
+    const transfer = () => this.node.transferLeadership(to, timeoutMs, this.#operator);
+    return this.#when(operates, timeoutMs, transfer);
   }
   backup(timeoutMs: number): Promise<Backup> {
     return this.#read(seesAll, { timeoutMs }, () => this.node.backup(timeoutMs));
@@ -259,10 +262,9 @@ export class GuardedNode extends OpenNode implements NodeHandle {
 
   /** Judges by a copy that is as new as the call. An old one may not even know of accounts. */
   async #assertNow(isEnough: Judge, timeoutMs: number): Promise<void> {
-    const mayWait = this.refusal(isEnough) === null && !this.leadsOpenCluster;
-    const waitMs = mayWait ? timeoutMs : Math.min(timeoutMs, CATCH_UP_MS);
+    const waitMs = this.refusal(isEnough) === null ? timeoutMs : Math.min(timeoutMs, CATCH_UP_MS);
     const failure = await this.node.catchUp(waitMs).then(() => null, beforeWrite);
-    if (failure !== null && !this.leadsOpenCluster) throw failure;
+    if (failure !== null) throw failure;
     this.#assertAllowed(isEnough);
   }
 

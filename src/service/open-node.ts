@@ -20,11 +20,6 @@ export class OpenNode {
   get stopping(): boolean {
     return this.node.stopping;
   }
-  /** Whether this node leads and knows of no need for accounts. A leader lags behind no other. */
-  protected get leadsOpenCluster(): boolean {
-    const { id, leaderId } = this.vitals();
-    return !this.access.isEnabled && leaderId === id && this.unreadiness() === null;
-  }
   vitals(): NodeVitals {
     return this.node.vitals();
   }

@@ -15,6 +15,7 @@ function changing() {
   let hasQuorum = true;
   const changes = new MemberChanges({
     ...parts,
+    operators: { judge: () => "allowed", accountFor: () => undefined },
     offer: (request) => offered.push(request),
     hasQuorum: () => hasQuorum,
   });

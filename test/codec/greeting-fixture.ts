@@ -16,5 +16,6 @@ export const helloOf = (id: number, differences: Partial<Hello> = {}): Hello => 
   startId: startId(1),
   levelMax: 1,
   etcdUrl: null,
+  judgesOperators: true,
   ...differences,
 });

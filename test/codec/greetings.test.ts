@@ -17,8 +17,9 @@ describe("greetings", () => {
   });
   test("a hello of a version without start ids, levels and etcd's API is read", () => {
     const fields: unknown[] = foreign.unpack(encodeHello(helloOf(1)));
-    const earlier = foreign.pack(fields.slice(0, -3));
-    expect(decodeHello(earlier)).toEqual(helloOf(1, { startId: null, levelMax: 0 }));
+    const earlier = foreign.pack(fields.slice(0, -4));
+    const absent = { startId: null, levelMax: 0, judgesOperators: false };
+    expect(decodeHello(earlier)).toEqual(helloOf(1, absent));
   });
   test("a hello without identity is malformed", () => {
     const fields: unknown[] = foreign.unpack(encodeHello(helloOf(1)));

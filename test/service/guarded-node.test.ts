@@ -61,15 +61,6 @@ test("signs a compaction, so that the log judges it, too", async () => {
   expect(signed).toEqual([ID]);
 });
 
-test("changes no members by rights that may have ended", async () => {
-  const node = new OldNode();
-  const guarded = new GuardedNode(node, ID, () => false);
-  const change = { kind: "remove", id: nodeId(2), force: false } as const;
-  const failure = ["no_leader", "not_applied"];
-  expect(await guarded.changeMembers(change, 100).catch(codeOf)).toEqual(failure);
-  expect(await guarded.transferLeadership(null, 100).catch(codeOf)).toEqual(failure);
-});
-
 test("takes no new secret or right for a wrong one while the node cannot catch up", async () => {
   const access = new AccessService(new OldNode(), { nowMs: () => 0 });
   const login = Buffer.from("ann:secret").toString("base64");

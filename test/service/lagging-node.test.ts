@@ -1,6 +1,7 @@
-/** Callers without an account, at a node whose copy is too old to know that they need one. */
+/** Callers without the right, at a node whose copy is too old to know that. */
 import { drainMicrotasks } from "bun:jsc";
 import { expect, test } from "bun:test";
+import { configurationOf } from "../../src/machines/raft/context";
 import { GuardedNode } from "../../src/service/guarded-node";
 import { simulate } from "../../src/simulation";
 import { ACCESS_LEVEL } from "../../src/store/kv-state";
@@ -29,7 +30,8 @@ function withLaggard({ isEnabled }) {
   const { handle } = follower.running.actor;
   handle.parts.applier.stop();
   propose({ op: "access", basis: 0, access: { isEnabled, lastId: 1, accounts: [administrator] } });
-  return { guarded: new GuardedNode(handle, NOBODY, () => false), leader, lease, settled, sim };
+  const guarded = new GuardedNode(handle, NOBODY, () => false);
+  return { follower, guarded, leader, lease, settled, sim };
 }
 
 test("a lagging node renews no lease for a caller who needs an account", () => {
@@ -45,13 +47,47 @@ test("a lagging node compacts no history for a caller who needs an account", () 
   expect(settled(guarded.compactHistory(2, TIMEOUT_MS))).toMatchObject({ reason: "forbidden" });
 });
 
-test("a lagging node passes on no change of members or leader", () => {
+const LEARNER = { kind: "add", id: 4, peerAddress: "127.0.0.1:9084", stays: true };
+const FORBIDDEN = { code: "forbidden", facts: { outcome: "not_applied" } };
+const learnersAt = (node) => configurationOf(node.running.actor.handle.parts.host.context).learners;
+
+test("the leader refuses changes of members and leader that a lagging node passes on", () => {
   const { guarded, leader, settled, sim } = withLaggard({ isEnabled: true });
-  const change = { kind: "add", id: 4, peerAddress: "127.0.0.1:9084", stays: true };
-  const refusal = { code: "timeout", facts: { outcome: "not_applied", retryable: true } };
-  expect(settled(guarded.changeMembers(change, TIMEOUT_MS))).toMatchObject(refusal);
-  expect(settled(guarded.transferLeadership(null, TIMEOUT_MS))).toMatchObject(refusal);
+  expect(settled(guarded.changeMembers(LEARNER, TIMEOUT_MS))).toMatchObject(FORBIDDEN);
+  expect(settled(guarded.transferLeadership(null, TIMEOUT_MS))).toMatchObject(FORBIDDEN);
   expect(sim.leader().id).toBe(leader.id);
+  expect(learnersAt(leader)).toEqual([]);
+});
+
+test("a lagging node passes on changes of members and leader where no account is needed", () => {
+  const { guarded, leader, settled, sim } = withLaggard({ isEnabled: false });
+  expect(settled(guarded.changeMembers(LEARNER, TIMEOUT_MS))).toMatchObject({ isPending: false });
+  const successor = sim.others(leader)[1].id;
+  expect(settled(guarded.transferLeadership(successor, TIMEOUT_MS))).toBe(successor);
+});
+
+test.each([
+  ["a change of members", (node) => node.changeMembers(LEARNER, TIMEOUT_MS)],
+  ["a transfer", (node) => node.transferLeadership(null, TIMEOUT_MS)],
+])("refuses %s behind a revocation that is appended and not committed yet", (_, ask) => {
+  const { leader, settled, sim } = withLaggard({ isEnabled: true });
+  const { handle } = leader.running.actor;
+  const access = { isEnabled: true, lastId: 1, accounts: [{ ...administrator, cluster: "none" }] };
+  const revocation = { op: "access", idempotencyKey: null, basis: handle.access.index, access };
+  handle.submit(revocation, TIMEOUT_MS, () => {}, 1);
+  expect(settled(ask(new GuardedNode(handle, 1, () => false)))).toMatchObject(FORBIDDEN);
+  expect(sim.leader().id).toBe(leader.id);
+  expect(learnersAt(leader)).toEqual([]);
+});
+
+test("a new leader changes no members before it has applied what earlier leaders wrote", () => {
+  const { follower, guarded, settled, sim } = withLaggard({ isEnabled: true });
+  const { handle } = sim.leader().running.actor;
+  expect(settled(handle.transferLeadership(follower.id, TIMEOUT_MS, 1))).toBe(follower.id);
+  const notYet = { facts: { outcome: "not_applied", retryable: true } };
+  expect(settled(guarded.changeMembers(LEARNER, TIMEOUT_MS))).toMatchObject(notYet);
+  expect(settled(guarded.transferLeadership(null, TIMEOUT_MS))).toMatchObject(notYet);
+  expect(learnersAt(follower)).toEqual([]);
 });
 
 test("a lagging node renews and compacts where no account is needed", () => {

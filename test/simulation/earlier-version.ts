@@ -47,7 +47,7 @@ const withoutLevel = (transport: Transport): Transport => ({
   start: (handlers) =>
     transport.start({
       ...handlers,
-      hello: () => ({ ...handlers.hello(), levelMax: 0, startId: null }),
+      hello: () => ({ ...handlers.hello(), levelMax: 0, startId: null, judgesOperators: false }),
     }),
 });
 

@@ -31,6 +31,7 @@ export const helloOf = (id: number, life = 1): Hello => ({
   startId: startId(life),
   levelMax: 1,
   etcdUrl: null,
+  judgesOperators: true,
 });
 
 /** Whom to dial: a node at its home, unless told where. */

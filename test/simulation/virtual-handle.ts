@@ -4,7 +4,7 @@
  */
 import { drainMicrotasks } from "bun:jsc";
 import { NO_ACCESS } from "../../src/access";
-import type { NodeHandle, NodeVitals } from "../../src/actors/node-handle";
+import type { NodeHandle } from "../../src/actors/node-handle";
 import { RequestError } from "../../src/errors";
 import type { RenewalOptions } from "../../src/lease";
 import type { WaitClock } from "../../src/service/lock-attempt";
@@ -87,8 +87,6 @@ export class VirtualHandle {
         return handle()?.access ?? NO_ACCESS;
       },
       onAccessChanged: (listener) => handle()?.onAccessChanged(listener) ?? (() => {}),
-      unreadiness: () => handle()?.unreadiness() ?? null,
-      vitals: () => handle()?.vitals() ?? ({ id: node.id, leaderId: null } as NodeVitals),
       catchUp: (timeoutMs) => this.#catchUp(timeoutMs),
       transact: async (txn, { account, idempotencyKey, timeoutMs }) => {
         if (!isWriting(txn)) return this.#read(txn, timeoutMs);

@@ -9,7 +9,7 @@ export abstract class LeaderRequests<
   Result,
 > extends RequestQueue<Request, Result> {
   /** How the leader is asked. */
-  protected abstract toPeer(request: Request): PeerRequest;
+  protected abstract toPeer(request: Request, leader: NodeId): PeerRequest;
   /** The result that the leader's answer holds. */
   protected abstract fromPeer(answer: PeerAnswer): Result | undefined;
   /** Whether it does no harm when two leaders carry it out. */
@@ -20,7 +20,8 @@ export abstract class LeaderRequests<
     for (const pending of this.waiting) {
       const timeoutMs = Math.max(1, pending.dueMs - clock.nowMs());
       const end = (answer: PeerAnswer | null) => this.#onAnswer(pending, answer);
-      if (!requests.send(leader, this.toPeer(pending.request), { timeoutMs, end })) break;
+      const request = this.toPeer(pending.request, leader);
+      if (!requests.send(leader, request, { timeoutMs, end })) break;
       this.waiting.delete(pending);
     }
     this.retryLater();

@@ -7,17 +7,19 @@ import {
   timedOut,
 } from "../../errors";
 import type { ChangeRefusal } from "../../machines/raft/types";
-import type { PeerAnswer, PeerRequest } from "../../messages";
-import type { LogIndex, MembershipChange } from "../../types";
+import type { OfOperator, PeerAnswer, PeerRequest } from "../../messages";
+import type { LogIndex, MembershipChange, NodeId } from "../../types";
 import type { ChangeAnswer } from "../node-handle";
 import { LeaderRequests } from "./leader-requests";
+import type { OperatorRights } from "./operator-rights";
 import type { Pending, QueuedRequest, QueueParts } from "./request-queue";
 
-export interface ChangeRequest extends QueuedRequest<ChangeAnswer> {
+export interface ChangeRequest extends QueuedRequest<ChangeAnswer>, OfOperator {
   readonly change: MembershipChange;
 }
 
 export interface MemberChangesOptions extends QueueParts {
+  readonly operators: OperatorRights;
   /** Steps the machine; `onAppended` or `onDeclined` is called before it returns. */
   offer(request: number, change: MembershipChange): void;
   /** Whether the voters that are left could commit anything now. */
@@ -27,6 +29,11 @@ export interface MemberChangesOptions extends QueueParts {
 /** Whether the reason will be gone soon, so that the change may wait for it. */
 const isPassing = ({ code }: ChangeRefusal): boolean =>
   code === "not_leader" || code === "not_ready" || code === "change_under_way";
+
+const ACCOUNTS_UNKNOWN: ChangeRefusal = {
+  code: "not_ready",
+  detail: "the leader has not applied the earlier entries of its log yet",
+};
 
 export class MemberChanges extends LeaderRequests<ChangeRequest, ChangeAnswer> {
   readonly #options: MemberChangesOptions;
@@ -56,16 +63,7 @@ export class MemberChanges extends LeaderRequests<ChangeRequest, ChangeAnswer> {
 
   onDeclined(request: number, refusal: ChangeRefusal): void {
     const pending = this.#take(request);
-    if (pending === undefined) return;
-    this.#refusals.set(pending, refusal);
-    // Of two operators the second is told; changes that the leader makes by itself are waited out.
-    const isRival = refusal.code === "change_under_way" && this.#appended.size > 0;
-    if (!isPassing(refusal) || isRival) {
-      this.settle(pending, errorOf(refusal));
-      return;
-    }
-    this.tryAgain(pending);
-    if (refusal.code === "not_leader") this.returnForwarded("this node does not lead now");
+    if (pending !== undefined) this.#decline(pending, refusal);
   }
 
   onCommitted(commitIndex: LogIndex): void {
@@ -81,8 +79,9 @@ export class MemberChanges extends LeaderRequests<ChangeRequest, ChangeAnswer> {
     for (const pending of this.#appended.values()) this.settle(pending, end);
   }
 
-  protected toPeer({ change }: ChangeRequest): PeerRequest {
-    return { type: "changeMembers", change };
+  protected toPeer({ account, change }: ChangeRequest, leader: NodeId): PeerRequest {
+    const { operators } = this.#options;
+    return { type: "changeMembers", change, account: operators.accountFor(leader, account) };
   }
   protected fromPeer(answer: PeerAnswer): ChangeAnswer | undefined {
     if (answer.type !== "membersChanged") return undefined;
@@ -95,9 +94,10 @@ export class MemberChanges extends LeaderRequests<ChangeRequest, ChangeAnswer> {
 
   protected runHere(): void {
     for (const pending of this.takeAll()) {
-      const request = ++this.#lastRequest;
-      this.#offered.set(request, pending);
-      this.#options.offer(request, pending.request.change);
+      const verdict = this.#options.operators.judge(pending.request.account);
+      if (verdict === "allowed") this.#offer(pending);
+      else if (verdict === "not yet") this.#decline(pending, ACCOUNTS_UNKNOWN);
+      else this.settle(pending, verdict);
     }
   }
 
@@ -115,6 +115,24 @@ export class MemberChanges extends LeaderRequests<ChangeRequest, ChangeAnswer> {
     for (const [index, appended] of this.#appended) {
       if (appended === pending) this.#appended.delete(index);
     }
+  }
+
+  #offer(pending: Pending<ChangeRequest>): void {
+    const request = ++this.#lastRequest;
+    this.#offered.set(request, pending);
+    this.#options.offer(request, pending.request.change);
+  }
+
+  #decline(pending: Pending<ChangeRequest>, refusal: ChangeRefusal): void {
+    this.#refusals.set(pending, refusal);
+    // Of two operators the second is told; changes that the leader makes by itself are waited out.
+    const isRival = refusal.code === "change_under_way" && this.#appended.size > 0;
+    if (!isPassing(refusal) || isRival) {
+      this.settle(pending, errorOf(refusal));
+      return;
+    }
+    this.tryAgain(pending);
+    if (refusal.code === "not_leader") this.returnForwarded("this node does not lead now");
   }
 
   #take(request: number): Pending<ChangeRequest> | undefined {

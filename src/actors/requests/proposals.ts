@@ -1,4 +1,5 @@
 /** Writes: a command waits here until the leader has committed it and this node has its result. */
+import { decodeCommandInPlace } from "../../codec/commands";
 import { noLeader, outcomeUnknown, type RequestError, shuttingDown, timedOut } from "../../errors";
 import type { PeerAnswer, PeerRequest } from "../../messages";
 import type { CommandResult, LogIndex, Term } from "../../types";
@@ -58,6 +59,13 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   /** Whether one more may come now, without overtaking those who wait for room. */
   get admitsWrites(): boolean {
     return this.free > 0 && this.#admission.length === 0;
+  }
+
+  /** Whether a change of accounts is among the commands that were appended and not applied yet. */
+  get isChangingAccess(): boolean {
+    return this.#appended
+      .values()
+      .some(({ write }) => decodeCommandInPlace(write.request.command).op === "access");
   }
 
   /** Calls `admit` once there is room, or with the reason why there was none in time. */

@@ -1,19 +1,21 @@
 /** Transfers of leadership that an operator asked for. */
 import { membershipConflict, notFound, type RequestError, timedOut } from "../../errors";
-import type { PeerAnswer, PeerRequest } from "../../messages";
+import type { OfOperator, PeerAnswer, PeerRequest } from "../../messages";
 import type { Configuration, NodeId } from "../../types";
 import { membersOf } from "../../types";
 import type { Standing } from "../raft-host";
 import { LeaderRequests } from "./leader-requests";
+import type { OperatorRights } from "./operator-rights";
 import type { Pending, QueuedRequest, QueueParts } from "./request-queue";
 
-export interface TransferRequest extends QueuedRequest<NodeId> {
+export interface TransferRequest extends QueuedRequest<NodeId>, OfOperator {
   /** null for the best voter there is. */
   readonly to: NodeId | null;
 }
 
 export interface TransfersOptions extends QueueParts {
   readonly id: NodeId;
+  readonly operators: OperatorRights;
   configuration(): Configuration;
   /** Steps the machine; false when it found no voter to hand over to. */
   begin(to: NodeId | null): boolean;
@@ -49,8 +51,8 @@ export class Transfers extends LeaderRequests<TransferRequest, NodeId> {
     this.flushSoon();
   }
 
-  protected toPeer({ to }: TransferRequest): PeerRequest {
-    return { type: "transfer", to };
+  protected toPeer({ account, to }: TransferRequest, leader: NodeId): PeerRequest {
+    return { type: "transfer", to, account: this.#options.operators.accountFor(leader, account) };
   }
   protected fromPeer(answer: PeerAnswer): NodeId | undefined {
     return answer.type === "transferred" ? answer.leaderId : undefined;
@@ -61,7 +63,12 @@ export class Transfers extends LeaderRequests<TransferRequest, NodeId> {
   }
 
   protected runHere(): void {
-    for (const pending of this.takeAll()) this.#begin(pending);
+    for (const pending of this.takeAll()) {
+      const verdict = this.#options.operators.judge(pending.request.account);
+      if (verdict === "allowed") this.#begin(pending);
+      else if (verdict === "not yet") this.tryAgain(pending);
+      else this.settle(pending, verdict);
+    }
   }
 
   protected override forward(leader: NodeId): void {

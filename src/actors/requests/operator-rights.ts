@@ -1,0 +1,47 @@
+/**
+ * The leader's check of changes of members and leader. They are no commands, so the log cannot
+ * judge them where they are applied: a configuration counts as soon as it is appended (Thesis
+ * §4.1). The leader judges them before, by the accounts as they are at the end of its log.
+ */
+import { hasClusterRight } from "../../access";
+import { forbidden, type RequestError } from "../../errors";
+import { termAt } from "../../machines/log-shape";
+import type { KvProjection } from "../../store/kv-projection";
+import type { AccountId, NodeId } from "../../types";
+import type { ClusterView } from "../cluster-view";
+import type { RaftHost } from "../raft-host";
+import type { Proposals } from "./proposals";
+
+/** "not yet": the log may hold accounts that this node has not applied. */
+export type Verdict = "allowed" | "not yet" | RequestError;
+
+interface Parts {
+  readonly host: Pick<RaftHost, "context">;
+  readonly proposals: Pick<Proposals, "isChangingAccess">;
+  readonly view: Pick<ClusterView, "judgesOperators">;
+}
+
+export class OperatorRights {
+  constructor(
+    private readonly projection: Pick<KvProjection, "access" | "appliedIndex">,
+    private readonly parts: Parts,
+  ) {}
+
+  /** Called on the leader, in the turn in which it acts. A node's own request has no `account`. */
+  judge(account: AccountId | undefined): Verdict {
+    if (account === undefined) return "allowed";
+    const { access, appliedIndex } = this.projection;
+    const { currentTerm, log } = this.parts.host.context;
+    // Behind an entry of its own term, a leader's log has only what it was offered itself.
+    const knowsItsLog = termAt(log, appliedIndex) === currentTerm;
+    if (!knowsItsLog || this.parts.proposals.isChangingAccess) return "not yet";
+    if (!access.isEnabled) return "allowed";
+    const rights = access.get(account);
+    return rights && hasClusterRight(rights, "operate") ? "allowed" : forbidden();
+  }
+
+  /** The account to name to `leader`: none to an earlier version, which could not read it. */
+  accountFor(leader: NodeId, account: AccountId | undefined): AccountId | undefined {
+    return this.parts.view.judgesOperators(leader) ? account : undefined;
+  }
+}
