@@ -68,6 +68,28 @@ export function ownFirst(text: string, path: string, key: KeyObject): string {
   return [own, ...all.filter((one) => one !== own)].join("\n");
 }
 
+/** Whether `chain` leads from its first certificate to one of `authorities`, by the signatures. */
+export function isIssuedBy(authorities: string, chain: string): boolean {
+  const all = (text: string) =>
+    (text.match(CERTIFICATES) ?? []).map((one) => new X509Certificate(one));
+  const trusted = all(authorities);
+  const [own, ...others] = all(chain);
+  const leadsThere = (last: X509Certificate, rest: readonly X509Certificate[]): boolean => {
+    const hasSigned = (issuer: X509Certificate) =>
+      last.checkIssued(issuer) && last.verify(issuer.publicKey);
+    if (trusted.some(hasSigned)) return true;
+    const next = rest.find(hasSigned);
+    return (
+      next !== undefined &&
+      leadsThere(
+        next,
+        rest.filter((one) => one !== next),
+      )
+    );
+  };
+  return own !== undefined && leadsThere(own, others);
+}
+
 function parsed<Parsed>(
   parse: () => Parsed,
   otherwise: (error: NodeJS.ErrnoException) => string,

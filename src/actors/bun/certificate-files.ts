@@ -10,7 +10,7 @@ import {
   portOf,
 } from "../../certificates";
 import { StartupError } from "../../errors";
-import { certificateIn, ownFirst, privateKeyIn, readPem } from "../../pem";
+import { certificateIn, isIssuedBy, ownFirst, privateKeyIn, readPem } from "../../pem";
 import type { NodeId } from "../../types";
 import type { Logger } from "../logger";
 import { withOwnFiles } from "./open-files";
@@ -60,6 +60,10 @@ export const COMPARE_MS = 3_000;
 const WARN_AGAIN_MS = 24 * 3_600_000;
 /** Certificate and key are written one after the other: only what stays wrong is told. */
 const FLAW_TIMES_MIN = 2;
+
+/** Extended key usages. Source: RFC 5280, section 4.2.1.12. */
+const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
+const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
 
 export class CertificateFiles implements CertificateTerm {
   readonly use: CertificateUse;
@@ -148,12 +152,18 @@ export class CertificateFiles implements CertificateTerm {
   }
 
   /** Why others would not accept a certificate that is whole; null where they may. */
-  #flawOf({ cert }: Credentials, nowMs: number): string | null {
+  #flawOf({ ca = "", cert }: Credentials, nowMs: number): string | null {
     const { node, paths } = this.options;
     const certificate = certificateIn(cert, paths.cert);
     if (Date.parse(certificate.validTo) <= nowMs) return "it has expired";
     if (Date.parse(certificate.validFrom) > nowMs) return "it is not valid yet: compare the clocks";
-    const nodes = node === undefined ? [] : nodesNamedIn(certificate);
+    // A certificate that names no usages has them all.
+    const isFor = (usage: string) => certificate.keyUsage?.includes(usage) ?? true;
+    if (!isFor(SERVER_AUTH)) return "it is for another use: it needs serverAuth";
+    if (node === undefined) return null;
+    if (!isFor(CLIENT_AUTH)) return "it is for another use: a node's needs clientAuth, too";
+    if (!isIssuedBy(ca, cert)) return `it is of an authority that ${paths.ca} does not have`;
+    const nodes = nodesNamedIn(certificate);
     const isForeign = nodes.length > 0 && !nodes.includes(`node-${node}`);
     return isForeign ? `it is that of ${nodes[0]}` : null;
   }

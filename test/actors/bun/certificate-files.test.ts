@@ -68,6 +68,9 @@ describe("certificate files", () => {
     ["an expired certificate", credentialsOf({ notAfter: PAST }), "it has expired"],
     ["one from tomorrow on", credentialsOf({ notBefore: TOMORROW }), "it is not valid yet"],
     ["that of another node", credentialsOf({ name: "node-2" }), "it is that of node-2"],
+    ["one of another authority", credentialsOf({ authority: theirs }), "it is of an authority"],
+    ["another authority alone", { ca: theirs.certificate }, "it is of an authority"],
+    ["a client's", credentialsOf({ isServer: false }), "it is for another use"],
     ["a damaged second authority", { ca: ours.certificate + half }, "the certificate in"],
   ];
   test.each(wrong)("with %s are told of once, and the old one stays", (_, changed, reason) => {
