@@ -15,6 +15,9 @@ export const parseEndpoints = (text: string): readonly string[] =>
   endpointsIn(text, (detail) => new UsageError(`BALSA_ENDPOINTS: ${detail}`));
 
 function endpointsIn(text: string, refusal: (detail: string) => Error): readonly string[] {
+  // Not through `refusal`, because Commander repeats the argument.
+  if (text.includes("@"))
+    throw new UsageError("an endpoint has no name or password: put them into BALSA_TOKEN");
   return text.split(",").map((part) => {
     if (parseEndpoint(part) === null) throw refusal(`${JSON.stringify(part)} is not host:port`);
     return part;

@@ -30,6 +30,9 @@ export class Endpoints {
     if (typeof texts !== "object") throw new TypeError("endpoints must be a list of texts");
     const parsed = texts.map((text) => {
       const endpoint = typeof text === "string" ? parseEndpoint(text, scheme) : null;
+      if (endpoint === null && String(text).includes("@")) {
+        throw new TypeError("an endpoint has no name or password: put them into the option token");
+      }
       if (endpoint === null) {
         throw new TypeError(`${JSON.stringify(text)} is not an endpoint such as 127.0.0.1:8081`);
       }

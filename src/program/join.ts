@@ -76,12 +76,13 @@ async function joinThrough(address: Address, options: JoinOptions): Promise<Join
 /** The code of a failed connection says it best; all else has a message. */
 function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  return "code" in error && typeof error.code === "string" ? error.code : error.message;
+  const code = "code" in error && typeof error.code === "string" ? error.code : error.message;
+  return code === "ECONNRESET" ? `${code}; if it speaks TLS, this node needs certificates` : code;
 }
 
 const addIt = (address: Address, id: NodeId): string =>
-  `node ${id} is not a member yet, add it: POST http://${address}/v1/cluster/members ` +
-  `{"id":${id},"peer_address":"host:port of its peer port"}`;
+  `node ${id} is not a member yet, add it: POST /v1/cluster/members ` +
+  `{"id":${id},"peer_address":"host:port of its peer port"} at ${address}`;
 
 function joinInfoIn(view: MembersView, id: NodeId): JoinInfo | null {
   if (view.committed && view.removed.includes(id)) {

@@ -46,3 +46,22 @@ test("settings that have no effect are told where the account is refused, too", 
   const { err } = await typist.type(["get", "k", "--endpoints", A], { ignoredSettings });
   expect(err).toBe("balsa: it is unauthenticated, in BALSA_TOKEN\nbalsa: warning: .env has a $");
 });
+
+test("prints nothing that a script could take for a token where none was made", async () => {
+  const typist = new Typist();
+  await typist.type(["auth", "add", "root", "--cluster", "administer"]);
+  const { code, err, out } = await typist.type(["auth", "enable"]);
+  expect([code, out]).toEqual([0, ""]);
+  expect(err).toContain("no token was made");
+});
+
+test("repeats no password that stands in an endpoint", async () => {
+  const endpoint = "https://ann:secret@127.0.0.1:8081";
+  const byFlag = await new Typist().type(["get", "k", "--endpoints", endpoint]);
+  const environment = { BALSA_ENDPOINTS: endpoint };
+  for (const { code, err } of [byFlag, await new Typist().type(["get", "k"], { environment })]) {
+    expect(code).toBe(2);
+    expect(err).toContain("BALSA_TOKEN");
+    expect(err).not.toContain("secret");
+  }
+});

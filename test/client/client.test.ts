@@ -264,20 +264,11 @@ describe("what a client is told", () => {
     ).toEqual(["http://127.0.0.1:8081", "https://kv.example", "http://[::1]"]);
   });
   test("what is not an endpoint is refused at once", () => {
-    const wrong = [
-      "",
-      "http://",
-      "a b",
-      "ftp://a",
-      "a:b:c",
-      "host:1/path",
-      "u:p@h:1",
-      "h:1?x",
-      "h#",
-    ];
+    const wrong = ["", "http://", "a b", "ftp://a", "a:b:c", "host:1/path", "h:1?x", "h#"];
     for (const endpoint of wrong) {
       expect(() => endpointsOf(endpoint)).toThrow(`${JSON.stringify(endpoint)} is not an endpoint`);
     }
+    expect(() => endpointsOf("u:secret@h:1")).toThrow(/^an endpoint has no name or password: /);
     expect(() => endpointsOf()).toThrow("at least one endpoint");
     // What a program without types has from its environment.
     const given = (endpoints: never) => () => createClient({ endpoints });

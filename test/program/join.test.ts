@@ -95,7 +95,7 @@ describe("a node that is being added", () => {
     expect(lines).toEqual([
       unanswered,
       "warn waiting to join: node 4 is not a member yet, add it: POST " +
-        'http://h:8081/v1/cluster/members {"id":4,"peer_address":"host:port of its peer port"}',
+        '/v1/cluster/members {"id":4,"peer_address":"host:port of its peer port"} at h:8081',
       unanswered,
     ]);
   });

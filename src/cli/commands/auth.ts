@@ -29,9 +29,10 @@ export function addAuth(program: CommandUnknownOpts, run: Run): void {
       run(async (context) => {
         const { client, signal } = context;
         const answer = await client.accounts.enable(name, { signal });
-        return say(context, answer, () =>
-          answer.administrator === null ? "enabled\n" : tokenOf(answer.administrator),
-        );
+        const { administrator } = answer;
+        // Not on standard output, which scripts take for the token.
+        if (administrator === null && !context.isJson) context.terminal.tell(NO_NEW_TOKEN);
+        return say(context, answer, () => (administrator === null ? "" : tokenOf(administrator)));
       }),
     );
   auth
@@ -130,6 +131,8 @@ async function readPassword(terminal: Terminal, name: string): Promise<string> {
   const read = readText(await terminal.readInput(), "the password is not well-formed UTF-8");
   return read.replace(/^\uFEFF|\r?\n$/g, "");
 }
+
+const NO_NEW_TOKEN = "balsa: enabled; there is an administrator already, so no token was made";
 
 /** Alone, so that a script can take it as it is. */
 const tokenOf = ({ token }: MadeAccount): string => `${token}\n`;
