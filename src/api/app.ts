@@ -2,9 +2,9 @@
 import { Elysia } from "elysia";
 import type { NodeHandle } from "../actors/node-handle";
 import { endIfAssertionFailed } from "../assert";
-import { type RequestError, shuttingDown } from "../errors";
+import { notEnabled, type RequestError, shuttingDown } from "../errors";
 import type { Observatory } from "../observe/observatory";
-import type { AccessService } from "../service/access";
+import type { AccessService, Caller } from "../service/access";
 import { type Address, NOBODY } from "../types";
 import { type CertificateName, credentialsOf, isOpen } from "./callers";
 import { HttpMetrics } from "./http-metrics";
@@ -63,6 +63,17 @@ interface RequestContext {
 }
 
 /**
+ * Whether a request did nothing, for want of an account. The log calls that `forbidden` where the
+ * node did not know that its caller needs one.
+ */
+const wantsAccount = ({ code, facts }: RequestError, caller: Caller): boolean =>
+  facts.outcome !== "unknown" &&
+  (code === "unauthenticated" || (code === "forbidden" && caller === NOBODY));
+
+/** A body can be read only once, so the client has to send it again. */
+const ADMITTED_LATE = "this node has only just learnt of the accounts; send the request again";
+
+/**
  * The API of `node`. Hooks are synchronous, because an asynchronous one delays every request.
  * Destructure the context in the parameter list of hooks and handlers: Elysia reads their source to
  * see what to prepare, and prepares everything for a context that is passed on whole.
@@ -114,18 +125,23 @@ export function createApi(node: NodeHandle, options: ApiOptions) {
         finish({ method: request.method, route, startedAtMs, origin }, responseValue);
       }
     })
-    .onError(async ({ code, error, request, route, startedAtMs, origin }) => {
+    .onError(async ({ caller, code, error, request, route, set, startedAtMs, origin }) => {
+      // Elysia would put 500 in place of the 200 of a request that is handled again.
+      set.status = 200;
       const failed = { method: request.method, route, startedAtMs, origin };
       let refused = requestErrorIn(error);
-      if (refused?.code === "unauthenticated") {
+      if (refused !== null && wantsAccount(refused, caller)) {
         // A token may be newer than this node's copy, and a password takes a while.
-        const admitted = access.admit(credentialsIn(request));
+        const credentials = credentialsIn(request);
+        const admitted =
+          refused.code === "forbidden" ? access.admitAgain(credentials) : access.admit(credentials);
         const refusal: unknown = await admitted.then(
           () => null,
           (reason) => reason,
         );
-        if (refusal === null) return served.handle(request);
-        refused = requestErrorIn(refusal) ?? refused;
+        if (refusal === null && !request.bodyUsed) return served.handle(request);
+        refused =
+          refusal === null ? notEnabled(ADMITTED_LATE) : (requestErrorIn(refusal) ?? refused);
       }
       if (code === "NOT_FOUND") {
         const found = withFullUrl(request) ?? unrouted.withKeyEscaped(request);
@@ -151,7 +167,7 @@ export function createApi(node: NodeHandle, options: ApiOptions) {
     .use(storageRoutes(access, replies))
     .use(inspectionRoutes(observatory, access, replies))
     .use(dashboardRoutes(addresses, replies))
-    .use(healthRoutes(node, metrics, replies));
+    .use(healthRoutes(node, { access, metrics, replies }));
   const described = app.use(openApiRoutes(app, replies));
   unrouted.learn(described.routes);
   return described;

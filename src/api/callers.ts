@@ -14,10 +14,13 @@ export const isOpen = ({ method, url }: Request): boolean =>
 export type CertificateName = (request: Request) => string | null;
 
 /** Source: RFC 6750 for tokens, RFC 7617 for names with passwords. */
+const AUTHORIZATION = /^(?:bearer|basic) +(\S+)$/i;
+
+/** What a request shows of who sends it. */
 export function credentialsOf(request: Request, certificateName?: CertificateName): Credentials {
   const sent = request.headers.get("authorization");
-  const [, token = null] = /^(?:bearer|basic) +(\S+)$/i.exec(sent ?? "") ?? [];
+  const token = sent === null ? undefined : AUTHORIZATION.exec(sent)?.[1];
   // A token counts more, and to find a connection's certificate takes a while.
-  if (token !== null) return { token };
+  if (token !== undefined) return { token };
   return { certificate: certificateName?.(request), isUnreadable: sent !== null };
 }

@@ -29,8 +29,10 @@ export function authCalls(access: AccessService): Calls {
       name,
       password,
     }: Message<"AuthenticateRequest">) => {
+      // A client that is told this sends no token from then on, so an old copy must not say it.
+      if (!node.access.isEnabled) await asEtcd(access.catchUp());
       if (!node.access.isEnabled) throw etcdError("authNotEnabled");
-      // A node remembers the latest logins, wrong ones too, and a message may have megabytes.
+      // A login is kept while it waits to be compared, and a message may have megabytes.
       if (name.length + password.length > LOGIN_LENGTH_MAX) throw etcdError("wrongPassword");
       const token = loginOf({ name, password });
       await asEtcd(access.admit({ token }), { unauthenticated: "wrongPassword" });

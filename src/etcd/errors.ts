@@ -39,6 +39,7 @@ const ERRORS = {
   forbidden: [STATUS.PERMISSION_DENIED, "permission denied"],
   authNotEnabled: [STATUS.FAILED_PRECONDITION, "authentication is not enabled"],
   managedElsewhere: [STATUS.UNIMPLEMENTED, "accounts are managed by balsa auth"],
+  accountsLearnt: [STATUS.UNAVAILABLE, "accounts are needed now; call again"],
   noSnapshot: [STATUS.UNIMPLEMENTED, "no snapshot in etcd's format; use balsa backup"],
 } as const;
 export type EtcdErrorName = keyof typeof ERRORS;
@@ -47,6 +48,11 @@ export function etcdError(name: EtcdErrorName): EtcdError {
   const [code, text] = ERRORS[name];
   return new EtcdError(code, `etcdserver: ${text}`);
 }
+
+/** Whether a call was refused for want of an account or a right. */
+export const isDenial = (error: unknown): boolean =>
+  error instanceof EtcdError &&
+  (error.code === STATUS.UNAUTHENTICATED || error.code === STATUS.PERMISSION_DENIED);
 
 const NAMES: Partial<Record<RequestError["code"], EtcdErrorName>> = {
   compacted: "compacted",

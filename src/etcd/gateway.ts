@@ -5,9 +5,10 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { endIfAssertionFailed } from "../assert";
 import type { AccessService } from "../service/access";
+import { seesTotals } from "../service/judges";
 import { NOBODY } from "../types";
 import { type CallContext, type Calls, EtcdError, STATUS } from "./calls";
-import { asEtcd } from "./errors";
+import { asEtcd, etcdErrorOf } from "./errors";
 import { answerProbe, METRICS_PATH } from "./probes";
 import { fromJson, type JsonObject, toJson } from "./protocol/json";
 import { MalformedMessage } from "./protocol/messages";
@@ -68,7 +69,9 @@ export class Gateway {
   async #probe(url: URL, { headers }: Request): Promise<Response | null> {
     if (url.pathname === METRICS_PATH) {
       const credentials = credentialsIn({ metadata: new Map(headers), certificateName: null });
-      await asEtcd(this.access.admit(credentials));
+      const caller = await asEtcd(this.access.admit(credentials));
+      const refusal = this.access.of(caller).node.refusal(seesTotals);
+      if (refusal !== null) throw etcdErrorOf(refusal);
     }
     return answerProbe(this.access.of(NOBODY).node, url);
   }

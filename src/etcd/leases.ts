@@ -1,5 +1,6 @@
 /** Leases: keys that end unless somebody renews them. */
 import { LEASE_TTL_MS_MAX, LIST_ITEMS_MAX } from "../request-limits";
+import type { Services } from "../service/access";
 import type { LeaseService } from "../service/leases";
 import { NO_LEASE } from "../types";
 import { type CallContext, type Calls, timeLeftMs } from "./calls";
@@ -8,12 +9,22 @@ import { bytesOf, type Headers, idOfLease, leaseOf } from "./mapping";
 import { MessageQueue } from "./message-stream";
 import type { Draft, Message } from "./protocol/messages";
 
-export const leaseCalls = (leases: LeaseService, headers: Headers) => {
+export const leaseCalls = (
+  { leases, node }: Pick<Services, "leases" | "node">,
+  headers: Headers,
+) => {
   const calls = new LeaseCalls(leases, headers);
   return {
     "/etcdserverpb.Lease/LeaseGrant": (request, context) => calls.grant(request, context),
     "/etcdserverpb.Lease/LeaseRevoke": (request, context) => calls.revoke(request, context),
-    "/etcdserverpb.Lease/LeaseKeepAlive": (requests, context) => calls.renewAll(requests, context),
+    "/etcdserverpb.Lease/LeaseKeepAlive": async function* (requests, context) {
+      const stopLooking = node.whileKnown(() => context.abort(etcdError("invalidToken")));
+      try {
+        yield* calls.renewAll(requests, context);
+      } finally {
+        stopLooking();
+      }
+    },
     "/etcdserverpb.Lease/LeaseTimeToLive": (request, context) => calls.timeToLive(request, context),
     "/etcdserverpb.Lease/LeaseLeases": (_, context) => calls.list(context),
   } satisfies Calls;

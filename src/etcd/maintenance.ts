@@ -1,9 +1,11 @@
 /** What operators ask of a node. */
 import type { NodeHandle } from "../actors/node-handle";
 import { crc32 } from "../crc32";
+import type { GuardedNode } from "../service/guarded-node";
+import { seesTotals } from "../service/judges";
 import { nodeId } from "../types";
 import { type CallContext, type Calls, timeLeftMs } from "./calls";
-import { asEtcd, etcdError } from "./errors";
+import { asEtcd, etcdError, etcdErrorOf } from "./errors";
 import { type Headers, toEtcd } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
 
@@ -19,7 +21,7 @@ export function databaseBytesOf(node: NodeHandle): number {
   return liveBytes + historyBytes;
 }
 
-export const maintenanceCalls = (node: NodeHandle, headers: Headers) => {
+export const maintenanceCalls = (node: GuardedNode, headers: Headers) => {
   const calls = new MaintenanceCalls(node, headers);
   return {
     "/etcdserverpb.Maintenance/Status": () => calls.status(),
@@ -38,11 +40,13 @@ export const maintenanceCalls = (node: NodeHandle, headers: Headers) => {
 
 class MaintenanceCalls {
   constructor(
-    private readonly node: NodeHandle,
+    private readonly node: GuardedNode,
     private readonly headers: Headers,
   ) {}
 
   async status(): Promise<Draft<"StatusResponse">> {
+    const refusal = this.node.refusal(seesTotals);
+    if (refusal !== null) throw etcdErrorOf(refusal);
     const { id, leaderId, term } = this.node.vitals();
     const { nodes } = await this.node.status(OWN_STATUS_MS);
     const own = nodes.find((one) => one.id === id);

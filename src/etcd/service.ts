@@ -1,13 +1,13 @@
 /** etcd's API on a node: what answers each call, as far as its caller has the rights. */
 import type { NodeHandle } from "../actors/node-handle";
 import { TXN_BYTES_MAX } from "../request-limits";
-import type { AccessService, Credentials, Services } from "../service/access";
+import type { AccessService, Caller, Credentials, Services } from "../service/access";
 import { KeyService } from "../service/keys";
 import { NOBODY } from "../types";
 import { authCalls } from "./auth";
 import type { CallContext, Calls, Streaming, Unary } from "./calls";
 import { clusterCalls } from "./cluster";
-import { asEtcd, etcdError } from "./errors";
+import { asEtcd, etcdError, isDenial } from "./errors";
 import { keyCalls } from "./kv";
 import { leaseCalls } from "./leases";
 import { lockCalls } from "./locks";
@@ -30,27 +30,43 @@ export function etcdCalls(access: AccessService): Calls {
     known.set(services, calls);
     return calls;
   };
-  const callsFor = async (context: CallContext): Promise<Calls> => {
-    const credentials = credentialsIn(context);
-    const refused = { unauthenticated: credentials.token ? "invalidToken" : "noUser" } as const;
-    return callsOn(access.of(await asEtcd(access.admit(credentials), refused)));
-  };
+  const admit = (credentials: Credentials): Promise<Caller> =>
+    asEtcd(access.admit(credentials), {
+      unauthenticated: credentials.token ? "invalidToken" : "noUser",
+    });
   const unary =
     (path: MethodPath): Unary<unknown, object> =>
     (request, context) => {
       if (demandsLeader(context) && !hasLeader(node)) return Promise.reject(etcdError("noLeader"));
-      const answer = (calls: Calls) => (calls[path] as Unary<unknown, object>)(request, context);
-      // Without accounts it doesn't matter who calls.
-      return access.hasAccounts
-        ? callsFor(context).then(answer)
-        : answer(callsOn(access.of(NOBODY)));
+      const answerAs = (caller: Caller) =>
+        (callsOn(access.of(caller))[path] as Unary<unknown, object>)(request, context);
+      const credentials = credentialsIn(context);
+      if (!isShown(credentials)) {
+        return access.hasAccounts ? admit(credentials).then(answerAs) : answerAs(NOBODY);
+      }
+      // This copy may be too old to know that accounts are needed, as after a start.
+      const answerAgain = async (error: unknown) => {
+        if (!isDenial(error)) throw error;
+        return answerAs(await asEtcd(access.admitAgain(credentials)));
+      };
+      return admit(credentials).then((caller) =>
+        caller === NOBODY ? answerAs(caller).catch(answerAgain) : answerAs(caller),
+      );
     };
   const streaming = (path: MethodPath): Streaming<unknown, object> =>
     async function* (requests, context) {
       const check = demandsLeader(context) ? abortWithoutLeader(node, context) : undefined;
+      let stopLooking = () => {};
       try {
-        yield* ((await callsFor(context))[path] as Streaming<unknown, object>)(requests, context);
+        const credentials = credentialsIn(context);
+        const caller = await admit(credentials);
+        // Once this node learns that accounts are needed, the client begins again as its own.
+        if (caller === NOBODY && isShown(credentials)) {
+          stopLooking = node.whileKnown(() => context.abort(etcdError("accountsLearnt")));
+        }
+        yield* (callsOn(access.of(caller))[path] as Streaming<unknown, object>)(requests, context);
       } finally {
+        stopLooking();
         clearInterval(check);
       }
     };
@@ -61,6 +77,7 @@ export function etcdCalls(access: AccessService): Calls {
   return { ...Object.fromEntries(calls), ...authCalls(access), ...healthCalls };
 }
 
+const isShown = ({ certificate, token }: Credentials): boolean => Boolean(token || certificate);
 const demandsLeader = ({ metadata }: CallContext): boolean => metadata.get("hasleader") === "true";
 const hasLeader = (node: NodeHandle): boolean => node.vitals().leaderId !== null;
 
@@ -101,7 +118,7 @@ function callsAs({ leases, locks, members, node, watches }: Services): Calls {
   const kv = keyCalls(keys, headers);
   return {
     ...kv,
-    ...leaseCalls(leases, headers),
+    ...leaseCalls({ leases, node }, headers),
     ...lockCalls({ headers, kv, locks }),
     ...clusterCalls({ node, keys, headers, members }),
     ...maintenanceCalls(node, headers),

@@ -2,6 +2,7 @@
 import { type Account, NO_ACCESS } from "../access";
 import type { NodeHandle } from "../actors/node-handle";
 import { beforeWrite, unauthenticated } from "../errors";
+import { ACCOUNTS_MAX } from "../request-limits";
 import { type AccountId, NOBODY } from "../types";
 import { Accounts } from "./accounts";
 import { type Audit, AuditedNode } from "./audited-node";
@@ -47,8 +48,8 @@ export class Services {
   }
 }
 
-/** Passwords that were verified lately, so that one is not hashed for each request. */
-const LOGINS_KEPT = 1_000;
+/** Room for the secrets of all accounts, and as many of accounts that are gone. */
+const VERIFIED_MAX = 2 * ACCOUNTS_MAX;
 const CATCH_UP_MS = 1000;
 const UNREADABLE = "Authorization must be Bearer with a token, or Basic with name and password";
 const NOT_VALID = "this token or password is not valid, or no more: sign in with another";
@@ -67,10 +68,13 @@ export class AccessService {
   readonly #nowMs: () => number;
   readonly #wallMs: () => number;
   readonly #services = new Map<Caller, Services>();
-  /** By the hash of a login's text. */
-  readonly #logins = new Map<string, AccountId>();
-  /** Of tokens that were sent lately. */
-  readonly #hashes = new Map<string, string>();
+  /**
+   * Tokens and logins that were right, so that none is hashed for each request. An entry cannot
+   * outlive its secret, because an account with another secret has another number.
+   */
+  readonly #verified = new Map<string, AccountId>();
+  /** Hashes of logins that were wrong, with their account. They pass while none is needed. */
+  readonly #wrong = new Map<string, AccountId>();
   readonly #signingIn = new Map<string, Promise<void>>();
   /** The accounts that `#services` are of. */
   #known = NO_ACCESS;
@@ -106,8 +110,8 @@ export class AccessService {
     if (!this.hasAccounts) return NOBODY;
     const account = this.#accountOf(credentials);
     if (account !== undefined && !this.#isExpired(account)) return account.id;
-    // Accounts can be handed out before anybody needs one.
-    if (!access.isEnabled) return NOBODY;
+    // Accounts can be handed out before anybody needs one, and must be recognised by then.
+    if (!access.isEnabled && !this.#isUnchecked(credentials.token)) return NOBODY;
     if (credentials.isUnreadable) throw unauthenticated(UNREADABLE);
     throw unauthenticated(credentials.token ? NOT_VALID : undefined);
   }
@@ -123,55 +127,80 @@ export class AccessService {
       const { certificate, token } = credentials;
       if (!token && !certificate) throw error;
     }
-    // What this node does not know yet may have been made at another.
-    const failure = await this.#node.catchUp(CATCH_UP_MS).then(() => null, beforeWrite);
+    return this.admitAgain(credentials);
+  }
+
+  /**
+   * The same by the accounts as they are now. Also for a request that was taken as `NOBODY`'s and
+   * then refused: this copy was too old to know of accounts, as after a start.
+   */
+  async admitAgain(credentials: Credentials): Promise<Caller> {
+    const failure: unknown = await this.catchUp().catch((error) => error);
     try {
       await this.#signIn(credentials.token);
-      return this.recognise(credentials);
+      const caller = this.recognise(credentials);
+      if (caller !== NOBODY || failure === undefined) return caller;
     } catch (error) {
-      throw failure ?? error;
+      if (failure === undefined) throw error;
     }
+    throw failure;
+  }
+
+  /** Waits a moment for the accounts as they are now. **Errors**: of a node that is cut off. */
+  async catchUp(): Promise<void> {
+    await this.#node.catchUp(CATCH_UP_MS).catch((error) => Promise.reject(beforeWrite(error)));
   }
 
   /** Remembers the login in `token`, if it is one and right. */
   async #signIn(token: Credentials["token"]): Promise<void> {
     const login = readLogin(token);
     if (!token || login === null) return;
-    const hash = this.#hashOf(token);
     // A program that starts opens many connections at once.
-    const signingIn = this.#signingIn.get(hash) ?? this.#verify(login, hash);
-    this.#signingIn.set(hash, signingIn);
-    await signingIn.finally(() => this.#signingIn.delete(hash));
+    const signingIn = this.#signingIn.get(token) ?? this.#verify(login, token);
+    this.#signingIn.set(token, signingIn);
+    await signingIn.finally(() => this.#signingIn.delete(token));
   }
 
-  async #verify({ name, password }: Login, hash: string): Promise<void> {
+  async #verify({ name, password }: Login, token: string): Promise<void> {
     const account = this.#node.access.named(name);
     const kept = account?.proof.kind === "password" ? account.proof.hash : null;
     // Compared for an unknown name, too: its time does not tell which names there are.
-    if (!(await verifyPassword(password, kept)) || account === undefined) return;
-    if (this.#logins.size >= LOGINS_KEPT) this.#logins.clear();
-    this.#logins.set(hash, account.id);
+    const isRight = await verifyPassword(password, kept);
+    if (account === undefined) return;
+    if (isRight) this.#remember(token, account);
+    else if (kept !== null) this.#noteWrong(token, account);
+  }
+
+  /** Whether `token` is a login of an account with a password that was not compared with it yet. */
+  #isUnchecked(token: Credentials["token"]): boolean {
+    const login = readLogin(token);
+    const account = login && this.#node.access.named(login.name);
+    if (!token || account?.proof.kind !== "password") return false;
+    return this.#wrong.get(hashOfToken(token)) !== account.id;
+  }
+
+  #noteWrong(token: string, { id }: Account): void {
+    if (this.#wrong.size >= VERIFIED_MAX) this.#wrong.clear();
+    this.#wrong.set(hashOfToken(token), id);
   }
 
   #accountOf({ certificate, token }: Credentials): Account | undefined {
     const { access } = this.#node;
-    if (token) {
-      const hash = this.#hashOf(token);
-      if (isSecretToken(token)) return access.withToken(hash);
-      return access.get(this.#logins.get(hash) ?? NOBODY);
+    if (!token) {
+      const named = certificate ? access.named(certificate) : undefined;
+      return named?.proof.kind === "certificate" ? named : undefined;
     }
-    const named = certificate ? access.named(certificate) : undefined;
-    return named?.proof.kind === "certificate" ? named : undefined;
+    const id = this.#verified.get(token);
+    const known = id === undefined ? undefined : access.get(id);
+    if (known !== undefined) return known;
+    const account = isSecretToken(token) ? access.withToken(hashOfToken(token)) : undefined;
+    if (account !== undefined) this.#remember(token, account);
+    return account;
   }
 
-  /** Hashed once, because a client sends the same one with each request. */
-  #hashOf(token: string): string {
-    const known = this.#hashes.get(token);
-    if (known !== undefined) return known;
-    const hash = hashOfToken(token);
-    if (this.#hashes.size >= LOGINS_KEPT) this.#hashes.clear();
-    this.#hashes.set(token, hash);
-    return hash;
+  #remember(token: string, { id }: Account): void {
+    if (this.#verified.size >= VERIFIED_MAX) this.#verified.clear();
+    this.#verified.set(token, id);
   }
 
   #make(caller: Caller): Services {

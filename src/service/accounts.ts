@@ -10,7 +10,7 @@ import {
 } from "../request-limits";
 import { accountId, type Key } from "../types";
 import { decidedAs } from "./decisions";
-import type { GuardedNode } from "./guarded-node";
+import type { AccountChange, GuardedNode } from "./guarded-node";
 import { hashOfPassword, hashOfToken, makeToken } from "./secrets";
 import { assertPrefixSize } from "./sizes";
 
@@ -61,7 +61,8 @@ export class Accounts {
    * that can sign in; answers its token.
    */
   async enable(name: string, timeoutMs: number): Promise<Made | null> {
-    const { made } = await this.#change(timeoutMs, async (access) => {
+    const wish = { action: "enable accounts", of: [] };
+    const { made } = await this.#change(wish, timeoutMs, async (access) => {
       if (access.isEnabled) throw refused("access_conflict", "accounts are needed already");
       if (access.accounts.some(isAdministrator)) {
         return { access: { ...access, isEnabled: true }, made: null };
@@ -74,12 +75,13 @@ export class Accounts {
 
   /** Everybody may do everything again. The accounts stay. */
   async disable(timeoutMs: number): Promise<void> {
-    await this.#change(timeoutMs, (access) => ({ access: { ...access, isEnabled: false } }));
+    const wish = { action: "disable accounts", of: [] };
+    await this.#change(wish, timeoutMs, (access) => ({ access: { ...access, isEnabled: false } }));
   }
 
   /** **Errors**: `access_conflict` for a name that is taken. */
   add(name: string, rights: Rights, proof: WantedProof, timeoutMs: number): Promise<Made> {
-    return this.#change(timeoutMs, async (access) => {
+    return this.#change({ action: "add account", of: [name] }, timeoutMs, async (access) => {
       const made = await add(access, name, rights, proof);
       if (made.access.accounts.some((one) => one.name === name && this.node.isExpired(one))) {
         throw invalidRequest("the token would have expired already: compare the clocks");
@@ -90,7 +92,8 @@ export class Accounts {
 
   /** Gives an account other rights; its secret stays. **Errors**: `not_found`. */
   async grant(name: string, rights: Rights, timeoutMs: number): Promise<ShownAccount> {
-    const { account } = await this.#change(timeoutMs, (access) => {
+    const wish = { action: "change account", of: [name] };
+    const { account } = await this.#change(wish, timeoutMs, (access) => {
       const account = { ...find(access, name), ...checked(rights) };
       const accounts = access.accounts.map((other) => (other.name === name ? account : other));
       return { access: { ...access, accounts }, account };
@@ -100,7 +103,7 @@ export class Accounts {
 
   /** Whatever it has under way ends within a second. **Errors**: `not_found`. */
   async remove(name: string, timeoutMs: number): Promise<void> {
-    await this.#change(timeoutMs, (access) => {
+    await this.#change({ action: "remove account", of: [name] }, timeoutMs, (access) => {
       const removed = find(access, name);
       const accounts = access.accounts.filter((account) => account !== removed);
       return { access: { ...access, accounts } };
@@ -109,11 +112,12 @@ export class Accounts {
 
   /** Makes new accounts of the present ones; begins again where another change came between. */
   async #change<Changed extends { readonly access: Access }>(
+    wish: AccountChange,
     timeoutMs: number,
     change: (access: Access) => Changed | Promise<Changed>,
   ): Promise<Changed> {
     for (let tries = 1; ; tries++) {
-      const { basis, ...before } = await this.node.readAccess(timeoutMs);
+      const { basis, ...before } = await this.node.readAccess(timeoutMs, wish);
       const changed = await change(before);
       const { accounts, isEnabled, lastId } = changed.access;
       if (isEnabled && !accounts.some(isAdministrator)) {

@@ -1,5 +1,5 @@
 /** Tells who changes what: each request that may change something, without values. */
-import type { Access, AccessCommand, Account } from "../access";
+import type { Access, AccessCommand, Account, ReadAccess } from "../access";
 import type { ChangeAnswer, NodeHandle, TxnAnswer, TxnOptions } from "../actors/node-handle";
 import { type Outcome, RequestError, type RequestErrorCode } from "../errors";
 import { textOfKey } from "../key";
@@ -15,7 +15,7 @@ import type {
   Revision,
   RevokeCommand,
 } from "../types";
-import { GuardedNode } from "./guarded-node";
+import { type AccountChange, GuardedNode } from "./guarded-node";
 
 export interface AuditRecord {
   /** null for a caller without an account. */
@@ -55,7 +55,10 @@ export class AuditedNode extends GuardedNode {
   ): Promise<CommandResult> {
     const done = super.changeLease(command, timeoutMs);
     const leases = command.op === "revoke" ? command.leases.map(String) : [];
-    return this.#told(`${command.op} lease`, leases, done, resultOf);
+    return this.#told(`${command.op} lease`, leases, done, (result) => ({
+      ...resultOf(result),
+      ...(result.kind === "granted" && { of: [String(result.lease)] }),
+    }));
   }
   override compactHistory(revision: Revision, timeoutMs: number): Promise<CommandResult> {
     return this.#told("compact", [revision], super.compactHistory(revision, timeoutMs), resultOf);
@@ -68,20 +71,29 @@ export class AuditedNode extends GuardedNode {
     const done = super.transferLeadership(to, timeoutMs);
     return this.#told("transfer leadership", to === null ? [] : [to], done, () => APPLIED);
   }
+  /** A change by a caller without the right ends here already. */
+  override readAccess(timeoutMs: number, change?: AccountChange): Promise<ReadAccess> {
+    const done = super.readAccess(timeoutMs);
+    return change === undefined ? done : this.#told(change.action, change.of, done, () => null);
+  }
   override changeAccess(command: AccessCommand, timeoutMs: number): Promise<CommandResult> {
     const { action, names } = changeOf(this.access.access, command.access);
     return this.#told(action, names, super.changeAccess(command, timeoutMs), resultOf);
   }
 
+  /** Records how `done` ends; nothing where `outcomeIn` answers null. */
   #told<Answer>(
     action: string,
     of: AuditRecord["of"],
     done: Promise<Answer>,
-    outcomeIn: (answer: Answer) => Pick<AuditRecord, "outcome" | "revision">,
+    outcomeIn: (answer: Answer) => (Pick<AuditRecord, "outcome"> & Partial<AuditRecord>) | null,
   ): Promise<Answer> {
     const about = { account: this.ownAccount?.name ?? null, action, of };
     done.then(
-      (answer) => this.audit({ ...about, ...outcomeIn(answer) }),
+      (answer) => {
+        const outcome = outcomeIn(answer);
+        if (outcome !== null) this.audit({ ...about, ...outcome });
+      },
       (error: unknown) => {
         const isKnown = error instanceof RequestError;
         const failed = isKnown

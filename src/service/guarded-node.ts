@@ -9,10 +9,7 @@ import {
   type AccessCommand,
   type Account,
   ANONYMOUS,
-  hasClusterRight,
-  type JudgedCommand,
   mayChange,
-  mayPropose,
   mayRead,
   type ReadAccess,
 } from "../access";
@@ -49,20 +46,27 @@ import type {
   SnapshotInfo,
 } from "../types";
 import type { Watch, WatchRequest, WatchSink } from "../watch";
+import {
+  administers,
+  isAnyone,
+  type Judge,
+  operates,
+  proposes,
+  reads,
+  readsAll,
+  seesAll,
+} from "./judges";
 import { OpenNode } from "./open-node";
 
-type Judge = (account: Account) => boolean;
-
 const ALL = Number.POSITIVE_INFINITY;
-const ALL_KEYS = spanOfPrefix("" as Key);
-const isAnyone: Judge = () => true;
-const operates: Judge = (account) => hasClusterRight(account, "operate");
-const administers: Judge = (account) => hasClusterRight(account, "administer");
-const readsAll: Judge = (account) => mayRead(account, ALL_KEYS);
-/** The log and a backup hold everything. */
-const seesAll: Judge = (account) => operates(account) && readsAll(account);
 /** How long a call that this copy refuses may wait for a newer one. Units: ms. */
 const CATCH_UP_MS = 1000;
+
+/** What is to be done to accounts, in the words of the audit log. */
+export interface AccountChange {
+  readonly action: string;
+  readonly of: readonly string[];
+}
 
 export class GuardedNode extends OpenNode implements NodeHandle {
   constructor(
@@ -163,7 +167,7 @@ export class GuardedNode extends OpenNode implements NodeHandle {
     const shown = await Promise.all(leases.map((id) => this.node.lease(id, options)));
     const isOf = (account: Account, { keys }: LeaseStatus) =>
       keys.length === 0 || keys.some((key) => mayChange(account, one(key)));
-    this.#assertAllowed((account) => shown.every(({ lease }) => !lease || isOf(account, lease)));
+    this.assertAllowed((account) => shown.every(({ lease }) => !lease || isOf(account, lease)));
     return this.node.renewLeases(leases, renewal);
   }
   async lease(id: LeaseId, options: ReadOptions & LeaseDetail): ReturnType<NodeHandle["lease"]> {
@@ -201,20 +205,20 @@ export class GuardedNode extends OpenNode implements NodeHandle {
     return this.#read(seesAll, { timeoutMs }, () => this.node.backup(timeoutMs));
   }
   log(from: LogIndex | null, limit: number): LogPage {
-    this.#assertAllowed(seesAll);
+    this.assertAllowed(seesAll);
     return this.node.log(from, limit);
   }
   /** It confirms a guess of what a key holds. */
   contentHash(): string {
-    this.#assertAllowed(seesAll);
+    this.assertAllowed(seesAll);
     return this.node.contentHash();
   }
   /** The account that the calls are judged by, if there is one. */
   get ownAccount(): Account | undefined {
     return this.node.access.get(this.account);
   }
-  /** All accounts, as new as the call, for a change that is based on them. */
-  async readAccess(timeoutMs: number): Promise<ReadAccess> {
+  /** All accounts, as new as the call; for a change that is based on them, if one is named. */
+  async readAccess(timeoutMs: number, _change?: AccountChange): Promise<ReadAccess> {
     await this.#assertNow(administers, timeoutMs);
     const { access, index } = this.node.access;
     return { ...access, basis: index };
@@ -265,10 +269,11 @@ export class GuardedNode extends OpenNode implements NodeHandle {
     const waitMs = this.refusal(isEnough) === null ? timeoutMs : Math.min(timeoutMs, CATCH_UP_MS);
     const failure = await this.node.catchUp(waitMs).then(() => null, beforeWrite);
     if (failure !== null) throw failure;
-    this.#assertAllowed(isEnough);
+    this.assertAllowed(isEnough);
   }
 
-  #assertAllowed(isEnough: Judge): void {
+  /** **Errors**: that of `refusal`. */
+  assertAllowed(isEnough: Judge): void {
     const refusal = this.refusal(isEnough);
     if (refusal !== null) throw refusal;
   }
@@ -292,9 +297,3 @@ export class GuardedNode extends OpenNode implements NodeHandle {
 const EXPIRY_LOOK_MS = 500;
 
 const one = (key: Key) => ({ key, end: null });
-function reads(span: Parameters<typeof mayRead>[1]): Judge {
-  return (account) => mayRead(account, span);
-}
-function proposes(command: JudgedCommand): Judge {
-  return (account) => mayPropose(account, command);
-}

@@ -1,27 +1,10 @@
 /** Accounts over HTTP. */
 import { expect, test } from "bun:test";
 import { noLeader } from "../../src/errors";
-import type { Audit, AuditRecord } from "../../src/service/audited-node";
+import type { AuditRecord } from "../../src/service/audited-node";
 import type { Key } from "../../src/types";
+import { bearer, forgetAccounts, guardedApi } from "./accounts";
 import { type Answer, apiOnMap } from "./asking";
-
-const bearer = (token: string) => ({ headers: { Authorization: `Bearer ${token}` } });
-
-/** An API that needs accounts, and the administrator's token. */
-async function guardedApi(audit?: Audit) {
-  const api = apiOnMap({ ...(audit && { audit }) });
-  const enabled = await api.ask("POST", "/v1/auth/enable");
-  expect(enabled.status).toBe(200);
-  const { administrator } = enabled.json() as { administrator: { token: string } };
-  const admin = bearer(administrator.token);
-  const add = async (account: object) => {
-    const body = JSON.stringify(account);
-    const made = await api.ask("POST", "/v1/auth/accounts", { ...admin, body });
-    expect(made.status).toBe(200);
-    return bearer((made.json() as { token: string }).token);
-  };
-  return { ...api, add, admin };
-}
 
 test("lets an account set what it may write, and get what it may read", async () => {
   const { add, ask } = await guardedApi();
@@ -249,36 +232,40 @@ test("keeps secrets out of its answers and of the log", async () => {
   }
 });
 
-test("tells an audit who changes what, without values", async () => {
+test("a node that does not know of accounts yet refuses no valid token for good", async () => {
+  const { admin, ask, node } = await guardedApi();
+  const set = (caller: object) => ask("PUT", "/v1/kv/a", { ...caller, body: "1" });
+  forgetAccounts(node);
+  expect((await set(admin)).json()).toMatchObject({ retryable: true, outcome: "not_applied" });
+  expect((await set(admin)).status).toBe(200);
+  forgetAccounts(node);
+  expect((await ask("DELETE", "/v1/kv/a", admin)).json()).toMatchObject({ deleted: true });
+  forgetAccounts(node);
+  expect((await set({})).status).toBe(401);
+  forgetAccounts(node);
+  node.catchUp = () => Promise.reject(noLeader("cut off", null));
+  expect((await ask("DELETE", "/v1/kv/a", admin)).json()).toMatchObject({ code: "no_leader" });
+});
+
+test("knows a user before accounts are needed, and lets a wrong password pass", async () => {
   const records: AuditRecord[] = [];
-  const { add, admin, ask } = await guardedApi((record) => records.push(record));
-  const worker = await add({ name: "worker", read: ["a/"], write: ["a/"] });
-  await ask("PUT", "/v1/kv/a/1", { ...worker, body: '"secret"' });
-  await ask("PUT", "/v1/kv/b", { ...worker, body: '"secret"' });
-  await ask("DELETE", "/v1/kv/a/1", { headers: { ...worker.headers, "If-Match": '"9"' } });
-  const body = JSON.stringify({
-    then: [{ set: "a/2", value: "secret" }, { delete_prefix: "a/x" }],
-  });
-  await ask("POST", "/v1/txn", { ...worker, body });
-  await ask("GET", "/v1/kv/a/2", worker);
-  const rights = JSON.stringify({ read: [], write: [], cluster: "none" });
-  await ask("PUT", "/v1/auth/accounts/worker", { ...admin, body: rights });
-  await ask("DELETE", "/v1/auth/accounts/worker", admin);
-  await ask("POST", "/v1/cluster/transfer-leadership", admin);
-  const applied = { account: "worker", outcome: "applied" };
-  const refused = { account: "worker", outcome: "not_applied" };
-  expect(records).toMatchObject([
-    { account: null, action: "enable accounts", of: ["admin"], outcome: "applied" },
-    { account: "admin", action: "add account", of: ["worker"], outcome: "applied" },
-    { ...applied, action: "set", of: ["a/1"], revision: 1 },
-    { ...refused, action: "set", of: ["b"], code: "forbidden" },
-    { ...refused, action: "delete", of: ["a/1"] },
-    { ...applied, action: "txn", of: ["a/2", ["a/x", "a/y"]], revision: 2 },
-    { account: "admin", action: "change account", of: ["worker"], outcome: "applied" },
-    { account: "admin", action: "remove account", of: ["worker"], outcome: "applied" },
-    { account: "admin", action: "transfer leadership", outcome: "applied" },
-  ]);
-  expect(JSON.stringify(records)).not.toContain("secret");
+  const { ask } = apiOnMap({ audit: (record) => records.push(record) });
+  await ask("POST", "/v1/auth/accounts", { body: '{"name":"ann","password":"right"}' });
+  for (const password of ["right", "wrong", "wrong"]) {
+    const headers = { Authorization: `Basic ${btoa(`ann:${password}`)}` };
+    expect((await ask("PUT", "/v1/kv/a", { headers, body: "1" })).status).toBe(200);
+  }
+  expect(records.slice(1).map(({ account }) => account)).toEqual(["ann", null, null]);
+});
+
+test("tells a waiter for a lock whose account is removed that its place may remain", async () => {
+  const { add, admin, ask } = await guardedApi();
+  const waiter = await add({ name: "waiter", read: [""], write: [""] });
+  await ask("POST", "/v1/locks/job", admin);
+  const waited = ask("POST", "/v1/locks/job?wait=60s", waiter);
+  while ((await ask("GET", "/v1/locks/job", admin)).json().waiting.length === 0) await Bun.sleep(1);
+  await ask("DELETE", "/v1/auth/accounts/waiter", admin);
+  expect((await waited).json()).toMatchObject({ code: "unauthenticated", outcome: "unknown" });
 });
 
 test("adds no account that no URL can name", async () => {

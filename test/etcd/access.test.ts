@@ -1,10 +1,11 @@
 /** Accounts by etcd's API: every call has a rule, and users sign in as etcd's clients do. */
 import { expect, test } from "bun:test";
 import { OPERATOR, type Rights } from "../../src/access";
-import { type CallContext, EtcdError } from "../../src/etcd/calls";
+import { type CallContext, EtcdError, STATUS } from "../../src/etcd/calls";
 import { METHODS, type MethodPath } from "../../src/etcd/protocol/methods";
 import { AccessService } from "../../src/service/access";
 import { type Key, nodeId } from "../../src/types";
+import { forgetAccounts } from "../api/accounts";
 import { bytes, complete, contextOf, etcdOnMap, textOf } from "./calling";
 
 const AUTHENTICATE = "/etcdserverpb.Auth/Authenticate";
@@ -111,10 +112,10 @@ test("every call but those on accounts and health needs an account, and has a ru
 });
 
 test("whether accounts are needed is told, and who manages them", async () => {
-  const STATUS = "/etcdserverpb.Auth/AuthStatus";
-  expect((await etcdOnMap().call(STATUS, {})).enabled).toBeFalse();
+  const AUTH_STATUS = "/etcdserverpb.Auth/AuthStatus";
+  expect((await etcdOnMap().call(AUTH_STATUS, {})).enabled).toBeFalse();
   const { call, refusal } = await guarded({});
-  expect((await call(STATUS, {})).enabled).toBeTrue();
+  expect((await call(AUTH_STATUS, {})).enabled).toBeTrue();
   const elsewhere = "12 etcdserver: accounts are managed by balsa auth";
   expect(await refusal("/etcdserverpb.Auth/UserAdd", {})).toBe(elsewhere);
   expect(await refusal("/etcdserverpb.Auth/AuthDisable", {})).toBe(elsewhere);
@@ -159,4 +160,50 @@ test("a user signs in, reads and writes what the account may, until it is remove
   ) => ReturnType<typeof call<typeof RANGE>>;
   const { kvs } = await range(complete("RangeRequest", app), context);
   expect(kvs?.map(({ value }) => textOf(value))).toEqual(["1"]);
+});
+
+test("a node that does not know of accounts yet signs users in and takes writes", async () => {
+  const { ask, node, signIn } = await guarded({ ann: { read: ["app/"], write: ["app/"] } });
+  forgetAccounts(node);
+  const ann = await signIn("ann");
+  forgetAccounts(node);
+  expect(await ask("/etcdserverpb.KV/Put", ann)).toBe("passes");
+  expect(node.projection.size).toBe(1);
+});
+
+/** Opens a stream with one request; `aborts` gets the statuses with which the node ends it. */
+async function opened(calls, path, context) {
+  const aborts: number[] = [];
+  async function* requests() {
+    yield complete(METHODS[path].request, REQUESTS[path] ?? {});
+    await new Promise(() => {});
+  }
+  await calls[path](requests(), { ...context, abort: ({ code }) => aborts.push(code) }).next();
+  return aborts;
+}
+
+test("has a client begin a watch again once its node learns of the accounts", async () => {
+  const { calls, node, signIn } = await guarded({ ann: { read: ["app/"] } });
+  const ann = await signIn("ann");
+  forgetAccounts(node);
+  const aborts = await opened(calls, "/etcdserverpb.Watch/Watch", ann);
+  await node.catchUp();
+  expect(aborts).toEqual([STATUS.UNAVAILABLE]);
+});
+
+test("ends a quiet stream of renewals when its account is removed", async () => {
+  const { calls, node, signIn } = await guarded({ ann: {} });
+  const aborts = await opened(calls, "/etcdserverpb.Lease/LeaseKeepAlive", await signIn("ann"));
+  expect(aborts).toEqual([]);
+  const { access, index: basis } = node.access;
+  const accounts = access.accounts.filter(({ name }) => name !== "ann");
+  const change = { idempotencyKey: null, basis, access: { ...access, accounts } };
+  await node.changeAccess({ op: "access", ...change }, 1000, OPERATOR);
+  expect(aborts).toEqual([STATUS.UNAUTHENTICATED]);
+});
+
+test("tells the size of the store to no account that sets keys which it may not read", async () => {
+  const { ask, signIn } = await guarded({ blind: { write: ["app/"] } });
+  const denied = "etcdserver: permission denied";
+  expect(await ask("/etcdserverpb.Maintenance/Status", await signIn("blind"))).toBe(denied);
 });

@@ -2,13 +2,23 @@
 import { Elysia } from "elysia";
 import type { NodeHandle } from "../../actors/node-handle";
 import { noLeader } from "../../errors";
+import type { AccessService } from "../../service/access";
+import { seesTotals } from "../../service/judges";
 import type { HttpMetrics } from "../http-metrics";
 import type { Replies } from "../replies";
 import { NoQuery } from "../request-schemas";
+import { requestState } from "../requests";
 import { AliveAnswer, anyProblems, ReadyAnswer } from "../schemas";
 
-export const healthRoutes = (node: NodeHandle, metrics: HttpMetrics, replies: Replies) =>
+interface HealthRouteParts {
+  readonly access: AccessService;
+  readonly metrics: HttpMetrics;
+  readonly replies: Replies;
+}
+
+export const healthRoutes = (node: NodeHandle, { access, metrics, replies }: HealthRouteParts) =>
   new Elysia({ normalize: false })
+    .decorate(requestState)
     .get("/livez", () => replies.json('{"alive":true}'), {
       query: NoQuery,
       response: { 200: AliveAnswer, ...anyProblems },
@@ -33,10 +43,11 @@ export const healthRoutes = (node: NodeHandle, metrics: HttpMetrics, replies: Re
     )
     .get(
       "/metrics",
-      () =>
-        replies.body(metrics.render(node.metrics()), {
-          type: "text/plain; version=0.0.4; charset=utf-8",
-        }),
+      ({ caller }) => {
+        access.of(caller).node.assertAllowed(seesTotals);
+        const type = "text/plain; version=0.0.4; charset=utf-8";
+        return replies.body(metrics.render(node.metrics()), { type });
+      },
       {
         query: NoQuery,
         detail: {

@@ -6,6 +6,7 @@ import { transitionJson } from "../../observe/transitions";
 import type { Subscription } from "../../observe/watchers";
 import { TRANSITIONS_ITEMS_DEFAULT } from "../../request-limits";
 import type { AccessService, Caller } from "../../service/access";
+import { seesTotals } from "../../service/judges";
 import {
   ChartAnswer,
   ChartQuery,
@@ -38,8 +39,8 @@ export const inspectionRoutes = (
     { caller, request: { method } }: Asked,
     subscribe: (onNews: () => void) => Subscription,
   ) => {
-    const { whileKnown } = access.of(caller).node;
-    const body = method === "HEAD" ? null : eventStream(subscribe, whileKnown);
+    const whileAllowed = (end: () => void) => access.of(caller).node.whileAllowed(seesTotals, end);
+    const body = method === "HEAD" ? null : eventStream(subscribe, whileAllowed);
     return replies.body(body, EVENTS);
   };
 
@@ -60,6 +61,7 @@ export const inspectionRoutes = (
 
   return new Elysia({ normalize: false })
     .decorate(requestState)
+    .onBeforeHandle(({ caller }) => access.of(caller).node.assertAllowed(seesTotals))
     .get("/v1/inspect", () => replies.json(JSON.stringify(observatory.inspect())), {
       query: NoQuery,
       response: { 200: InspectAnswer, ...anyProblems },

@@ -59,8 +59,7 @@ test(
       const again = await eventually("the restarted node", 10_000, () =>
         set(leader, "4").catch(() => null),
       );
-      // Before it has replayed its log, it leaves the judgement to the leader.
-      expect([401, 403]).toContain(again.status);
+      expect(again.status).toBe(401);
     }),
   TEST_MS_MAX,
 );

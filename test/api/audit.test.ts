@@ -1,0 +1,55 @@
+/** What the audit log is told. */
+import { expect, test } from "bun:test";
+import type { AuditRecord } from "../../src/service/audited-node";
+import { guardedApi } from "./accounts";
+
+test("tells an audit who changes what, without values", async () => {
+  const records: AuditRecord[] = [];
+  const { add, admin, ask } = await guardedApi((record) => records.push(record));
+  const worker = await add({ name: "worker", read: ["a/"], write: ["a/"] });
+  await ask("PUT", "/v1/kv/a/1", { ...worker, body: '"secret"' });
+  await ask("PUT", "/v1/kv/b", { ...worker, body: '"secret"' });
+  await ask("DELETE", "/v1/kv/a/1", { headers: { ...worker.headers, "If-Match": '"9"' } });
+  const body = JSON.stringify({
+    then: [{ set: "a/2", value: "secret" }, { delete_prefix: "a/x" }],
+  });
+  await ask("POST", "/v1/txn", { ...worker, body });
+  await ask("GET", "/v1/kv/a/2", worker);
+  const rights = JSON.stringify({ read: [], write: [], cluster: "none" });
+  await ask("PUT", "/v1/auth/accounts/worker", { ...admin, body: rights });
+  await ask("DELETE", "/v1/auth/accounts/worker", admin);
+  await ask("POST", "/v1/cluster/transfer-leadership", admin);
+  const applied = { account: "worker", outcome: "applied" };
+  const refused = { account: "worker", outcome: "not_applied" };
+  expect(records).toMatchObject([
+    { account: null, action: "enable accounts", of: ["admin"], outcome: "applied" },
+    { account: "admin", action: "add account", of: ["worker"], outcome: "applied" },
+    { ...applied, action: "set", of: ["a/1"], revision: 1 },
+    { ...refused, action: "set", of: ["b"], code: "forbidden" },
+    { ...refused, action: "delete", of: ["a/1"] },
+    { ...applied, action: "txn", of: ["a/2", ["a/x", "a/y"]], revision: 2 },
+    { account: "admin", action: "change account", of: ["worker"], outcome: "applied" },
+    { account: "admin", action: "remove account", of: ["worker"], outcome: "applied" },
+    { account: "admin", action: "transfer leadership", outcome: "applied" },
+  ]);
+  expect(JSON.stringify(records)).not.toContain("secret");
+});
+
+test("tells an audit of refused changes of accounts, and which lease was granted", async () => {
+  const records: AuditRecord[] = [];
+  const { add, ask } = await guardedApi((record) => records.push(record));
+  const worker = await add({ name: "worker" });
+  records.length = 0;
+  await ask("POST", "/v1/auth/accounts", { ...worker, body: '{"name":"root"}' });
+  await ask("DELETE", "/v1/auth/accounts/admin", worker);
+  await ask("POST", "/v1/auth/disable", worker);
+  await ask("GET", "/v1/auth/accounts", worker);
+  const { lease } = (await ask("POST", "/v1/leases", { ...worker, body: '{"ttl":"5s"}' })).json();
+  const refused = { account: "worker", outcome: "not_applied", code: "forbidden" };
+  expect(records).toMatchObject([
+    { ...refused, action: "add account", of: ["root"] },
+    { ...refused, action: "remove account", of: ["admin"] },
+    { ...refused, action: "disable accounts", of: [] },
+    { action: "grant lease", of: [lease], outcome: "applied" },
+  ]);
+});
