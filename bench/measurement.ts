@@ -21,6 +21,7 @@ const metric = (title: string, unit: Metric["unit"], better: Metric["better"] = 
 /** Every number a measurement may carry. Names end in their unit. */
 export const METRICS = {
   ratePerSecond: metric("requests/s", "perSecond", "more"),
+  withConnectingPerSecond: metric("with connecting", "perSecond", "more"),
   p50Ms: metric("p50", "ms", "less"),
   p99Ms: metric("p99", "ms", "less"),
   p999Ms: metric("p99.9", "ms", "less"),

@@ -8,6 +8,7 @@
 --             have been set, only gets of the first follow, so that there are never more sets than keys
 --   from      the sequence begins with this key
 --   stale     "yes" for gets from the peer's own copy
+--   lead      seconds after which the requests are counted a second time, from 0
 --   token     of an account of Balsa, where requests need one
 -- Requests are put together from strings that were made before, so that the load generator takes
 -- little of the machine that it shares with the peers. It is meant for one thread (`wrk -t1`).
@@ -31,6 +32,29 @@ local function noise(length)
   return table.concat(taken)
 end
 
+local ffi = require("ffi")
+ffi.cdef([[
+  typedef struct { long seconds; long nanoseconds; } moment;
+  int clock_gettime(int clock, moment *now);
+]])
+local CLOCK_MONOTONIC, moment = 1, ffi.new("moment")
+
+local function now()
+  ffi.C.clock_gettime(CLOCK_MONOTONIC, moment)
+  return tonumber(moment.seconds) + tonumber(moment.nanoseconds) / 1e9
+end
+
+local lead_ends_at
+
+-- Each client sends a request for each answer, so requests that are sent count as well as answers.
+local function count_after_lead()
+  if counted_from then
+    counted = counted + 1
+  elseif now() >= lead_ends_at then
+    counted_from, counted = now(), 0
+  end
+end
+
 function init(args)
   local options = {}
   for _, argument in ipairs(args) do
@@ -41,6 +65,7 @@ function init(args)
   dofile(options.dialect)
   is_stale = options.stale == "yes"
   token = options.token
+  lead_ends_at = options.lead and now() + tonumber(options.lead)
   sets = tonumber(options.sets)
   keys = tonumber(options.keys)
   is_random = options.order == "random"
@@ -66,6 +91,7 @@ local function digits_of(number)
 end
 
 function request()
+  if lead_ends_at then count_after_lead() end
   local number
   if is_random then
     number = random(0, keys - 1)
@@ -83,13 +109,16 @@ end
 
 function done(summary, latency)
   local errors = summary.errors
+  local from = worker:get("counted_from")
+  local after_lead = from and
+    string.format(',"afterLeadPerSecond":%.3f', worker:get("counted") / (now() - from)) or ""
   -- Times are in microseconds.
   io.write(string.format(
     '\nresult {"seconds":%.6f,"requests":%d,"refused":%d,"broken":%d,' ..
-      '"p50Ms":%.3f,"p99Ms":%.3f,"p999Ms":%.3f,"nextKey":%d}\n',
+      '"p50Ms":%.3f,"p99Ms":%.3f,"p999Ms":%.3f,"nextKey":%d%s}\n',
     summary.duration / 1e6, summary.requests, errors.status,
     errors.connect + errors.read + errors.write + errors.timeout,
     latency:percentile(50) / 1e3, latency:percentile(99) / 1e3, latency:percentile(99.9) / 1e3,
-    worker:get("next_key")
+    worker:get("next_key"), after_lead
   ))
 end

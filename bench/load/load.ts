@@ -14,6 +14,8 @@ export type KeyChoice =
 export interface Load {
   readonly connections: number;
   readonly seconds: number;
+  /** The first of them, in which clients connect: `afterLeadPerSecond` leaves them out. */
+  readonly leadSeconds?: number;
   /** Of 100 requests so many are sets, the others gets. */
   readonly setPercent: number;
   readonly valueBytes: number;
@@ -40,6 +42,8 @@ export interface LoadReport {
   readonly seconds: number;
   /** Answered with success. */
   readonly requests: number;
+  /** Requests per second after `leadSeconds`, where a load has them. */
+  readonly afterLeadPerSecond?: number;
   /** Answered with a status of 400 or more. */
   readonly refused: number;
   /** Connections that failed, and answers that never came. */

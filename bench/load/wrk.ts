@@ -50,6 +50,7 @@ export function wrkCommand({ url, dialect, load, sequence, token }: WrkRun): rea
     `order=${sequence.order}`,
     `from=${sequence.from}`,
     `stale=${load.isStale ? "yes" : "no"}`,
+    ...(load.leadSeconds === undefined ? [] : [`lead=${load.leadSeconds}`]),
     ...(token === undefined ? [] : [`token=${token}`]),
   ];
 }

@@ -8,8 +8,11 @@ import { mediansOf, metricsOf, type Scenario, warmUpOf } from "../scenario";
 
 /** Of present keys, so that the faster cluster has no more keys to hold than the other. */
 const SETS = warmUpOf(setsOfNewKeys);
-/** A measurement takes so many times as long as others, because it begins with handshakes. */
-const LENGTH = 3;
+/**
+ * A load takes so many times as long as others, and the first part is for connecting: a busy node
+ * takes seconds for 256 handshakes, and `wrk` spins on a core until they are done.
+ */
+const LENGTH = 4;
 
 async function measure(lab: Lab, contestants: readonly HttpCluster[]): Promise<void> {
   const { rounds, seconds, warmUpSeconds } = lab.effort;
@@ -20,8 +23,13 @@ async function measure(lab: Lab, contestants: readonly HttpCluster[]): Promise<v
   await inTurns({ rounds, variants: [1, 64, 256], contestants }, async (turn) => {
     const { contestant: cluster, round, variant: connections } = turn;
     const variant = `${connections}, ${cluster === plain ? "plain" : "secured"}`;
-    const load = { ...SETS, connections, seconds: connections === 1 ? seconds : LENGTH * seconds };
-    const metrics = metricsOf(await lab.drive(cluster, load, variant), cluster);
+    const load = { ...SETS, connections, seconds: LENGTH * seconds, leadSeconds: seconds };
+    const report = await lab.drive(cluster, load, variant);
+    const metrics = {
+      ...metricsOf(report, cluster),
+      ratePerSecond: report.afterLeadPerSecond ?? 0,
+      withConnectingPerSecond: report.requests / report.seconds,
+    };
     lab.record({ scenario: "secured", variant, peer: "balsa", round, metrics });
   });
 }
@@ -33,9 +41,18 @@ const scenario: Scenario = {
   about:
     "Sets of 100,000 keys at random on connections that stay open, in turns on two clusters. The " +
     "secured one has TLS for clients and between its nodes, and checks a token with each " +
-    "request. The load generator encrypts on the same cores.",
+    "request. The load generator encrypts on the same cores. Requests per second are counted " +
+    "once all connections are open, in the last three quarters of a load; the other columns are " +
+    "of the whole load, handshakes included.",
   axis: "connections",
-  columns: mediansOf("ratePerSecond", "p50Ms", "p99Ms", "cpuMsPerThousand", "clientCpuShare"),
+  columns: mediansOf(
+    "ratePerSecond",
+    "withConnectingPerSecond",
+    "p50Ms",
+    "p99Ms",
+    "cpuMsPerThousand",
+    "clientCpuShare",
+  ),
   plots: [{ kind: "bars", metric: "ratePerSecond" }],
   requirements: WRK,
   run: (lab) =>
