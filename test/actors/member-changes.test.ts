@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type { ChangeAnswer } from "../../src/actors/node-handle";
 import { MemberChanges } from "../../src/actors/requests/member-changes";
+import { OperatorRights } from "../../src/actors/requests/operator-rights";
 import type { ChangeRefusal } from "../../src/machines/raft/types";
 import { logIndex, type MembershipChange, nodeId } from "../../src/types";
 import { adding, moving, removing } from "../machines/member-words";
@@ -15,7 +16,7 @@ function changing() {
   let hasQuorum = true;
   const changes = new MemberChanges({
     ...parts,
-    operators: { judge: () => "allowed", accountFor: () => undefined },
+    operators: new OperatorRights({}, { view: { judgesOperators: (id) => id === LEADER } }),
     offer: (request) => offered.push(request),
     hasQuorum: () => hasQuorum,
   });
@@ -27,8 +28,9 @@ function changing() {
     loseQuorum: () => {
       hasQuorum = false;
     },
-    wish: (change: MembershipChange) => {
+    wish: (change: MembershipChange, account?: number) => {
       changes.submit({
+        account,
         change,
         isForwarded: false,
         timeoutMs: TIMEOUT_MS,
@@ -90,6 +92,15 @@ describe("a change on the node that leads", () => {
 });
 
 describe("a change for another leader", () => {
+  test("names its account, but not to an earlier version", () => {
+    const { wish, world } = changing();
+    for (const leader of [LEADER, OTHER]) {
+      world.route = leader;
+      wish(adding(4), 7);
+    }
+    expect(world.asked.map(({ request }) => request.account)).toEqual([7, undefined]);
+  });
+
   test("is sent once: with the link its outcome is lost", () => {
     const { ends, wish, world } = changing();
     world.route = LEADER;

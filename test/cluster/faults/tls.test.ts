@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { CertificateFolder } from "../../../src/cli/certs/folder";
 import { type Client, type ClientOptions, createClient } from "../../../src/client";
 import { EVENT_MS_MAX } from "../../patience";
+import { enableAccounts } from "../harness/accounts";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";
 import { checkOutVersion, hasVersion } from "../harness/earlier-version";
@@ -83,18 +84,18 @@ async function restartWith(
   await pause(STEP_MS);
 }
 
-async function move(cluster: Cluster): Promise<void> {
+async function move(cluster: Cluster, account: { token?: string } = {}): Promise<void> {
   const folder = makeCertificates(cluster);
   const ca = readFileSync(join(folder, "ca.crt"), "utf8");
-  await whileCalling(cluster, {}, async () => {
+  await whileCalling(cluster, account, async () => {
     for (const node of cluster.nodes) {
       const flags = [...flagsOf(folder, node), "--accept-plain", "yes"];
-      await restartWith(cluster, node, flags, {});
+      await restartWith(cluster, node, flags, account);
     }
   });
-  await whileCalling(cluster, { ca }, async () => {
+  await whileCalling(cluster, { ...account, ca }, async () => {
     for (const node of cluster.nodes) {
-      await restartWith(cluster, node, flagsOf(folder, node), { ca });
+      await restartWith(cluster, node, flagsOf(folder, node), { ...account, ca });
     }
   });
   const plain = clientOf(cluster, { timeoutMs: 1_000 }).get("worker-0");
@@ -103,6 +104,12 @@ async function move(cluster: Cluster): Promise<void> {
 
 test("a cluster moves to TLS one node at a time without a failed call", () =>
   withCluster({ flags: LONGER_ELECTIONS }, move));
+
+test("a cluster with accounts moves to TLS without a failed call", () =>
+  withCluster({ flags: LONGER_ELECTIONS }, async (cluster) => {
+    const { token } = await enableAccounts(await cluster.leader());
+    await move(cluster, { token });
+  }));
 
 const canRun = hasVersion(RELEASED);
 let version = "";
