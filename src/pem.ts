@@ -68,26 +68,23 @@ export function ownFirst(text: string, path: string, key: KeyObject): string {
   return [own, ...all.filter((one) => one !== own)].join("\n");
 }
 
-/** Whether `chain` leads from its first certificate to one of `authorities`, by the signatures. */
-export function isIssuedBy(authorities: string, chain: string): boolean {
-  const all = (text: string) =>
-    (text.match(CERTIFICATES) ?? []).map((one) => new X509Certificate(one));
-  const trusted = all(authorities);
-  const [own, ...others] = all(chain);
-  const leadsThere = (last: X509Certificate, rest: readonly X509Certificate[]): boolean => {
-    const hasSigned = (issuer: X509Certificate) =>
-      last.checkIssued(issuer) && last.verify(issuer.publicKey);
-    if (trusted.some(hasSigned)) return true;
-    const next = rest.find(hasSigned);
-    return (
-      next !== undefined &&
-      leadsThere(
-        next,
-        rest.filter((one) => one !== next),
-      )
+/** Whether `chain` leads from its first certificate to a root in `ca`, all of them unexpired. */
+export function isIssuedBy({ ca, chain }: Record<"ca" | "chain", string>, nowMs: number): boolean {
+  const unexpiredIn = (text: string) =>
+    (text.match(CERTIFICATES) ?? [])
+      .map((one) => new X509Certificate(one))
+      .filter(({ validTo }) => Date.parse(validTo) > nowMs);
+  const trusted = unexpiredIn(ca);
+  const unused = new Set([...trusted, ...unexpiredIn(chain)]);
+  const reachesRoot = (last: X509Certificate): boolean => {
+    if (last.subject === last.issuer && trusted.some(({ raw }) => raw.equals(last.raw)))
+      return true;
+    const issuers = [...unused].filter(
+      (one) => last.checkIssued(one) && last.verify(one.publicKey),
     );
+    return issuers.some((issuer) => unused.delete(issuer) && reachesRoot(issuer));
   };
-  return own !== undefined && leadsThere(own, others);
+  return reachesRoot(new X509Certificate(chain));
 }
 
 function parsed<Parsed>(

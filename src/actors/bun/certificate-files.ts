@@ -25,6 +25,8 @@ export interface CertificateFilesOptions {
   readonly wallMs: () => number;
   /** The node that others must find in the certificate; absent where any name will do. */
   readonly node?: NodeId;
+  /** Of another port with the same certificate file: what it refuses is refused here, too. */
+  readonly twin?: CertificateFiles;
 }
 
 /** The certificates of a node, as its flags name them. */
@@ -46,13 +48,16 @@ export function openCertificates(
   },
   common: Pick<CertificateFilesOptions, "logger" | "wallMs">,
 ): NodeCertificates {
-  const open = (use: CertificateUse, paths: CertificatePaths | null) =>
-    paths &&
-    new CertificateFiles({ ...common, use, paths, ...(use === "peer" && { node: nodeId }) });
-  const opened = { api: open("api", apiCertificate), peer: open("peer", peerCertificate) };
-  opened.api?.watch();
-  opened.peer?.watch();
-  return opened;
+  const peer =
+    peerCertificate &&
+    new CertificateFiles({ ...common, use: "peer", paths: peerCertificate, node: nodeId });
+  const shared = peer !== null && apiCertificate?.cert === peerCertificate?.cert && { twin: peer };
+  const api =
+    apiCertificate &&
+    new CertificateFiles({ ...common, ...shared, use: "api", paths: apiCertificate });
+  api?.watch();
+  peer?.watch();
+  return { api, peer };
 }
 
 /** How often the files are compared. **Units**: ms. */
@@ -153,16 +158,19 @@ export class CertificateFiles implements CertificateTerm {
 
   /** Why others would not accept a certificate that is whole; null where they may. */
   #flawOf({ ca = "", cert }: Credentials, nowMs: number): string | null {
-    const { node, paths } = this.options;
+    const { node, paths, twin } = this.options;
     const certificate = certificateIn(cert, paths.cert);
     if (Date.parse(certificate.validTo) <= nowMs) return "it has expired";
     if (Date.parse(certificate.validFrom) > nowMs) return "it is not valid yet: compare the clocks";
     // A certificate that names no usages has them all.
     const isFor = (usage: string) => certificate.keyUsage?.includes(usage) ?? true;
     if (!isFor(SERVER_AUTH)) return "it is for another use: it needs serverAuth";
+    if (twin !== undefined) return twin.#flawOf({ ...twin.credentials, cert }, nowMs);
     if (node === undefined) return null;
     if (!isFor(CLIENT_AUTH)) return "it is for another use: a node's needs clientAuth, too";
-    if (!isIssuedBy(ca, cert)) return `it is of an authority that ${paths.ca} does not have`;
+    if (!isIssuedBy({ ca, chain: cert }, nowMs)) {
+      return `it is of an authority that has expired, or that ${paths.ca} does not have`;
+    }
     const nodes = nodesNamedIn(certificate);
     const isForeign = nodes.length > 0 && !nodes.includes(`node-${node}`);
     return isForeign ? `it is that of ${nodes[0]}` : null;

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CertificateFiles } from "../../../src/actors/bun/certificate-files";
 import type { Credentials } from "../../../src/certificates";
+import { isIssuedBy } from "../../../src/pem";
 import { nodeId } from "../../../src/types";
 import { credentialsOf, ours, PAST, TOMORROW, theirs } from "../../certificates";
 
@@ -33,7 +34,7 @@ function station(first: Credentials) {
     wallMs: () => clock.nowMs,
     node: nodeId(1),
   });
-  return { clock, files, log, write };
+  return { clock, files, log, paths, write };
 }
 
 const DAY_MS = 24 * 3_600_000;
@@ -85,6 +86,22 @@ describe("certificate files", () => {
     write(old);
     files.compare();
     expect(files.flaw).toBeNull();
+  });
+
+  test("that both ports share stay in use for the API where peers would refuse them", () => {
+    const { files: twin, paths, write } = station(old);
+    const common = { use: "api", logger() {}, wallMs: Date.now, paths: { ...paths, ca: null } };
+    const [shared, own] = [new CertificateFiles({ ...common, twin }), new CertificateFiles(common)];
+    const foreign = credentialsOf({ authority: theirs });
+    write(foreign);
+    for (const files of [shared, own]) files.compare();
+    expect([shared.credentials.cert, own.credentials.cert]).toEqual([old.cert, foreign.cert]);
+  });
+
+  test("are issued by an authority only until that expires", () => {
+    const { cert } = old;
+    expect(isIssuedBy({ ca: ours.certificate, chain: cert }, Date.now())).toBeTrue();
+    expect(isIssuedBy({ ca: ours.certificate, chain: cert }, Date.now() + 2 * DAY_MS)).toBeFalse();
   });
 
   test("of another node are told of at the start", () => {
