@@ -66,6 +66,8 @@ export interface AccessCommand {
 export interface AccessHandle {
   /** Who may do what, as far as this node has applied the log. */
   readonly access: AccessTable;
+  /** Whether a leader is known that checks who changes members or leader, as older ones do not. */
+  readonly leaderJudgesOperators: boolean;
   /** Replaces the accounts. Errors: those of `transact`. */
   changeAccess(
     command: AccessCommand,

@@ -230,7 +230,7 @@ export interface StateMark {
 }
 
 /** The account that wants a change of members or leader; absent where a node itself does. */
-export interface OfOperator {
+export interface OperatorRequest {
   readonly account?: AccountId | undefined;
 }
 
@@ -244,9 +244,9 @@ export type PeerRequest =
   /** The hashes of the state that this node has noted; only from level 1 on. */
   | { readonly type: "stateMarks" }
   /** To the leader: change who takes part. */
-  | ({ readonly type: "changeMembers"; readonly change: MembershipChange } & OfOperator)
+  | ({ readonly type: "changeMembers"; readonly change: MembershipChange } & OperatorRequest)
   /** To the leader: transfer leadership to this voter, or to the best one. */
-  | ({ readonly type: "transfer"; readonly to: NodeId | null } & OfOperator);
+  | ({ readonly type: "transfer"; readonly to: NodeId | null } & OperatorRequest);
 
 export type PeerAnswer =
   | { readonly type: "proposed"; readonly result: CommandResult }

@@ -26,6 +26,7 @@ const unasked = () => {
 export const nodeThatAnswers: NodeHandle = {
   vitals: () => vitals,
   access: NO_ACCESS,
+  leaderJudgesOperators: true,
   changeAccess: unasked,
   onAccessChanged: unasked,
   catchUp: unasked,

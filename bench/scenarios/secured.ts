@@ -25,9 +25,10 @@ async function measure(lab: Lab, contestants: readonly HttpCluster[]): Promise<v
     const variant = `${connections}, ${cluster === plain ? "plain" : "secured"}`;
     const load = { ...SETS, connections, seconds: LENGTH * seconds, leadSeconds: seconds };
     const report = await lab.drive(cluster, load, variant);
+    if (report.afterLeadPerSecond === undefined) throw new Error(`${variant}: nothing was counted`);
     const metrics = {
       ...metricsOf(report, cluster),
-      ratePerSecond: report.afterLeadPerSecond ?? 0,
+      ratePerSecond: report.afterLeadPerSecond,
       withConnectingPerSecond: report.requests / report.seconds,
     };
     lab.record({ scenario: "secured", variant, peer: "balsa", round, metrics });
@@ -42,8 +43,8 @@ const scenario: Scenario = {
     "Sets of 100,000 keys at random on connections that stay open, in turns on two clusters. The " +
     "secured one has TLS for clients and between its nodes, and checks a token with each " +
     "request. The load generator encrypts on the same cores. Requests per second are counted " +
-    "once all connections are open, in the last three quarters of a load; the other columns are " +
-    "of the whole load, handshakes included.",
+    "in the last three quarters of a load, because clients connect in the first; the other " +
+    "columns are of the whole load, handshakes included.",
   axis: "connections",
   columns: mediansOf(
     "ratePerSecond",

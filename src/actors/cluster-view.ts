@@ -63,7 +63,7 @@ export class ClusterView {
     this.heardMs.set(hello.nodeId, this.#options.clock.nowMs());
   }
 
-  /** What the peer's last greeting said of that. */
+  /** Whether the peer checks the accounts of operators, as its last greeting said. */
   judgesOperators(id: NodeId): boolean {
     return this.#contacts.get(id)?.judgesOperators ?? false;
   }

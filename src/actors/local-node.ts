@@ -154,6 +154,11 @@ export class LocalNode extends LocalCoordination implements NodeHandle {
     });
   }
 
+  get leaderJudgesOperators(): boolean {
+    const { id, leaderId } = this.vitals();
+    return leaderId === id || (leaderId !== null && this.parts.view.judgesOperators(leaderId));
+  }
+
   changeMembers(
     change: MembershipChange,
     timeoutMs: number,

@@ -98,6 +98,20 @@ export function createApi(node: NodeHandle, options: ApiOptions) {
       certificateName && (() => certificateName(received.get(request) ?? request)),
     );
 
+  /**
+   * Waits for what tells a refused caller: a token may be newer than this node's copy, and a
+   * password takes a while. Returns null where the request is to be handled again.
+   */
+  const admitLate = (refused: RequestError, request: Request): Promise<RequestError | null> => {
+    const credentials = credentialsIn(request);
+    const admitted =
+      refused.code === "forbidden" ? access.admitAgain(credentials) : access.admit(credentials);
+    return admitted.then(
+      () => (request.bodyUsed ? notEnabled(ADMITTED_LATE) : null),
+      (reason) => requestErrorIn(reason) ?? refused,
+    );
+  };
+
   const finish = (context: RequestContext, response: Response): Response => {
     const { method, origin, route = "none", startedAtMs } = context;
     const seconds = (options.nowMs() - startedAtMs) / 1_000;
@@ -131,17 +145,8 @@ export function createApi(node: NodeHandle, options: ApiOptions) {
       const failed = { method: request.method, route, startedAtMs, origin };
       let refused = requestErrorIn(error);
       if (refused !== null && wantsAccount(refused, caller)) {
-        // A token may be newer than this node's copy, and a password takes a while.
-        const credentials = credentialsIn(request);
-        const admitted =
-          refused.code === "forbidden" ? access.admitAgain(credentials) : access.admit(credentials);
-        const refusal: unknown = await admitted.then(
-          () => null,
-          (reason) => reason,
-        );
-        if (refusal === null && !request.bodyUsed) return served.handle(request);
-        refused =
-          refusal === null ? notEnabled(ADMITTED_LATE) : (requestErrorIn(refusal) ?? refused);
+        refused = await admitLate(refused, request);
+        if (refused === null) return served.handle(request);
       }
       if (code === "NOT_FOUND") {
         const found = withFullUrl(request) ?? unrouted.withKeyEscaped(request);

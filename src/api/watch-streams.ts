@@ -105,7 +105,10 @@ function endJson(message: Extract<WatchMessage, { kind: "end" }>): string {
     case "too_slow":
       return JSON.stringify({ code, says: "nothing was taken for too long; begin again" });
     case "forbidden":
-      return JSON.stringify({ code, says: "the right to read this has ended" });
+      return JSON.stringify({
+        code,
+        says: "the right to read this has ended, or accounts are needed now: begin again",
+      });
     case "shutting_down":
       return JSON.stringify({ code, says: "this node is shutting down; ask another" });
   }

@@ -64,7 +64,7 @@ export const optional = <T>(type: FieldType<T>): FieldType<T | undefined> => ({
   write: (fields, value) => (value === undefined ? fields.push(null) : type.write(fields, value)),
   read: (reader) => (reader.nil() ? undefined : type.read(reader)),
 });
-/** A field that the message of an earlier version ends before; so does one with `undefined`. */
+/** A field that earlier versions lack. Only the last may be `undefined`, which is not written. */
 export const appended = <T, Absent>(type: FieldType<T>, absent: Absent): FieldType<T | Absent> => ({
   write: (fields, value) => value !== undefined && type.write(fields, value as T),
   read: (reader) => (reader.isAtEnd ? absent : type.read(reader)),

@@ -41,7 +41,7 @@ export function etcdCalls(access: AccessService): Calls {
       const answerAs = (caller: Caller) =>
         (callsOn(access.of(caller))[path] as Unary<unknown, object>)(request, context);
       const credentials = credentialsIn(context);
-      if (!isShown(credentials)) {
+      if (!hasCredentials(credentials)) {
         return access.hasAccounts ? admit(credentials).then(answerAs) : answerAs(NOBODY);
       }
       // This copy may be too old to know that accounts are needed, as after a start.
@@ -61,7 +61,7 @@ export function etcdCalls(access: AccessService): Calls {
         const credentials = credentialsIn(context);
         const caller = await admit(credentials);
         // Once this node learns that accounts are needed, the client begins again as its own.
-        if (caller === NOBODY && isShown(credentials)) {
+        if (caller === NOBODY && hasCredentials(credentials)) {
           stopLooking = node.whileKnown(() => context.abort(etcdError("accountsLearnt")));
         }
         yield* (callsOn(access.of(caller))[path] as Streaming<unknown, object>)(requests, context);
@@ -77,7 +77,8 @@ export function etcdCalls(access: AccessService): Calls {
   return { ...Object.fromEntries(calls), ...authCalls(access), ...healthCalls };
 }
 
-const isShown = ({ certificate, token }: Credentials): boolean => Boolean(token || certificate);
+const hasCredentials = ({ certificate, token }: Credentials): boolean =>
+  Boolean(token || certificate);
 const demandsLeader = ({ metadata }: CallContext): boolean => metadata.get("hasleader") === "true";
 const hasLeader = (node: NodeHandle): boolean => node.vitals().leaderId !== null;
 

@@ -103,15 +103,15 @@ export class AccessService {
 
   /**
    * Tells at once who calls. **Errors**: `unauthenticated`, also for an account that this node does
-   * not know yet: `admit` finds out.
+   * not know yet and a password that it has not compared yet: `admit` finds out.
    */
   recognise(credentials: Credentials): Caller {
     const { access } = this.#node;
     if (!this.hasAccounts) return NOBODY;
     const account = this.#accountOf(credentials);
     if (account !== undefined && !this.#isExpired(account)) return account.id;
-    // Accounts can be handed out before anybody needs one, and must be recognised by then.
-    if (!access.isEnabled && !this.#isUnchecked(credentials.token)) return NOBODY;
+    // Accounts can be handed out before anybody needs one.
+    if (!access.isEnabled && !this.#isEarlyLogin(credentials.token)) return NOBODY;
     if (credentials.isUnreadable) throw unauthenticated(UNREADABLE);
     throw unauthenticated(credentials.token ? NOT_VALID : undefined);
   }
@@ -121,6 +121,7 @@ export class AccessService {
    * node that cannot catch up with the others, or has too many who sign in.
    */
   async admit(credentials: Credentials): Promise<Caller> {
+    if (this.#isEarlyLogin(credentials.token)) await this.#signIn(credentials.token);
     try {
       return this.recognise(credentials);
     } catch (error) {
@@ -136,14 +137,12 @@ export class AccessService {
    */
   async admitAgain(credentials: Credentials): Promise<Caller> {
     const failure: unknown = await this.catchUp().catch((error) => error);
-    try {
-      await this.#signIn(credentials.token);
-      const caller = this.recognise(credentials);
-      if (caller !== NOBODY || failure === undefined) return caller;
-    } catch (error) {
-      if (failure === undefined) throw error;
-    }
-    throw failure;
+    const caller = await this.#signIn(credentials.token)
+      .then(() => this.recognise(credentials))
+      .catch((error) => Promise.reject(failure ?? error));
+    // An old copy that knows of no account proves nothing.
+    if (caller === NOBODY && failure !== undefined) throw failure;
+    return caller;
   }
 
   /** Waits a moment for the accounts as they are now. **Errors**: of a node that is cut off. */
@@ -171,12 +170,18 @@ export class AccessService {
     else if (kept !== null) this.#noteWrong(token, account);
   }
 
-  /** Whether `token` is a login of an account with a password that was not compared with it yet. */
-  #isUnchecked(token: Credentials["token"]): boolean {
-    const login = readLogin(token);
-    const account = login && this.#node.access.named(login.name);
+  /**
+   * Whether `token` is a login that is still to be compared, though no account is needed yet. Taken
+   * as `NOBODY`'s, its requests would be refused the moment that accounts are enabled.
+   */
+  #isEarlyLogin(token: Credentials["token"]): boolean {
+    const { access } = this.#node;
+    const login = access.isEnabled ? null : readLogin(token);
+    const account = login && access.named(login.name);
     if (!token || account?.proof.kind !== "password") return false;
-    return this.#wrong.get(hashOfToken(token)) !== account.id;
+    return (
+      this.#verified.get(token) !== account.id && this.#wrong.get(hashOfToken(token)) !== account.id
+    );
   }
 
   #noteWrong(token: string, { id }: Account): void {

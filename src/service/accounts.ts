@@ -10,7 +10,7 @@ import {
 } from "../request-limits";
 import { accountId, type Key } from "../types";
 import { decidedAs } from "./decisions";
-import type { AccountChange, GuardedNode } from "./guarded-node";
+import type { GuardedNode } from "./guarded-node";
 import { hashOfPassword, hashOfToken, makeToken } from "./secrets";
 import { assertPrefixSize } from "./sizes";
 
@@ -31,6 +31,12 @@ export interface Made {
   readonly account: ShownAccount;
   /** Told once: only its hash is kept. */
   readonly token: string | null;
+}
+
+/** What is to be done to accounts, in the words of the audit log. */
+export interface AccountChange {
+  readonly action: string;
+  readonly of: readonly string[];
 }
 
 /** Of a change that others overtake: scripts make many accounts at once. */
@@ -61,8 +67,8 @@ export class Accounts {
    * that can sign in; answers its token.
    */
   async enable(name: string, timeoutMs: number): Promise<Made | null> {
-    const wish = { action: "enable accounts", of: [] };
-    const { made } = await this.#change(wish, timeoutMs, async (access) => {
+    const attempt = { action: "enable accounts", of: [] };
+    const { made } = await this.#change(attempt, timeoutMs, async (access) => {
       if (access.isEnabled) throw refused("access_conflict", "accounts are needed already");
       if (access.accounts.some(isAdministrator)) {
         return { access: { ...access, isEnabled: true }, made: null };
@@ -75,8 +81,10 @@ export class Accounts {
 
   /** Everybody may do everything again. The accounts stay. */
   async disable(timeoutMs: number): Promise<void> {
-    const wish = { action: "disable accounts", of: [] };
-    await this.#change(wish, timeoutMs, (access) => ({ access: { ...access, isEnabled: false } }));
+    const attempt = { action: "disable accounts", of: [] };
+    await this.#change(attempt, timeoutMs, (access) => ({
+      access: { ...access, isEnabled: false },
+    }));
   }
 
   /** **Errors**: `access_conflict` for a name that is taken. */
@@ -92,8 +100,8 @@ export class Accounts {
 
   /** Gives an account other rights; its secret stays. **Errors**: `not_found`. */
   async grant(name: string, rights: Rights, timeoutMs: number): Promise<ShownAccount> {
-    const wish = { action: "change account", of: [name] };
-    const { account } = await this.#change(wish, timeoutMs, (access) => {
+    const attempt = { action: "change account", of: [name] };
+    const { account } = await this.#change(attempt, timeoutMs, (access) => {
       const account = { ...find(access, name), ...checked(rights) };
       const accounts = access.accounts.map((other) => (other.name === name ? account : other));
       return { access: { ...access, accounts }, account };
@@ -112,12 +120,12 @@ export class Accounts {
 
   /** Makes new accounts of the present ones; begins again where another change came between. */
   async #change<Changed extends { readonly access: Access }>(
-    wish: AccountChange,
+    attempt: AccountChange,
     timeoutMs: number,
     change: (access: Access) => Changed | Promise<Changed>,
   ): Promise<Changed> {
     for (let tries = 1; ; tries++) {
-      const { basis, ...before } = await this.node.readAccess(timeoutMs, wish);
+      const { basis, ...before } = await this.node.readAccess(timeoutMs, attempt);
       const changed = await change(before);
       const { accounts, isEnabled, lastId } = changed.access;
       if (isEnabled && !accounts.some(isAdministrator)) {

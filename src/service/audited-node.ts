@@ -15,7 +15,8 @@ import type {
   Revision,
   RevokeCommand,
 } from "../types";
-import { type AccountChange, GuardedNode } from "./guarded-node";
+import type { AccountChange } from "./accounts";
+import { GuardedNode } from "./guarded-node";
 
 export interface AuditRecord {
   /** null for a caller without an account. */

@@ -46,6 +46,7 @@ import type {
   SnapshotInfo,
 } from "../types";
 import type { Watch, WatchRequest, WatchSink } from "../watch";
+import type { AccountChange } from "./accounts";
 import {
   administers,
   isAnyone,
@@ -61,12 +62,6 @@ import { OpenNode } from "./open-node";
 const ALL = Number.POSITIVE_INFINITY;
 /** How long a call that this copy refuses may wait for a newer one. Units: ms. */
 const CATCH_UP_MS = 1000;
-
-/** What is to be done to accounts, in the words of the audit log. */
-export interface AccountChange {
-  readonly action: string;
-  readonly of: readonly string[];
-}
 
 export class GuardedNode extends OpenNode implements NodeHandle {
   constructor(
@@ -195,11 +190,11 @@ export class GuardedNode extends OpenNode implements NodeHandle {
   }
   changeMembers(change: MembershipChange, timeoutMs: number): Promise<ChangeAnswer> {
     const act = () => this.node.changeMembers(change, timeoutMs, this.#operator);
-    return this.#when(operates, timeoutMs, act);
+    return this.#askLeader(timeoutMs, act);
   }
   transferLeadership(to: NodeId | null, timeoutMs: number): Promise<NodeId> {
     const transfer = () => this.node.transferLeadership(to, timeoutMs, this.#operator);
-    return this.#when(operates, timeoutMs, transfer);
+    return this.#askLeader(timeoutMs, transfer);
   }
   backup(timeoutMs: number): Promise<Backup> {
     return this.#read(seesAll, { timeoutMs }, () => this.node.backup(timeoutMs));
@@ -217,7 +212,7 @@ export class GuardedNode extends OpenNode implements NodeHandle {
   get ownAccount(): Account | undefined {
     return this.node.access.get(this.account);
   }
-  /** All accounts, as new as the call; for a change that is based on them, if one is named. */
+  /** All accounts, as new as the call. `AuditedNode` records a `_change` that is refused here. */
   async readAccess(timeoutMs: number, _change?: AccountChange): Promise<ReadAccess> {
     await this.#assertNow(administers, timeoutMs);
     const { access, index } = this.node.access;
@@ -262,6 +257,12 @@ export class GuardedNode extends OpenNode implements NodeHandle {
   #when<Result>(isEnough: Judge, timeoutMs: number, act: () => Promise<Result>): Promise<Result> {
     if (this.refusal(isEnough) === null) return act();
     return this.#assertNow(isEnough, timeoutMs).then(act);
+  }
+
+  /** Unless the leader will judge the operator, this node must, by the present accounts. */
+  #askLeader<Result>(timeoutMs: number, act: () => Promise<Result>): Promise<Result> {
+    if (this.leaderJudgesOperators) return this.#when(operates, timeoutMs, act);
+    return this.#assertNow(operates, timeoutMs).then(act);
   }
 
   /** Judges by a copy that is as new as the call. An old one may not even know of accounts. */

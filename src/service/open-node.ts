@@ -8,6 +8,9 @@ export class OpenNode {
   get access() {
     return this.node.access;
   }
+  get leaderJudgesOperators(): boolean {
+    return this.node.leaderJudgesOperators;
+  }
   get hasHistory(): boolean {
     return this.node.hasHistory;
   }

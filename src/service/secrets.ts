@@ -1,4 +1,4 @@
-/** Tokens and passwords: made, hashed and compared, and never kept. */
+/** Tokens and passwords: made, hashed and compared. Only their hashes are stored. */
 import { createHash, randomBytes } from "node:crypto";
 import { overloaded } from "../errors";
 import { PASSWORD_LENGTH_MAX } from "../request-limits";

@@ -249,8 +249,9 @@ test("a node that does not know of accounts yet refuses no valid token for good"
 
 test("knows a user before accounts are needed, and lets a wrong password pass", async () => {
   const records: AuditRecord[] = [];
-  const { ask } = apiOnMap({ audit: (record) => records.push(record) });
+  const { ask, node } = apiOnMap({ audit: (record) => records.push(record) });
   await ask("POST", "/v1/auth/accounts", { body: '{"name":"ann","password":"right"}' });
+  node.catchUp = () => Promise.reject(noLeader("cut off", null));
   for (const password of ["right", "wrong", "wrong"]) {
     const headers = { Authorization: `Basic ${btoa(`ann:${password}`)}` };
     expect((await ask("PUT", "/v1/kv/a", { headers, body: "1" })).status).toBe(200);

@@ -55,7 +55,17 @@ test("the leader refuses changes of members and leader that a lagging node passe
   const { guarded, leader, settled, sim } = withLaggard({ isEnabled: true });
   expect(settled(guarded.changeMembers(LEARNER, TIMEOUT_MS))).toMatchObject(FORBIDDEN);
   expect(settled(guarded.transferLeadership(null, TIMEOUT_MS))).toMatchObject(FORBIDDEN);
+  expect(settled(guarded.transferLeadership(leader.id, TIMEOUT_MS))).toMatchObject(FORBIDDEN);
   expect(sim.leader().id).toBe(leader.id);
+  expect(learnersAt(leader)).toEqual([]);
+});
+
+test("a lagging node passes on no change to a leader of an earlier version", () => {
+  const { follower, guarded, leader, settled } = withLaggard({ isEnabled: true });
+  follower.running.actor.handle.parts.view.judgesOperators = () => false;
+  const refusal = { code: "timeout", facts: { outcome: "not_applied", retryable: true } };
+  expect(settled(guarded.changeMembers(LEARNER, TIMEOUT_MS))).toMatchObject(refusal);
+  expect(settled(guarded.transferLeadership(null, TIMEOUT_MS))).toMatchObject(refusal);
   expect(learnersAt(leader)).toEqual([]);
 });
 

@@ -7,14 +7,14 @@ import {
   timedOut,
 } from "../../errors";
 import type { ChangeRefusal } from "../../machines/raft/types";
-import type { OfOperator, PeerAnswer, PeerRequest } from "../../messages";
+import type { OperatorRequest, PeerAnswer, PeerRequest } from "../../messages";
 import type { LogIndex, MembershipChange, NodeId } from "../../types";
 import type { ChangeAnswer } from "../node-handle";
 import { LeaderRequests } from "./leader-requests";
 import type { OperatorRights } from "./operator-rights";
 import type { Pending, QueuedRequest, QueueParts } from "./request-queue";
 
-export interface ChangeRequest extends QueuedRequest<ChangeAnswer>, OfOperator {
+export interface ChangeRequest extends QueuedRequest<ChangeAnswer>, OperatorRequest {
   readonly change: MembershipChange;
 }
 

@@ -1,6 +1,6 @@
 /** Transfers of leadership that an operator asked for. */
 import { membershipConflict, notFound, type RequestError, timedOut } from "../../errors";
-import type { OfOperator, PeerAnswer, PeerRequest } from "../../messages";
+import type { OperatorRequest, PeerAnswer, PeerRequest } from "../../messages";
 import type { Configuration, NodeId } from "../../types";
 import { membersOf } from "../../types";
 import type { Standing } from "../raft-host";
@@ -8,7 +8,7 @@ import { LeaderRequests } from "./leader-requests";
 import type { OperatorRights } from "./operator-rights";
 import type { Pending, QueuedRequest, QueueParts } from "./request-queue";
 
-export interface TransferRequest extends QueuedRequest<NodeId>, OfOperator {
+export interface TransferRequest extends QueuedRequest<NodeId>, OperatorRequest {
   /** null for the best voter there is. */
   readonly to: NodeId | null;
 }
@@ -73,7 +73,9 @@ export class Transfers extends LeaderRequests<TransferRequest, NodeId> {
 
   protected override forward(leader: NodeId): void {
     for (const pending of this.waiting) {
-      if (pending.request.to === leader) this.settle(pending, leader);
+      // An operator is answered by the leader, which checks the account.
+      const { account, to } = pending.request;
+      if (to === leader && account === undefined) this.settle(pending, leader);
     }
     super.forward(leader);
   }
