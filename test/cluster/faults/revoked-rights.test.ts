@@ -59,7 +59,8 @@ test(
       const again = await eventually("the restarted node", 10_000, () =>
         set(leader, "4").catch(() => null),
       );
-      expect(again.status).toBe(401);
+      // Before it has replayed its log, it leaves the judgement to the leader.
+      expect([401, 403]).toContain(again.status);
     }),
   TEST_MS_MAX,
 );
