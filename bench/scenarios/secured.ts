@@ -10,7 +10,7 @@ import { mediansOf, metricsOf, type Scenario, warmUpOf } from "../scenario";
 const SETS = warmUpOf(setsOfNewKeys);
 /**
  * A load takes so many times as long as others, and the first part is for connecting: a busy node
- * takes seconds for 256 handshakes, and `wrk` spins on a core until they are done.
+ * takes over a second for 256 handshakes, and `wrk` spins on a core until they are done.
  */
 const LENGTH = 4;
 

@@ -99,8 +99,8 @@ export function createApi(node: NodeHandle, options: ApiOptions) {
     );
 
   /**
-   * Waits for what tells a refused caller: a token may be newer than this node's copy, and a
-   * password takes a while. Returns null where the request is to be handled again.
+   * Tries once more to recognise a refused caller: a token may be newer than this node's copy,
+   * and a password takes a while. Returns null where the request is to be handled again.
    */
   const admitLate = (refused: RequestError, request: Request): Promise<RequestError | null> => {
     const credentials = credentialsIn(request);
