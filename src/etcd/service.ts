@@ -60,7 +60,7 @@ export function etcdCalls(access: AccessService): Calls {
       try {
         const credentials = credentialsIn(context);
         const caller = await admit(credentials);
-        // Once this node learns that accounts are needed, the client must call again to be recognised.
+        // Once this node learns of accounts, the client must call again to be recognised.
         if (caller === NOBODY && hasCredentials(credentials)) {
           stopLooking = node.whileKnown(() => context.abort(etcdError("accountsLearnt")));
         }
