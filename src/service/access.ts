@@ -132,8 +132,8 @@ export class AccessService {
   }
 
   /**
-   * The same by the accounts as they are now. Also for a request that was taken as `NOBODY`'s and
-   * then refused: this copy was too old to know of accounts, as after a start.
+   * Catches up, then recognises the caller. Front ends call it when a request without an account
+   * was refused, because this copy may have been too old to know of accounts, as after a start.
    */
   async admitAgain(credentials: Credentials): Promise<Caller> {
     const failure: unknown = await this.catchUp().catch((error) => error);
@@ -171,8 +171,8 @@ export class AccessService {
   }
 
   /**
-   * Whether `token` is a login that is still to be compared, though no account is needed yet. Taken
-   * as `NOBODY`'s, its requests would be refused the moment that accounts are enabled.
+   * Whether `token` is an unchecked login while no account is needed yet. It is checked early,
+   * because enabling accounts refuses all requests under way that have none.
    */
   #isEarlyLogin(token: Credentials["token"]): boolean {
     const { access } = this.#node;

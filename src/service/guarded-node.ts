@@ -259,7 +259,7 @@ export class GuardedNode extends OpenNode implements NodeHandle {
     return this.#assertNow(isEnough, timeoutMs).then(act);
   }
 
-  /** Unless the leader will judge the operator, this node must, by the present accounts. */
+  /** Catches up and checks the right here, unless the leader is known to check it. */
   #askLeader<Result>(timeoutMs: number, act: () => Promise<Result>): Promise<Result> {
     if (this.leaderJudgesOperators) return this.#when(operates, timeoutMs, act);
     return this.#assertNow(operates, timeoutMs).then(act);

@@ -25,7 +25,7 @@ export interface CertificateFilesOptions {
   readonly wallMs: () => number;
   /** The node that others must find in the certificate; absent where any name will do. */
   readonly node?: NodeId;
-  /** Of another port with the same certificate file: what it refuses is refused here, too. */
+  /** The peer port's files, if it shares the certificate: its checks apply here, too. */
   readonly twin?: CertificateFiles;
 }
 

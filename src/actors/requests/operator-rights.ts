@@ -32,7 +32,7 @@ export class OperatorRights {
     if (account === undefined) return "allowed";
     const { access, appliedIndex } = this.projection;
     const { currentTerm, log } = this.parts.host.context;
-    // Behind an entry of its own term, a leader's log has only what it was offered itself.
+    // Once an entry of this term is applied, all unapplied commands came through `proposals`.
     const knowsItsLog = termAt(log, appliedIndex) === currentTerm;
     if (!knowsItsLog || this.parts.proposals.isChangingAccess) return "not yet";
     if (!access.isEnabled) return "allowed";
