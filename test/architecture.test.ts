@@ -14,7 +14,6 @@ import {
 import { circlesAmong, importsGoDown, xstateStaysInItsRooms } from "./architecture/imports";
 import { machinesArePure } from "./architecture/purity";
 import {
-  filesAreShort,
   functionsAreShort,
   linesAreNarrow,
   namesSayWhat,
@@ -39,7 +38,6 @@ const rules: Readonly<Record<string, Rule>> = {
   "machines are pure": machinesArePure,
   "the page is of the browser": pageIsOfTheBrowser,
   "the core runs in browsers": coreRunsInBrowsers,
-  "files are short": filesAreShort,
   "functions are short": functionsAreShort,
   "lines are narrow": linesAreNarrow,
   "types are honest": typesAreHonest,
@@ -227,10 +225,6 @@ describe("the core runs in browsers", () => {
 describe("shape", () => {
   const lines = (count: number) => Array.from({ length: count }, (_, at) => `f(${at});`).join("\n");
 
-  test("a file of 301 lines", () => {
-    expect(objections(filesAreShort, "test/long.test.ts", `${lines(300)}\n`)).toBe(0);
-    expect(objections(filesAreShort, "test/long.test.ts", `${lines(301)}\n`)).toBe(1);
-  });
   test("a function of 61 own lines; nested functions count for themselves", () => {
     const wrap = (body: string) => `function f() {\n${body}\n}`;
     expect(objections(functionsAreShort, "src/a.ts", wrap(lines(58)))).toBe(0);

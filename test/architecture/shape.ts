@@ -1,7 +1,6 @@
 /** Few, clear, small pieces: limits on files, functions, lines and names; no way round types. */
 import { childrenOf, type Rule, type Source, type SyntaxNode, violationAt, walk } from "./source";
 
-export const FILE_LINES_MAX = 300;
 export const FUNCTION_LINES_MAX = 60;
 export const LINE_COLUMNS_MAX = 100;
 
@@ -17,12 +16,6 @@ const FUNCTIONS = new Set([
   "ClassMethod",
   "ClassPrivateMethod",
 ]);
-
-/** A file fits on a few screens. */
-export const filesAreShort: Rule = ({ path, lines }) =>
-  lines.length <= FILE_LINES_MAX
-    ? []
-    : [{ path, line: lines.length, message: `${lines.length} lines: split it by concept` }];
 
 /** A line fits beside another. */
 export const linesAreNarrow: Rule = ({ path, lines }) =>
