@@ -5,6 +5,8 @@ import type { SimulatedNode } from "../../src/simulation/node";
 import type { KeyCommand } from "../../src/types";
 import type { Run } from "./run";
 
+/** The invariant that a leader with a full disk hands over. */
+export const ROOM = "L room";
 /** In how many runs a disk is filled: it takes a while to heal, and some runs stand for all. */
 const FULL_CHANCE = 0.25;
 /** Until another leads and the write is done; a full leader tries one successor after another. */
@@ -42,12 +44,22 @@ export function demandSuccessor(run: Run, core: readonly SimulatedNode[]): void 
       (actor, answer) => actor.handle.submit(hugeWrite, ATTEMPT_MS, answer),
     );
   cluster.act(insist);
-  const isMoved = () => {
+  let hasNoticed = false;
+  const isResolved = () => {
+    const hasRoom = full.running?.log.hasRoom ?? false;
+    hasNoticed ||= !hasRoom;
+    // A snapshot may free space before the write arrives. Keep the disk full until it is noticed.
+    if (!hasNoticed) full.disk.capacityBytes = full.disk.usedBytes;
     const leader = cluster.leader();
-    return leader !== null && leader !== full && typeof told !== "string" && !isRefused(told);
+    // A leader that has freed enough space since then has no reason to hand over.
+    const hasRecovered = hasNoticed && hasRoom;
+    return leader !== null && (leader !== full || hasRecovered) && !isRefused(told);
   };
-  if (!cluster.runUntil(isMoved, SOON_MS)) {
-    cluster.violate("L room", `node ${full.id} led with a full disk, and a set was told: ${told}`);
+  if (!cluster.runUntil(isResolved, SOON_MS)) {
+    const leader = cluster.leader()?.id ?? "none";
+    const result = isRefused(told) ? String(told) : JSON.stringify(told);
+    const detail = `the disk of node ${full.id} is full; leader: ${leader}; result of a set`;
+    cluster.violate(ROOM, `${detail}: ${result}`);
   }
   full.disk.capacityBytes = Number.POSITIVE_INFINITY;
 }

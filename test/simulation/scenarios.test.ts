@@ -6,6 +6,7 @@ import { ANSWERED } from "./answered-in-time";
 import { attempt } from "./attempt";
 import { invariants } from "./invariants";
 import { PROGRESS } from "./liveness";
+import { ROOM } from "./room";
 import { LINEARIZABLE } from "./run";
 import { readScenario, scenarioFiles } from "./scenario-file";
 
@@ -15,7 +16,8 @@ describe("kept scenarios", () => {
     test(`${basename(path)}: ${story}`, () => {
       const known = actionKinds.map(({ name }) => name);
       expect(known).toEqual(expect.arrayContaining(scenario.actions.map(({ kind }) => kind)));
-      const names = [...invariants.map(({ name }) => name), ANSWERED, LINEARIZABLE, PROGRESS];
+      const demands = [ANSWERED, LINEARIZABLE, PROGRESS, ROOM];
+      const names = [...invariants.map(({ name }) => name), ...demands];
       expect(names).toContain(invariant);
       const { done, violation } = attempt(scenario);
       expect(violation).toBeNull();
