@@ -4,13 +4,13 @@
  * Source: `etcdserver/api/v3lock` and `v3election` of etcd-io/etcd.
  */
 import { keyOfBytes } from "../key";
-import type { HeldLock, LockPlace } from "../service/lock-attempt";
+import type { HeldLock } from "../service/lock-attempt";
+import type { LockPlace } from "../service/lock-queue";
 import type { LeaderMessage, LockService } from "../service/locks";
 import { type Key, type Revision, revision, type Value } from "../types";
 import type { Watch } from "../watch";
 import { type CallContext, type Calls, EtcdError, STATUS, timeLeftMs } from "./calls";
 import { asEtcd, type EtcdErrorName, etcdError, ifThere } from "./errors";
-import type { keyCalls } from "./kv";
 import {
   bytesOf,
   bytesOfValue,
@@ -28,8 +28,6 @@ import type { Draft, Message } from "./protocol/messages";
 interface Parts {
   readonly headers: Headers;
   readonly locks: LockService;
-  /** A client unlocks by deleting its key. */
-  readonly kv: Pick<ReturnType<typeof keyCalls>, "/etcdserverpb.KV/DeleteRange">;
 }
 
 export const lockCalls = (parts: Parts) => {
@@ -48,7 +46,6 @@ export const lockCalls = (parts: Parts) => {
 /** Of the lease that a client gets who brings none. Units: ms. */
 const TTL_MS = 60_000;
 const NO_VALUE: Value = { kind: "text", text: "" };
-const NO_BYTES = new Uint8Array(0);
 /** Leaders that wait for a client before the watch waits for it. */
 const LEADERS_MAX = 16;
 /** Ends of a watch that the client sees as an error. After any other, it may watch again. */
@@ -72,9 +69,10 @@ class LockCalls {
     { key }: Message<"UnlockRequest">,
     context: CallContext,
   ): Promise<Draft<"UnlockResponse">> {
-    const request = { key, range_end: NO_BYTES, prev_kv: false };
-    const { header } = await this.parts.kv["/etcdserverpb.KV/DeleteRange"](request, context);
-    return { header };
+    if (key.length === 0) throw etcdError("emptyKey");
+    const { headers, locks } = this.parts;
+    const at = await asEtcd(locks.releaseKey(keyOfBytes(key), timeLeftMs(context)));
+    return { header: headers.at(at ?? undefined) };
   }
 
   async campaign(
@@ -133,7 +131,7 @@ class LockCalls {
     return { header: this.parts.headers.at(resigned ?? undefined) };
   }
 
-  /** Waits in turn as long as the client does. Until then its lease is renewed here. */
+  /** Waits in turn as long as the client does. The client renews a lease that it brings. */
   #acquire(
     { lease, name, value }: { readonly name: Uint8Array; readonly lease: bigint; value: Value },
     context: CallContext,

@@ -120,7 +120,7 @@ function callsAs({ leases, locks, members, node, watches }: Services): Calls {
   return {
     ...kv,
     ...leaseCalls({ leases, node }, headers),
-    ...lockCalls({ headers, kv, locks }),
+    ...lockCalls({ headers, locks }),
     ...clusterCalls({ node, keys, headers, members }),
     ...maintenanceCalls(node, headers),
     "/etcdserverpb.Watch/Watch": (requests, context) =>

@@ -1,28 +1,16 @@
 /** One request for a lock: its lease, its place in the queue, and its wait for those before it. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeHandle } from "../actors/node-handle";
+import { assert } from "../assert";
 import { invalidRequest, RequestError, type RequestErrorCode, refused } from "../errors";
-import { type Operation, spanOfPrefix, type Txn } from "../txn";
-import {
-  type Key,
-  type KeyValue,
-  type LeaseId,
-  type Revision,
-  revision,
-  type Value,
-} from "../types";
+import { textOfKey } from "../key";
+import type { Operation, Txn } from "../txn";
+import { type Key, type LeaseId, NO_LEASE, type Revision, revision, type Value } from "../types";
 import { decidedAs } from "./decisions";
 import { assertIdempotencyKey } from "./keys";
 import { type GrantedLease, LeaseService } from "./leases";
+import { isLockEntry, type LockPlace, type LockQueue, placesOf, queueOf } from "./lock-queue";
 import { assertKeySize } from "./sizes";
-
-/**
- * The key of a lock's holder, or of a request that waits for it. Its value is what a candidate of
- * an election says of itself.
- */
-export interface LockPlace extends KeyValue {
-  readonly token: Revision;
-}
 
 export interface HeldLock {
   readonly key: Key;
@@ -47,31 +35,6 @@ export interface LockOptions {
   /** Tells that the client has gone: then its place is given up. */
   readonly signal: AbortSignal;
 }
-
-/**
- * The holder of a lock, then those that wait for it, in order. `keysOnly`: without what they say of
- * themselves, which may be more than an answer holds.
- */
-export async function queueOf(
-  node: NodeHandle,
-  name: Key,
-  { keysOnly, timeoutMs }: { readonly keysOnly: boolean; readonly timeoutMs: number },
-): Promise<{ readonly revision: Revision; readonly places: readonly LockPlace[] }> {
-  const options = { limit: 0, revision: 0, keysOnly, countOnly: false };
-  const range: Operation = { op: "range", ...placesOf(name), options };
-  const txn = { compares: [], success: [range], failure: [] };
-  const answer = await node.transact(txn, { idempotencyKey: null, timeoutMs });
-  const { revision } = decidedAs(["txn"], answer.result);
-  const [read] = answer.results ?? [];
-  if (read?.op !== "range") throw refused("too_large", "more wait for this than can be listed");
-  const places = read.items.map(placeOf).sort((one, other) => one.token - other.token);
-  return { revision, places };
-}
-
-export const placeOf = (item: KeyValue): LockPlace => ({ ...item, token: item.createRevision });
-
-/** Where the keys of a lock lie. */
-export const placesOf = (name: Key) => spanOfPrefix(`${name}/` as Key);
 
 /** The time in which a request waits. */
 export interface WaitClock {
@@ -148,28 +111,29 @@ export class LockAttempt {
     // Another try may have given the place up since, so only the queue tells.
     let token = sharedKey === null ? entered : null;
     while (token === null && !signal.aborted) {
-      const queue = await queueOf(this.#node, name, { keysOnly: true, timeoutMs });
-      const place = queue.places.findIndex((one) => one.key === key);
-      const [holder] = queue.places;
-      const [before, own] = [queue.places[place - 1], queue.places[place]];
-      if (own !== undefined && own.token !== this.#place) this.#place = "found";
-      if (holder === undefined || (sharedKey !== null && place < 0)) {
+      const queue = await queueOf(this.#node, name, timeoutMs);
+      const own = queue.places.find((one) => one.key === key);
+      if (own?.token !== this.#place) this.#place = own === undefined ? "none" : "found";
+      const data = queue.others.find((one) => one.key === key);
+      if (data !== undefined) throw blockedBy(data, "has the name of this lease's lock entry");
+      const before = predecessorIn(queue, own);
+      if (own === undefined && (before === undefined || sharedKey !== null)) {
         token = await this.#enter(key, lease, once());
-      } else if (place === 0) {
+      } else if (own === undefined && waitMs > 0) {
+        throw refused("lease_not_found", "its place in the queue has ended with its lease");
+      } else if (own === undefined) {
+        throw heldIn(queue);
+      } else if (before === undefined) {
         // From here on its client renews the new lease, and has its whole time for it. One that
         // existed is renewed by its client all along, which need not wait here.
         if ("ttlMs" in this.#wish.lease) {
           await this.#leases.renew(lease.id, { timeoutMs, isUrgent: true });
         }
-        token = holder.token;
-      } else if (before === undefined && waitMs > 0) {
-        throw refused("lease_not_found", "its place in the queue has ended with its lease");
-      } else if (before === undefined || own === undefined) {
-        throw heldBy(holder);
-      } else if (this.#leftMs === 0) {
-        if (await this.#stopWaiting({ before, own })) throw heldBy(holder);
+        token = own.token;
+      } else if (this.#leftMs === 0 || !isLockEntry(before)) {
+        if (await this.#stopWaiting({ before, own })) throw heldIn(queue, own);
       } else {
-        await this.#untilChanged(before.key, { from: revision(queue.revision + 1), lease });
+        await this.#untilChanged([before.key, key], { from: revision(queue.revision + 1), lease });
       }
     }
     if (token !== null && !signal.aborted) return token;
@@ -184,8 +148,9 @@ export class LockAttempt {
   ): Promise<Revision | null> {
     const { name, value, waitMs } = this.#wish;
     const put: Operation = { op: "put", key, value, lease, wantsPrevious: false };
+    // Keys without a lease are data, and never hold a lock.
     const ifEmpty: Txn = {
-      compares: [{ ...placesOf(name), target: "create", relation: "equal", operand: 0 }],
+      compares: [{ ...placesOf(name), target: "lease", relation: "equal", operand: NO_LEASE }],
       success: [put],
       failure: waitMs > 0 ? [put] : [],
     };
@@ -221,14 +186,18 @@ export class LockAttempt {
     return true;
   }
 
-  /** Keeps the lease until something has become of `key` since `from`, or the wait is over. */
+  /**
+   * Waits until one of `keys` has changed since `from`, or the wait is over. Renews only a lease
+   * that this request granted, which its client does not know yet. Any other must expire when its
+   * owner dies, and an open connection does not prove that the owner is alive.
+   */
   async #untilChanged(
-    key: Key,
+    keys: readonly Key[],
     { from, lease }: { readonly from: Revision; readonly lease: GrantedLease },
   ): Promise<void> {
     const { signal, timeoutMs } = this.#options;
     const changed = new AbortController();
-    const request = { spans: [{ key, end: null }], from, wantsPrevious: false };
+    const request = { spans: keys.map((key) => ({ key, end: null })), from, wantsPrevious: false };
     const watch = await this.#node.watch(request, timeoutMs, (message) => {
       if (message.kind !== "progress") changed.abort();
       return true;
@@ -240,6 +209,7 @@ export class LockAttempt {
         const restMs = Math.min(this.#leftMs, lease.ttlMs / 3);
         await this.#clock.sleep(restMs, end);
         if (end.aborted || this.#leftMs === 0) break;
+        if ("id" in this.#wish.lease) continue;
         // A client that gets the lock during a renewal does not wait for its end.
         await Promise.race([ended, this.#leases.renew(lease.id, { timeoutMs })]);
       }
@@ -250,8 +220,8 @@ export class LockAttempt {
   }
 
   /**
-   * The key ends with a `lease` of its own. Returns whether it is done: where that fails, both end
-   * by themselves, later.
+   * The key ends with a `lease` of its own. Returns whether the key is gone. One that another
+   * request made with the client's lease stays, because that request may still be waiting.
    */
   #giveUp(key: Key, lease: GrantedLease | null): Promise<boolean> {
     const { timeoutMs } = this.#options;
@@ -259,7 +229,7 @@ export class LockAttempt {
     const done = async () => {
       if (lease !== null) await this.#leases.revoke(lease.id, timeoutMs);
       else if (typeof this.#place === "number") await this.#node.propose(command, timeoutMs);
-      return true;
+      return lease !== null || this.#place !== "found";
     };
     return done().catch(() => false);
   }
@@ -272,6 +242,32 @@ const once = (): string => crypto.randomUUID();
 function withPlaceKept(error: unknown): unknown {
   if (!(error instanceof RequestError) || error.code === "lease_not_found") return error;
   return new RequestError(error.code, { ...error.facts, outcome: "unknown" });
+}
+
+/**
+ * The key that keeps `own` from holding the lock: the entry just before it, or else an older leased
+ * key that is not an entry. That may be the lock of an etcd client with a recipe of its own.
+ */
+function predecessorIn({ others, places }: LockQueue, own?: LockPlace): LockPlace | undefined {
+  const entry = own === undefined ? places.at(-1) : places[places.indexOf(own) - 1];
+  const newest = own?.token ?? Number.POSITIVE_INFINITY;
+  return entry ?? others.find(({ lease, token }) => lease !== undefined && token < newest);
+}
+
+/** The error for a lock that is not free. */
+function heldIn(queue: LockQueue, own?: LockPlace): RequestError {
+  const [first] = queue.places;
+  if (first !== undefined && first !== own) return heldBy(first);
+  const leased = predecessorIn(queue, own);
+  assert(leased !== undefined, "a lock that is not free has a key before its own");
+  return blockedBy(leased, "has a lease, so it may be another client's lock");
+}
+
+/** Data may stay forever, so a request does not wait for it. */
+function blockedBy({ key, token }: LockPlace, reason: string): RequestError {
+  const shown = textOfKey(key) ?? `created at revision ${token}`;
+  const detail = `the key ${shown} is not a lock entry but ${reason}; use another lock name`;
+  return refused("lock_held", detail, { holder: key, token });
 }
 
 function heldBy({ key, token }: LockPlace): RequestError {

@@ -2,27 +2,25 @@
  * Locks and elections, by the recipe of etcd's clients, so that both exclude each other: whoever
  * wants `name` sets the key `name/LEASE`, and the key that was created first holds it. Each waits
  * for the end of the one before, so that an end wakes only the next. The fencing token is the
- * revision that created the key: it grows from holder to holder.
+ * revision that created the key: it grows from holder to holder. Other keys under the name
+ * are never listed, changed or deleted.
  */
 import type { NodeHandle } from "../actors/node-handle";
 import { invalidRequest, notFound } from "../errors";
 import { KEY_BYTES_MAX } from "../request-limits";
 import type { Operation } from "../txn";
-import { type Key, type Revision, revision, type Value } from "../types";
+import { type Key, leaseId, NO_LEASE, type Revision, revision, type Value } from "../types";
 import type { Watch, WatchMessage } from "../watch";
 import { decidedAs } from "./decisions";
 import {
   type HeldLock,
   LockAttempt,
   type LockOptions,
-  type LockPlace,
   type LockWish,
-  placeOf,
-  placesOf,
-  queueOf,
   realTime,
   type WaitClock,
 } from "./lock-attempt";
+import { entriesOf, isLockEntry, type LockPlace, placeOf, placesOf, queueOf } from "./lock-queue";
 import { assertValueSize } from "./sizes";
 
 /** What follows a lock's name in its keys: a stroke and a lease in hex, of those granted here. */
@@ -41,8 +39,9 @@ export class LockService {
   ) {}
 
   /**
-   * Waits in turn. While it does, its lease is renewed; from the answer on that is for the client.
-   * **Errors**: `lock_held` where the lock is not free in time: nothing is left behind then.
+   * Waits in turn. A new lease is renewed until the response, an existing one only on arrival.
+   * **Errors**: `lock_held` if the lock is not free in time; its outcome is `unknown` if the lease
+   * may still be in the queue.
    * `lease_not_found`, for example by a retry after the end of the first one's lease.
    */
   async acquire(wish: LockWish, options: LockOptions): Promise<HeldLock> {
@@ -54,7 +53,7 @@ export class LockService {
   /** Who holds the lock, and who waits for it, in turn. */
   async queue(name: Key, timeoutMs: number): Promise<readonly LockPlace[]> {
     assertName(name);
-    return (await queueOf(this.node, name, { keysOnly: false, timeoutMs })).places;
+    return (await entriesOf(this.node, name, timeoutMs)).places;
   }
 
   /**
@@ -68,6 +67,23 @@ export class LockService {
       end: null,
       wantsPrevious: false,
     }));
+  }
+
+  /**
+   * Deletes `key` if it is a lock entry, and does nothing otherwise. Returns the revision after
+   * that, or null if no entry can have this key.
+   */
+  async releaseKey(key: Key, timeoutMs: number): Promise<Revision | null> {
+    const [, sign, digits] = /\/(-?)([1-9a-f][0-9a-f]{0,15})$/.exec(key) ?? [];
+    if (digits === undefined || key.length > KEY_BYTES_MAX) return null;
+    const lease = leaseId(BigInt.asUintN(64, BigInt(`0x${digits}`) * (sign ? -1n : 1n)));
+    const txn = {
+      compares: [{ key, end: null, target: "lease", relation: "equal", operand: lease }],
+      success: [{ op: "delete", key, end: null, wantsPrevious: false }],
+      failure: [],
+    } as const;
+    const options = { idempotencyKey: crypto.randomUUID(), timeoutMs };
+    return decidedAs(["txn"], (await this.node.transact(txn, options)).result).revision;
   }
 
   /** Changes what a candidate says of itself; answers as `release`. **Errors**: `not_found`. */
@@ -93,10 +109,7 @@ export class LockService {
     sink: (message: LeaderMessage) => boolean,
   ): Promise<Watch> {
     assertName(name);
-    const { places, revision: at } = await queueOf(this.node, name, {
-      keysOnly: false,
-      timeoutMs,
-    });
+    const { places, revision: at } = await entriesOf(this.node, name, timeoutMs);
     const candidates = new Map(places.map((place) => [place.key, place]));
     let told: LockPlace | null | undefined;
     const tellLeader = () => {
@@ -115,7 +128,7 @@ export class LockService {
         return sink(message) && hasRoom;
       }
       for (const { item, key } of message.changes) {
-        if (item === null) candidates.delete(key);
+        if (item === null || !isLockEntry(item)) candidates.delete(key);
         else candidates.set(key, placeOf(item));
       }
       return message.more || tellLeader();
@@ -129,12 +142,15 @@ export class LockService {
     operationOn: (key: Key) => Operation,
   ): Promise<Revision> {
     assertName(name);
-    const { places } = await queueOf(this.node, name, { keysOnly: true, timeoutMs });
+    const { places } = await queueOf(this.node, name, timeoutMs);
     const place = places.find((one) => one.token === token);
     if (place === undefined) throw noSuchToken(token);
-    const { key } = place;
+    const { key, lease = NO_LEASE } = place;
     const txn = {
-      compares: [{ key, end: null, target: "create", relation: "equal", operand: token }],
+      compares: [
+        { key, end: null, target: "create", relation: "equal", operand: token },
+        { key, end: null, target: "lease", relation: "equal", operand: lease },
+      ],
       success: [operationOn(key)],
       failure: [],
     } as const;

@@ -124,3 +124,14 @@ test("an observer that is gone before it is heard leaves nothing behind", async 
   for await (const answer of observed ?? []) answers.push(answer);
   expect([answers.length, node.watches.count]).toEqual([0, 0]);
 });
+
+test("data under a lock's name is not a leader, and Unlock does not delete it", async () => {
+  const { call, node, refusal } = world();
+  const key = bytes("job/1");
+  await call("/etcdserverpb.KV/Put", { key, value: bytes("data") });
+  expect(await refusal(LEADER, { name })).toBe("2 election: no leader");
+  const held = await call(LOCK, { name });
+  await call(UNLOCK, { key });
+  await call(UNLOCK, { key: held.key });
+  expect([...node.items.keys()]).toEqual(["job/1"]);
+});

@@ -66,7 +66,7 @@ describe("a lock", () => {
     expect(node.items.size).toBe(0);
   });
 
-  test("is awaited no longer than wanted, with a lease that is renewed meanwhile", async () => {
+  test("is awaited no longer than wanted, and leaves the lease of the client alive", async () => {
     const { acquire, leaseOf, node } = service();
     const holder = await acquire();
     const id = await leaseOf(60);

@@ -2,7 +2,7 @@
 import { Elysia } from "elysia";
 import type { AccessService, Caller } from "../../service/access";
 import { keyFromText } from "../../service/keys";
-import type { LockPlace } from "../../service/lock-attempt";
+import type { LockPlace } from "../../service/lock-queue";
 import type { LeaderMessage } from "../../service/locks";
 import { revision } from "../../types";
 import { readLockBody, readProclaimBody } from "../bodies";
@@ -28,8 +28,8 @@ const encoder = new TextEncoder();
 const { 412: _, 422: mismatch, ...changeProblems } = writeProblems;
 const lockProblems = { 404: Problem, 409: Problem, ...changeProblems, 422: mismatch };
 const WAITS =
-  "With `wait` it waits in turn; a place is kept alive meanwhile, and given up with a 409. From " +
-  "the answer on the lease must be renewed, or the next one gets it.";
+  "With `wait` the request waits in turn, and gets a 409 when the time is up. Renew a lease that " +
+  "you pass while you wait. The node renews a lease that it grants for `ttl` until it responds.";
 
 interface Wish {
   readonly caller: Caller;

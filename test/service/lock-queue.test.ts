@@ -1,0 +1,148 @@
+/** What counts as a place in a lock's queue, and what is left of one after a failure. */
+import { describe, expect, test } from "bun:test";
+import { isLockEntry } from "../../src/service/lock-queue";
+import { LockService } from "../../src/service/locks";
+import { MapNode } from "../api/map-node";
+
+const text = (value) => ({ kind: "text", text: value });
+const until = async (isSo) => {
+  while (!isSo()) await Bun.sleep(1);
+};
+
+function service() {
+  const node = new MapNode();
+  const locks = new LockService(node);
+  const acquire = (wish = {}, options = {}) =>
+    locks.acquire(
+      { name: "job", lease: { ttlMs: 5000 }, value: text(""), waitMs: 0, ...wish },
+      { idempotencyKey: null, timeoutMs: 1000, signal: new AbortController().signal, ...options },
+    );
+  const grant = async (ttlMs = 5000) =>
+    (await node.changeLease({ op: "grant", idempotencyKey: null, lease: 0, ttlMs })).lease;
+  const put = async (key, lease = 0, value = "data") => {
+    const success = [{ op: "put", key, value: text(value), lease, wantsPrevious: false }];
+    const options = { idempotencyKey: null, timeoutMs: 1000 };
+    return (await node.transact({ compares: [], success, failure: [] }, options)).result.revision;
+  };
+  const keys = async () => (await locks.queue("job", 1000)).map(({ key }) => key);
+  return { acquire, grant, keys, locks, node, put };
+}
+
+describe("a waiter", () => {
+  test("has a lease of its own renewed on arrival only, and fails when it expires", async () => {
+    const { acquire, grant, node } = service();
+    await acquire();
+    const id = await grant(30);
+    const renew = node.renewLeases.bind(node);
+    let renewals = 0;
+    node.renewLeases = (...args) => {
+      renewals++;
+      return renew(...args);
+    };
+    const waiting = acquire({ lease: { id }, waitMs: Number.POSITIVE_INFINITY });
+    await until(() => node.items.size === 2);
+    await Bun.sleep(60);
+    expect(renewals).toBe(1);
+    await node.changeLease({ op: "revoke", idempotencyKey: null, leases: [id], isExpiry: false });
+    await expect(waiting).rejects.toMatchObject({ code: "lease_not_found" });
+  });
+
+  test.each([
+    ["k", 0],
+    ["other", 0],
+    ["other", 10],
+    [null, 0],
+    [null, 10],
+  ])("whose earlier place stays gets an unknown outcome (key %p, %d ms)", async (key, waitMs) => {
+    const { acquire, grant, node } = service();
+    await acquire();
+    const lease = { id: await grant() };
+    const gone = new AbortController();
+    const first = acquire({ lease, waitMs: 5000 }, { idempotencyKey: "k", signal: gone.signal });
+    await until(() => node.items.size === 2);
+    gone.abort();
+    await first.catch(() => {});
+    await expect(acquire({ lease, waitMs }, { idempotencyKey: key })).rejects.toMatchObject({
+      code: "lock_held",
+      facts: { outcome: "unknown" },
+    });
+    expect(node.items.size).toBe(2);
+  });
+});
+
+describe("data under the name of a lock", () => {
+  test("neither holds the lock nor is changed through it", async () => {
+    const { acquire, keys, locks, node, put } = service();
+    const token = await put("job/status");
+    await put("job/ff");
+    const leaders = [];
+    const watch = await locks.observe("job", 1000, (message) => {
+      if (message.kind === "leader") leaders.push(message.leader?.key ?? null);
+      return true;
+    });
+    await until(() => leaders.length === 1);
+    const first = await acquire();
+    await put("job/progress");
+    const next = acquire({ waitMs: 5000 });
+    await until(() => node.items.size === 5);
+    await locks.release("job", first.token, 1000);
+    const second = await next;
+    expect(await keys()).toEqual([second.key]);
+    const missing = { code: "not_found" };
+    await expect(locks.release("job", token, 1000)).rejects.toMatchObject(missing);
+    const said = { token, value: text("x") };
+    await expect(locks.proclaim("job", said, 1000)).rejects.toMatchObject(missing);
+    for (const key of ["job/status", "job/ff", second.key]) await locks.releaseKey(key, 1000);
+    expect([...node.items.keys()].sort()).toEqual(["job/ff", "job/progress", "job/status"]);
+    expect(leaders).toEqual([null, first.key, second.key, null]);
+    watch.cancel();
+  });
+
+  test.each([0, 60_000])("is named in a refusal if it has a lease (%d ms)", async (waitMs) => {
+    const { acquire, grant, keys, locks, node, put } = service();
+    const token = await put("job/cart", await grant());
+    for (const lease of [{ ttlMs: 5000 }, { id: await grant() }]) {
+      await expect(acquire({ lease, waitMs })).rejects.toMatchObject({
+        code: "lock_held",
+        facts: { detail: expect.stringContaining("job/cart"), outcome: "not_applied" },
+      });
+    }
+    expect(await keys()).toEqual([]);
+    await expect(locks.release("job", token, 1000)).rejects.toMatchObject({ code: "not_found" });
+    expect([...node.items.keys()]).toEqual(["job/cart"]);
+  });
+
+  test("is not overwritten by an entry of the same name", async () => {
+    const { acquire, grant, node, put } = service();
+    const id = await grant();
+    const key = `job/${id.toString(16)}`;
+    await put(key);
+    await expect(acquire({ lease: { id }, waitMs: 5000 })).rejects.toMatchObject({
+      code: "lock_held",
+      facts: { holder: key, outcome: "not_applied" },
+    });
+    expect(node.items.get(key).value).toEqual(text("data"));
+  });
+
+  test("does not count towards the size of the listing", async () => {
+    const { acquire, keys, put } = service();
+    for (let n = 0; n < 8; n++) await put(`job/part-${n}`, 0, "x".repeat(1_000_000));
+    const { key } = await acquire();
+    expect(await keys()).toEqual([key]);
+  });
+});
+
+test("entries are recognized as clients of etcd name them", () => {
+  const isEntry = (key, lease) => isLockEntry({ key, lease });
+  expect([isEntry("a/ff", 255), isEntry("a/255", 255)]).toEqual([true, true]);
+  expect(isEntry("a/-1", 2n ** 64n - 1n)).toBe(true);
+  expect([isEntry("a/ff", undefined), isEntry("a/fe", 255)]).toEqual([false, false]);
+});
+
+test("a lock waits for a nested one, but a nested one does not wait for it", async () => {
+  const { acquire } = service();
+  await acquire({ name: "one/a" });
+  await expect(acquire({ name: "one" })).rejects.toMatchObject({ code: "lock_held" });
+  await acquire({ name: "two" });
+  expect((await acquire({ name: "two/a" })).key).toStartWith("two/a/");
+});
