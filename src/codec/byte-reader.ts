@@ -166,8 +166,11 @@ export class ByteReader {
   }
   /** The same up to 2^64 - 1; a long one is of type `bigint`. */
   longInteger(): number | bigint {
-    if (!this.passes(MARK.integer64)) return this.integer();
-    return this.view.getBigUint64(this.skip(8));
+    if (this.passes(MARK.integer64)) return this.view.getBigUint64(this.skip(8));
+    if (!this.passes(MARK.signed64)) return this.integer();
+    // Leaders of earlier versions send numbers below 2^63 as signed integers.
+    const value = this.view.getBigInt64(this.skip(8));
+    return value >= 0n ? value : this.fail(NOT_WHOLE);
   }
   /** A whole number that was written by `float`: it always has nine bytes. */
   float(): number {

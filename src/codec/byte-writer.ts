@@ -35,6 +35,7 @@ export const MARK = {
   float: 0xcb,
   integer: 0xcc,
   integer64: 0xcf,
+  signed64: 0xd3,
   text: 0xd9,
   list16: 0xdc,
   list32: 0xdd,

@@ -29,7 +29,7 @@ import {
   type Term,
 } from "../types";
 import { ByteReader } from "./byte-reader";
-import type { Field } from "./byte-writer";
+import { ByteWriter, type Field } from "./byte-writer";
 import { decodeEntries, joinRecords } from "./entries";
 import {
   appended,
@@ -247,6 +247,7 @@ export const kindNames: readonly (readonly [name: string, kinds: readonly number
 const reader = new ByteReader("peer message");
 /** Plain msgpack, readable by any decoder: no records, no shared structures. */
 const packr = new Packr({ useRecords: false, variableMapSize: true });
+const writer = new ByteWriter();
 
 export function encodePeerMessage(peerMessage: PeerMessage): Uint8Array {
   const fields: Field[] = [FIELDS_VERSION];
@@ -263,6 +264,8 @@ export function encodePeerMessage(peerMessage: PeerMessage): Uint8Array {
     fields.push(answers.kinds[answer.type], id);
     answers.write(fields, answer);
   }
+  // msgpackr writes a `bigint` below 2^63 as a signed integer, which earlier versions cannot read.
+  if (fields.some((field) => typeof field === "bigint")) return writer.value(fields).take();
   // Without the reset msgpackr allocates buffer after buffer, each as large as its largest so far.
   return new Uint8Array(packr.pack(fields, RESET_BUFFER_MODE));
 }
