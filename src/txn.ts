@@ -125,6 +125,12 @@ export const isWriting = ({ failure, success }: Txn): boolean =>
     operation.op === "txn" ? isWriting(operation) : operation.op !== "range",
   );
 
+/** Whether any branch, at any depth, contains a put. */
+export const containsPut = ({ failure, success }: Txn): boolean =>
+  [...success, ...failure].some((operation) =>
+    operation.op === "txn" ? containsPut(operation) : operation.op === "put",
+  );
+
 /** Whether it names a lease whose number only a `bigint` holds. */
 export const namesLongLease = ({ compares, failure, success }: Txn): boolean =>
   compares.some(({ operand }) => typeof operand === "bigint") ||

@@ -2,6 +2,7 @@ import { decodeCommand } from "../codec/commands";
 import { outOfSpace, type RequestError } from "../errors";
 import { quorumHasRoom } from "../machines/raft/context";
 import type { LogStore } from "../store/ports";
+import { containsPut } from "../txn";
 import type { Command } from "../types";
 import type { Clock } from "./clock";
 import type { NodeLimits } from "./limits";
@@ -18,11 +19,29 @@ export interface DiskKeeperOptions {
   host(): Pick<RaftHost, "context" | "step">;
 }
 
+/** Total size of the commands that a completely full leader buffers in memory. */
+export const KEPT_BYTES_MAX = 32 * 1024 * 1024;
+
 /**
- * Accepted even when disks are full: deletes and compactions make room, renewals keep leases from
- * ending, and revocations delete keys.
+ * Whether a command can add data to the state, and is therefore rejected when disks are full. All
+ * others free space, keep leases alive, or enable the commands that do.
  */
-const URGENT_COMMANDS: readonly Command["op"][] = ["delete", "compact", "renew", "revoke"];
+export function needsSpace(command: Command): boolean {
+  switch (command.op) {
+    case "set":
+    case "grant":
+    case "access":
+      return true;
+    case "txn":
+      return containsPut(command);
+    case "delete":
+    case "compact":
+    case "renew":
+    case "revoke":
+    case "raiseLevel":
+      return false;
+  }
+}
 
 /**
  * Looks after the disk now and then. Room (`docs/storage.md`, "Full disks"): a leader refuses sets
@@ -38,6 +57,8 @@ export class DiskKeeper {
   #hadRoom = true;
   /** Since there was room, the log has told that not even the reserve is left. */
   #hasToldFull = false;
+  /** Size of the commands accepted since the disk became completely full. */
+  #keptBytes = 0;
 
   constructor(options: DiskKeeperOptions) {
     this.#options = options;
@@ -63,18 +84,20 @@ export class DiskKeeper {
   refuse(command: Uint8Array): RequestError | null {
     const { host, log } = this.#options;
     if (!log.isFull && quorumHasRoom(host().context)) return null;
-    const isUrgent = URGENT_COMMANDS.includes(decodeCommand(command).op);
-    if (log.isFull) return isUrgent && this.#mayKeepDelete() ? null : outOfSpace(DISK_FULL);
-    if (isUrgent) return null;
-    return outOfSpace(`${FEW_HAVE_ROOM}; deletes still work`);
+    const isGrowing = needsSpace(decodeCommand(command));
+    if (!log.isFull) return isGrowing ? outOfSpace(`${FEW_HAVE_ROOM}; deletes still work`) : null;
+    if (isGrowing || !this.#mayKeepDelete(command)) return outOfSpace(DISK_FULL);
+    this.#keptBytes += command.length;
+    return null;
   }
 
   /**
    * Whether a leader that is full to the last byte may keep one more delete in memory: the others
    * must be known to store and commit what this disk has no room for.
    */
-  #mayKeepDelete(): boolean {
+  #mayKeepDelete(command: Uint8Array): boolean {
     const { host, limits, log } = this.#options;
+    if (this.#keptBytes + command.length > KEPT_BYTES_MAX) return false;
     const waiting = log.lastIndex - log.durableIndex;
     return host().context.commitIndex > log.durableIndex && waiting < limits.keptDeletesMax;
   }
@@ -82,6 +105,7 @@ export class DiskKeeper {
   /** Tells of the disk where that is news. */
   look(): void {
     const { log, logger } = this.#options;
+    if (!log.isFull) this.#keptBytes = 0;
     if (log.hasRoom !== this.#hadRoom) this.#noteRoom(log.hasRoom);
     if (!log.isFull || this.#hasToldFull) return;
     this.#hasToldFull = true;
