@@ -13,7 +13,15 @@ export interface Credentials {
   readonly cert: string;
   readonly key: string;
   readonly ca?: string;
+  /** Set together with `ca`; see `trusting`. */
+  readonly allowPartialTrustChain?: true;
 }
+
+/**
+ * TLS options that trust every certificate in `ca`, not only self-signed roots: an intermediate CA
+ * can be a trust anchor (RFC 5280, section 6.1).
+ */
+export const trusting = (ca: string) => ({ ca, allowPartialTrustChain: true }) as const;
 
 /** Who has connected to a port that asks for certificates. */
 export interface Visitor {
@@ -39,8 +47,10 @@ export type CertificateUse = keyof typeof PORTS;
 
 export interface CertificateTerm {
   readonly use: CertificateUse;
-  /** When the certificate ends. **Units**: ms since the epoch. */
+  /** The earliest expiry of the certificate and its CAs. **Units**: ms since the epoch. */
   readonly expiryMs: number;
+  /** The subject of the CA that expires first; absent if the port's own certificate does. */
+  readonly authority?: string | undefined;
   /** Why what its files hold now cannot take its place; null where it can, or is the same. */
   readonly flaw: string | null;
 }
@@ -57,12 +67,13 @@ export const isExpiring = ({ expiryMs }: CertificateTerm, wallMs: number): boole
 
 /** "the certificate for the API expires in 3 days". */
 export function describeTerm(
-  { expiryMs, use }: Pick<CertificateTerm, "expiryMs" | "use">,
+  { authority, expiryMs, use }: Omit<CertificateTerm, "flaw">,
   wallMs: number,
 ): string {
   const leftMs = expiryMs - wallMs;
   const end = leftMs <= 0 ? "has expired" : `expires in ${describeSpan(leftMs)}`;
-  return `the certificate for the ${PORTS[use]} ${end}`;
+  const what = authority === undefined ? "certificate" : `CA certificate "${authority}"`;
+  return `the ${what} for the ${PORTS[use]} ${end}`;
 }
 
 /** In whole days, or in hours where there is none left. */

@@ -68,23 +68,52 @@ export function ownFirst(text: string, path: string, key: KeyObject): string {
   return [own, ...all.filter((one) => one !== own)].join("\n");
 }
 
-/** Whether `chain` leads from its first certificate to a root in `ca`, all of them unexpired. */
+/** All certificates in `text`, in order. */
+export const certificatesOf = (text: string): X509Certificate[] =>
+  (text.match(CERTIFICATES) ?? []).map((one) => new X509Certificate(one));
+
+export const expiryMsOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
+
+export const isSignedBy = (certificate: X509Certificate, issuer: X509Certificate): boolean =>
+  Boolean(certificate.checkIssued(issuer)) && certificate.verify(issuer.publicKey);
+
+/** Whether `chain` leads from its first certificate to any in `ca`, all of them unexpired. */
 export function isIssuedBy({ ca, chain }: Record<"ca" | "chain", string>, nowMs: number): boolean {
   const unexpiredIn = (text: string) =>
-    (text.match(CERTIFICATES) ?? [])
-      .map((one) => new X509Certificate(one))
-      .filter(({ validTo }) => Date.parse(validTo) > nowMs);
+    certificatesOf(text).filter((one) => expiryMsOf(one) > nowMs);
   const trusted = unexpiredIn(ca);
   const unused = new Set([...trusted, ...unexpiredIn(chain)]);
-  const reachesRoot = (last: X509Certificate): boolean => {
-    if (last.subject === last.issuer && trusted.some(({ raw }) => raw.equals(last.raw)))
-      return true;
-    const issuers = [...unused].filter(
-      (one) => last.checkIssued(one) && last.verify(one.publicKey),
-    );
-    return issuers.some((issuer) => unused.delete(issuer) && reachesRoot(issuer));
+  const reachesAnchor = (last: X509Certificate): boolean => {
+    if (trusted.some(({ raw }) => raw.equals(last.raw))) return true;
+    const issuers = [...unused].filter((one) => isSignedBy(last, one));
+    return issuers.some((issuer) => unused.delete(issuer) && reachesAnchor(issuer));
   };
-  return reachesRoot(new X509Certificate(chain));
+  return reachesAnchor(new X509Certificate(chain));
+}
+
+/**
+ * The CA certificates in use: those after the first certificate of `chain`, and those in `ca`.
+ * Bundles collect leftovers, so this omits a CA that has been reissued with a later expiry, and an
+ * expired one beside valid ones if it signed nothing in `chain`.
+ */
+export function authoritiesInUse(
+  { ca, chain }: Record<"ca" | "chain", string>,
+  nowMs: number,
+): X509Certificate[] {
+  const presented = certificatesOf(chain);
+  const trusted = certificatesOf(ca);
+  const isValid = (one: X509Certificate) => expiryMsOf(one) > nowMs;
+  const isLeftover = (one: X509Certificate) =>
+    !isValid(one) && trusted.some(isValid) && !presented.some((own) => isSignedBy(own, one));
+  const all = [...presented.slice(1), ...trusted.filter((one) => !isLeftover(one))];
+  const isReissued = (one: X509Certificate) =>
+    (trusted.includes(one) ? trusted : all).some(
+      (other) =>
+        other.subject === one.subject &&
+        expiryMsOf(other) > expiryMsOf(one) &&
+        other.publicKey.equals(one.publicKey),
+    );
+  return all.filter((one) => !isReissued(one));
 }
 
 function parsed<Parsed>(

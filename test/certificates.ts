@@ -1,11 +1,12 @@
 /** Certificates of test authorities, made when they are asked for. */
-import type { Credentials } from "../src/certificates";
+import { type Credentials, trusting } from "../src/certificates";
 import { issue, makeAuthority } from "../src/cli/certs/x509";
 
 const DAY_MS = 24 * 3_600_000;
 const nowMs = Date.now();
 const validity = { notBefore: new Date(nowMs - DAY_MS), notAfter: new Date(nowMs + DAY_MS) };
-const authorityOf = (name: string) => ({ name, ...makeAuthority({ name, ...validity }) });
+const lasting = { ...validity, notAfter: new Date(nowMs + 365 * DAY_MS) };
+const authorityOf = (name: string) => ({ name, ...makeAuthority({ name, ...lasting }) });
 
 /** The authority that the nodes of a test trust, and one that they do not. */
 export const ours = authorityOf("ours");
@@ -25,8 +26,8 @@ export interface Wanted {
 }
 
 /** What a node or client with this certificate shows, and trusts. */
-export function credentialsOf(wanted: Wanted = {}): Required<Credentials> {
+export function credentialsOf(wanted: Wanted = {}): Credentials & { readonly ca: string } {
   const { authority = ours, hosts = [], name = "", ...more } = wanted;
   const made = issue({ name, hosts, isServer: true, ...validity, ...more }, authority);
-  return { cert: made.certificate, key: made.key, ca: ours.certificate };
+  return { cert: made.certificate, key: made.key, ...trusting(ours.certificate) };
 }

@@ -1,6 +1,6 @@
 /** Requests with certificates of one's own: Bun's `fetch` takes them, in Node `node:https` does. */
 import type { IncomingMessage } from "node:http";
-import { tidyPem } from "../certificates";
+import { tidyPem, trusting } from "../certificates";
 import { isLoopback } from "./proxy";
 import type { Fetch } from "./surroundings";
 
@@ -48,8 +48,9 @@ function assertForm(name: keyof typeof FORMS, text: string | undefined): void {
 
 /** A `fetch` with certificates of its `own`. **Errors**: `TypeError` where there is no way. */
 export function fetchWith(own: Certificates): Fetch {
+  const anchors = own.ca !== undefined && trusting(own.ca);
   // Whatever the environment says.
-  const certificates = { ...own, rejectUnauthorized: true };
+  const certificates = { ...own, ...anchors, rejectUnauthorized: true };
   if (typeof Bun !== "undefined") {
     return (url, init) =>
       fetch(url, { ...init, tls: certificates, ...(isLoopback(url) && { proxy: false }) });

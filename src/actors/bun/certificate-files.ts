@@ -8,9 +8,19 @@ import {
   describeTerm,
   isExpiring,
   portOf,
+  trusting,
 } from "../../certificates";
 import { StartupError } from "../../errors";
-import { certificateIn, isIssuedBy, ownFirst, privateKeyIn, readPem } from "../../pem";
+import {
+  authoritiesInUse,
+  certificateIn,
+  certificatesOf,
+  expiryMsOf,
+  isIssuedBy,
+  ownFirst,
+  privateKeyIn,
+  readPem,
+} from "../../pem";
 import type { NodeId } from "../../types";
 import type { Logger } from "../logger";
 import { withOwnFiles } from "./open-files";
@@ -70,11 +80,17 @@ const FLAW_TIMES_MIN = 2;
 const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
 const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
 
+const EXPIRED = "it has expired";
+
+/** The certificate in use that expires first, and the file that holds it. */
+interface Expiry extends Pick<CertificateTerm, "authority" | "expiryMs"> {
+  readonly file: string;
+}
+
 export class CertificateFiles implements CertificateTerm {
   readonly use: CertificateUse;
   #credentials: Credentials;
-  /** When the certificate ends. **Units**: ms since the epoch. */
-  #expiryMs: number;
+  #expiry: Expiry;
   /** Why the files could not be used at the last comparisons, and at how many of them. */
   #flaw: { readonly reason: string; readonly times: number } | null = null;
   #warnedMs = Number.NEGATIVE_INFINITY;
@@ -85,7 +101,7 @@ export class CertificateFiles implements CertificateTerm {
     this.use = options.use;
     try {
       this.#credentials = this.#read();
-      this.#expiryMs = expiryOf(this.#credentials, options.paths);
+      this.#expiry = expiryOf(this.#credentials, options.paths, options.wallMs());
     } catch (error) {
       throw new StartupError(
         "bad_flag",
@@ -104,7 +120,11 @@ export class CertificateFiles implements CertificateTerm {
   }
 
   get expiryMs(): number {
-    return this.#expiryMs;
+    return this.#expiry.expiryMs;
+  }
+
+  get authority(): string | undefined {
+    return this.#expiry.authority;
   }
 
   get flaw(): string | null {
@@ -116,7 +136,7 @@ export class CertificateFiles implements CertificateTerm {
     const { logger, paths, wallMs } = this.options;
     const flaw = this.#flawOf(this.#credentials, wallMs());
     // `compare` tells of one that has expired, day after day.
-    if (flaw !== null && this.#expiryMs > wallMs()) {
+    if (flaw !== null && flaw !== EXPIRED) {
       const what = `others will not accept the certificate for the ${this.#port}`;
       logger("warn", what, { because: flaw, file: paths.cert });
     }
@@ -126,12 +146,12 @@ export class CertificateFiles implements CertificateTerm {
 
   /** Takes what the files hold if it is new and whole; else the certificate in use stays. */
   compare(): void {
-    const { logger, paths, wallMs } = this.options;
+    const { logger, wallMs } = this.options;
     const nowMs = wallMs();
     this.#note(this.#renew(nowMs));
     if (!isExpiring(this, nowMs) || nowMs - this.#warnedMs < WARN_AGAIN_MS) return;
     this.#warnedMs = nowMs;
-    logger("warn", `${describeTerm(this, nowMs)}: replace its file`, { file: paths.cert });
+    logger("warn", `${describeTerm(this, nowMs)}: replace its file`, { file: this.#expiry.file });
   }
 
   /** Returns why the files cannot be used; null where they can, or hold nothing new. */
@@ -140,18 +160,18 @@ export class CertificateFiles implements CertificateTerm {
     try {
       const found = this.#read();
       if (isSame(found, old)) return null;
-      const expiryMs = expiryOf(found, this.options.paths);
+      const expiry = expiryOf(found, this.options.paths, nowMs);
       const flaw = this.#flawOf(found, nowMs);
       if (flaw !== null && this.#flawOf(old, nowMs) === null) return flaw;
       this.#credentials = found;
       for (const listener of this.#listeners) listener();
-      this.#expiryMs = expiryMs;
+      this.#expiry = expiry;
     } catch (error) {
       this.#credentials = old;
       return wordsOf(error);
     }
     this.#warnedMs = Number.NEGATIVE_INFINITY;
-    const until = new Date(this.#expiryMs).toISOString();
+    const until = new Date(this.expiryMs).toISOString();
     this.options.logger("info", `uses a new certificate for the ${this.#port}`, { until });
     return null;
   }
@@ -160,7 +180,7 @@ export class CertificateFiles implements CertificateTerm {
   #flawOf({ ca = "", cert }: Credentials, nowMs: number): string | null {
     const { node, paths, twin } = this.options;
     const certificate = certificateIn(cert, paths.cert);
-    if (Date.parse(certificate.validTo) <= nowMs) return "it has expired";
+    if (expiryMsOf(certificate) <= nowMs) return EXPIRED;
     if (Date.parse(certificate.validFrom) > nowMs) return "it is not valid yet: compare the clocks";
     // A certificate that names no usages has them all.
     const isFor = (usage: string) => certificate.keyUsage?.includes(usage) ?? true;
@@ -191,7 +211,7 @@ export class CertificateFiles implements CertificateTerm {
     const text = (path: string) => withOwnFiles(() => readPem(path));
     const own = { cert: text(cert), key: text(key) };
     const shown = ownFirst(own.cert, cert, privateKeyIn(own.key, key));
-    return { cert: shown, key: own.key, ...(ca !== null && { ca: text(ca) }) };
+    return { cert: shown, key: own.key, ...(ca !== null && trusting(text(ca))) };
   }
 
   get #port(): string {
@@ -199,14 +219,25 @@ export class CertificateFiles implements CertificateTerm {
   }
 }
 
-/** When the certificate ends. **Errors**: any, in words for people, for what cannot be used. */
-function expiryOf({ ca, cert, key }: Credentials, paths: CertificatePaths): number {
+/** Finds the earliest expiry. **Errors**: any, in words for people, for what cannot be used. */
+function expiryOf({ ca, cert, key }: Credentials, paths: CertificatePaths, nowMs: number): Expiry {
   const certificate = certificateIn(cert, paths.cert);
   // Without any authority, those that everybody trusts would do.
   if (ca !== undefined) certificateIn(ca, paths.ca ?? "");
   // Also reads certificates behind the first.
   createSecureContext({ cert, key, ...(ca !== undefined && { ca }) });
-  return new Date(certificate.validTo).getTime();
+  const presented = certificatesOf(cert);
+  let first: Expiry = { expiryMs: expiryMsOf(certificate), file: paths.cert };
+  for (const one of authoritiesInUse({ ca: ca ?? "", chain: cert }, nowMs)) {
+    if (expiryMsOf(one) >= first.expiryMs) continue;
+    const isPresented = presented.some(({ raw }) => raw.equals(one.raw));
+    first = {
+      authority: (one.subject ?? "").replaceAll("\n", ", "),
+      expiryMs: expiryMsOf(one),
+      file: isPresented ? paths.cert : (paths.ca ?? ""),
+    };
+  }
+  return first;
 }
 
 const isSame = (a: Credentials, b: Credentials): boolean =>

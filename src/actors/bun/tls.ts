@@ -96,6 +96,7 @@ export function whyNotNode(
 
 /** As `balsa certs` names them: `node-2`. */
 export function nodesNamedIn({ subject, subjectAltName = "" }: X509Certificate): string[] {
-  const names = [...subject.split("\n"), ...subjectAltName.split(", ")];
+  // An empty subject is undefined, whatever its type says.
+  const names = [...(subject ?? "").split("\n"), ...subjectAltName.split(", ")];
   return names.flatMap((name) => /^(?:CN=|DNS:)(node-\d+)$/.exec(name)?.[1] ?? []);
 }

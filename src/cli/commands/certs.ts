@@ -6,6 +6,7 @@ import { CertificateFolder, type Holder, type Issued } from "../certs/folder";
 import { type Context, type Run, say } from "../context";
 import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
+import { escapeControls } from "../wording";
 
 const DAYS_DEFAULT = 365;
 /** A node's own machine is asked by these names. */
@@ -27,7 +28,7 @@ export function addCerts(program: CommandUnknownOpts, run: Run): void {
     .option("--client <name...>", "also a certificate for a client of this name")
     .option("--out <folder>", "where the files are written", "certs")
     .option("--days <count>", "how long the certificates are valid", readPositive, DAYS_DEFAULT)
-    .option("--renew", "renew all certificates of the folder; their keys stay")
+    .option("--renew", "renew the certificates that this command made; their keys stay")
     .action((nodes, options) => run((context) => makeCertificates(context, nodes, options)));
   withExamples(certs, [
     'balsa certs "1=10.0.0.1:9080,2=10.0.0.2:9080,3=10.0.0.3:9080" --client app',
@@ -49,7 +50,11 @@ async function makeCertificates(
   }
   const folder = new CertificateFolder(out, context.wallMs());
   const issued = renew === undefined ? folder.add(holders, days) : folder.renew(days);
-  const { files, notAfter } = issued;
+  const { files, notAfter, skipped } = issued;
+  for (const file of skipped) {
+    const reason = "balsa certs did not issue it with this folder's CA";
+    context.terminal.tell(`balsa: skipped ${escapeControls(file)}: ${reason}`);
+  }
   return say(context, { files, not_after: notAfter.toISOString() }, () => inWords(issued, out));
 }
 

@@ -20,8 +20,8 @@ function station(first: Credentials) {
   folders.push(folder);
   const paths = { cert: join(folder, "c"), key: join(folder, "k"), ca: join(folder, "a") };
   const write = (files: Partial<Credentials>) => {
-    for (const [name, text] of Object.entries(files)) {
-      writeFileSync(paths[name as keyof typeof paths], text);
+    for (const name of ["cert", "key", "ca"] as const) {
+      if (files[name] !== undefined) writeFileSync(paths[name], files[name]);
     }
   };
   write(first);
@@ -101,7 +101,9 @@ describe("certificate files", () => {
   test("are issued by an authority only until that expires", () => {
     const { cert } = old;
     expect(isIssuedBy({ ca: ours.certificate, chain: cert }, Date.now())).toBeTrue();
-    expect(isIssuedBy({ ca: ours.certificate, chain: cert }, Date.now() + 2 * DAY_MS)).toBeFalse();
+    expect(
+      isIssuedBy({ ca: ours.certificate, chain: cert }, Date.now() + 366 * DAY_MS),
+    ).toBeFalse();
   });
 
   test("of another node are told of at the start", () => {
