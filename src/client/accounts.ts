@@ -1,6 +1,7 @@
 /** Accounts, and what they may do. */
 import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
+import { checkFields } from "./option-checks";
 import { type ApiRequest, ask } from "./requests";
 import {
   accountShape,
@@ -39,6 +40,8 @@ export interface NewAccount extends Partial<Rights> {
 }
 
 const PATH = "/v1/auth";
+const RIGHTS_FIELDS = ["read", "write", "cluster"];
+const ACCOUNT_FIELDS = ["name", ...RIGHTS_FIELDS, "expires_at", "password", "certificate"];
 
 /** Who may do what. Every call's **errors**: `ClientError`. */
 export class Accounts {
@@ -68,13 +71,15 @@ export class Accounts {
     return this.run(ownAccessShape, { method: "POST", path: `${PATH}/disable` }, options);
   }
 
-  add(account: NewAccount, options: CallOptions = {}): Promise<MadeAccount> {
+  async add(account: NewAccount, options: CallOptions = {}): Promise<MadeAccount> {
+    checkFields("the account", account, ACCOUNT_FIELDS);
     const request = { method: "POST", path: `${PATH}/accounts`, json: account } as const;
     return this.run(madeAccountShape, request, options);
   }
 
   /** Gives an account other rights in place of those it has. */
-  grant(name: string, rights: Rights, options: CallOptions = {}): Promise<Account> {
+  async grant(name: string, rights: Rights, options: CallOptions = {}): Promise<Account> {
+    checkFields("the rights object", rights, RIGHTS_FIELDS);
     return this.run(accountShape, { method: "PUT", path: pathOf(name), json: rights }, options);
   }
 
@@ -88,6 +93,7 @@ export class Accounts {
     request: ApiRequest,
     options: CallOptions,
   ): Promise<Data> {
+    this.calls.checkOptions("accounts", options);
     const repetition = request.method === undefined ? "read" : "once";
     return (await this.calls.run({ repetition, shape, send: ask(request) }, options)).data;
   }

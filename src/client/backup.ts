@@ -86,6 +86,7 @@ class Download {
     if (this.options.signal?.aborted) {
       return fault("aborted", tried, { ...facts, detail: "the caller ended the call" });
     }
+    this.calls.endpoints.leave(endpoint);
     const detail = `the backup from ${endpoint} broke off: ${reason}`;
     return fault("no_answer", tried, { ...facts, detail });
   }

@@ -40,6 +40,8 @@ export interface Call<Data> {
   readonly idempotencyKey?: string;
   /** One try may take all the time there is: the work itself takes long. */
   readonly isLong?: boolean;
+  /** Whether a 401 or 403 is final only after every endpoint was tried. */
+  readonly confirmsDenial?: boolean;
   /** What the answer's data must look like: anybody may answer 200. */
   readonly shape: Shape<Data>;
   readonly send: (attempt: Attempt) => Promise<Reply>;

@@ -6,7 +6,7 @@
 import { fetchAs } from "./authorization";
 import type { Answer, Call, CallOptions } from "./call";
 import { certificatesIn, fetchWith } from "./certificates";
-import { Course } from "./course";
+import { Course, isNodeFailure } from "./course";
 import { Endpoints } from "./endpoints";
 import { type ClientError, isClientError } from "./errors";
 import { Exchange } from "./exchange";
@@ -24,6 +24,7 @@ import {
   TRY_MS_MIN,
   TRY_TIMEOUT_MS_DEFAULT,
 } from "./limits";
+import { flawInOptions } from "./option-checks";
 import type { ClientOptions } from "./options";
 import { pause, realSurroundings, type Surroundings } from "./surroundings";
 
@@ -46,8 +47,17 @@ interface Bounds {
   readonly signal: AbortSignal | undefined;
 }
 
+/** Failures in which no node has responded. */
+const WITHOUT_NODE: ReadonlySet<string> = new Set([
+  "unreachable",
+  "no_answer",
+  "unexpected_answer",
+]);
+
 /** For a client that is made with `options`. **Errors**: see `createClient`. */
 export function callsOf(options: ClientOptions): Calls {
+  const flaw = flawInOptions("createClient", options);
+  if (flaw !== null) throw new TypeError(flaw);
   const { timeoutMs = TIMEOUT_MS_DEFAULT, tryTimeoutMs = TRY_TIMEOUT_MS_DEFAULT } = options;
   const { unreachableTimeoutMs = TIMEOUT_MS_MAX } = options;
   const certificates = certificatesIn(options);
@@ -59,7 +69,9 @@ export function callsOf(options: ClientOptions): Calls {
   const { token } = options;
   const surroundings = token ? { ...found, fetch: fetchAs(token, found.fetch) } : found;
   const endpoints = new Endpoints(options.endpoints, certificates === null ? "http" : "https");
-  return new Calls(endpoints, surroundings, { timeoutMs, tryTimeoutMs, unreachableTimeoutMs });
+  const limits = { timeoutMs, tryTimeoutMs, unreachableTimeoutMs };
+  const flawIn = (call: string, given: unknown) => flawInOptions(call, given, options);
+  return new Calls(endpoints, surroundings, limits, flawIn);
 }
 
 export class Calls {
@@ -69,11 +81,21 @@ export class Calls {
     readonly endpoints: Endpoints,
     readonly surroundings: Surroundings,
     private readonly limits: CallLimits,
+    private readonly flawIn: (call: string, options: unknown) => string | null,
     readonly cluster = new KnownCluster(),
   ) {
     for (const limitMs of Object.values(limits)) assertTimeout(limitMs);
     const { proxyOf = () => null } = surroundings;
     this.proxies = new Map(endpoints.all.map((endpoint) => [endpoint, proxyOf(endpoint)]));
+  }
+
+  /**
+   * Every public method calls this first, with its name as `option-checks.ts` lists it.
+   * **Errors**: `invalid_request`.
+   */
+  checkOptions(call: string, options: unknown): void {
+    const flaw = this.flawIn(call, options);
+    if (flaw !== null) throw refused(flaw);
   }
 
   /** What a text of a node says. **Errors**: `SyntaxError`. */
@@ -89,7 +111,7 @@ export class Calls {
   /** The same, with a turn of its own from here on: where one goes does not move the others. */
   apart(): Calls {
     const { cluster, endpoints, limits, surroundings } = this;
-    return new Calls(new Endpoints(endpoints.inTurn), surroundings, limits, cluster);
+    return new Calls(new Endpoints(endpoints.inTurn), surroundings, limits, this.flawIn, cluster);
   }
 
   /** **Errors**: `ClientError`; `RangeError` for a timeout that is none. */
@@ -107,13 +129,26 @@ export class Calls {
     for (;;) {
       const { current } = this.endpoints;
       const tried = course.tryAt(current, this.proxyOf(current));
+      const sentAtMs = this.surroundings.nowMs();
       const result = await this.attempt(call, tried, bounds);
       if (!isClientError(result)) return result;
+      if (WITHOUT_NODE.has(result.code)) this.cluster.noteAbsent(current);
+      // Even if this call cannot be repeated, the next one starts at another endpoint.
+      if (isNodeFailure(result) || this.wasAbortedAsSlow(result, sentAtMs, bounds)) {
+        this.endpoints.leave(current);
+      }
       if (!course.goesOnAfter(result)) throw course.conclusion(result);
       this.endpoints.leave(tried.endpoint);
       const hasTime = await this.rest(course, result, bounds);
       if (!hasTime) throw course.conclusion(result);
     }
+  }
+
+  /** A caller whose own deadline is shorter than one try must not stay with a node that hangs. */
+  private wasAbortedAsSlow({ code }: ClientError, sentAtMs: number, { signal }: Bounds): boolean {
+    if (code !== "aborted") return false;
+    const isSlow = this.surroundings.nowMs() - sentAtMs >= TRY_MS_MIN;
+    return isSlow || signal?.reason?.name === "TimeoutError";
   }
 
   private async attempt<Data>(

@@ -25,6 +25,7 @@ import { callsOf } from "./calls";
 import { Coordination } from "./coordination";
 import { isClientError } from "./errors";
 import { stalenessOf } from "./exchange";
+import { refused } from "./faults";
 import { Inspection } from "./inspection";
 import { Members } from "./members";
 import type {
@@ -34,12 +35,13 @@ import type {
   LogOptions,
   PageOptions,
   ReadOptions,
+  SchemaOption,
   WithValues,
   WriteOptions,
 } from "./options";
 import { readPage } from "./pages";
 import { type ApiRequest, ask, pathOfKey } from "./requests";
-import { validated } from "./schema";
+import { validated, validatedItem, validatedItems } from "./schema";
 import {
   compactShape,
   deleteShape,
@@ -55,13 +57,21 @@ import {
   txnShape,
 } from "./shapes";
 import { storable } from "./storable";
-import { decodedItem, decodedResults, type Txn, type TxnAnswer, txnBody } from "./txn";
+import {
+  checkTxn,
+  decodedItem,
+  decodedResults,
+  type Txn,
+  type TxnAnswer,
+  txnBody,
+  validatedResults,
+} from "./txn";
 import { JsonText, type NewValue, type Storable, type StoredValue, storedValue } from "./values";
 
 /**
- * Makes a client; nothing is sent yet. **Errors**: `TypeError` for an endpoint that is none or a
- * certificate without its key, `RangeError` for a timeout that is none. Every call's **errors**:
- * `ClientError`.
+ * Makes a client; nothing is sent yet. **Errors**: `TypeError` for an unknown option, an invalid
+ * endpoint or a certificate without its key, `RangeError` for an invalid timeout. Every call's
+ * **errors**: `ClientError`.
  */
 export const createClient = (options: ClientOptions): Client => new Client(options);
 
@@ -103,14 +113,19 @@ export class Client extends Coordination {
     key: string,
     options: ReadOptions<Value> = {},
   ): Promise<KeyValue<Value> | null> {
+    this.calls.checkOptions("get", options);
     return (await this.read(key, "linearizable", options)).item;
   }
 
   /** A key as the node asked has it, at once, labelled with how old that may be. */
-  getStale<Value = StoredValue>(
+  async getStale<Value = StoredValue>(
     key: string,
     options: ReadOptions<Value> = {},
   ): Promise<StaleRead<Value>> {
+    this.calls.checkOptions("getStale", options);
+    if ("consistency" in options && options.consistency === "linearizable") {
+      throw refused("getStale cannot be linearizable; use get");
+    }
     return this.read(key, "stale", options);
   }
 
@@ -123,6 +138,7 @@ export class Client extends Coordination {
     value: NewValue | (Value & Storable<Value>),
     options: WriteOptions = {},
   ): Promise<SetAnswer> {
+    this.calls.checkOptions("set", options);
     // Whatever the way: what no path can name could neither be read again nor deleted.
     const path = pathOfKey(key);
     const stored = storable(value);
@@ -142,6 +158,7 @@ export class Client extends Coordination {
 
   /** Deletes a key, exactly once; `deleted` is false where there was none. */
   async delete(key: string, options: WriteOptions = {}): Promise<DeleteAnswer> {
+    this.calls.checkOptions("delete", options);
     return this.write(of(key, deleteShape), { method: "DELETE", path: pathOfKey(key) }, options);
   }
 
@@ -151,59 +168,79 @@ export class Client extends Coordination {
    */
   async txn<Value = StoredValue>(
     txn: Txn | JsonText,
-    options: Pick<WriteOptions, "idempotencyKey"> & CallOptions = {},
+    options: Pick<WriteOptions, "idempotencyKey"> & CallOptions & SchemaOption<Value> = {},
   ): Promise<TxnAnswer<Value>> {
+    this.calls.checkOptions("txn", options);
+    checkTxn(txn);
     const headers = { "content-type": "application/json" };
     const request = { method: "POST", path: "/v1/txn", headers, body: txnBody(txn) } as const;
     const answer = await this.write(txnShape, request, options);
-    const results = answer.results && decodedResults(answer.results);
+    const results =
+      answer.results && (await validatedResults(decodedResults(answer.results), options.schema));
     return { ...answer, results: results as TxnAnswer<Value>["results"] };
   }
 
   /** The changes of a key that are kept, newest first. */
   async history<Value = StoredValue>(
     key: string,
-    options: HistoryOptions = {},
+    options: HistoryOptions & SchemaOption<Value> = {},
   ): Promise<HistoryPage<Value>> {
+    this.calls.checkOptions("history", options);
+    if (typeof key === "object") throw refused("the key must be a string: history(key, options)");
     const { before, limit } = options;
     const send = ask({ path: "/v1/history", query: { key, before, limit } });
     const call = { repetition: "read", shape: historyShape, send } as const;
     const { data } = await this.calls.run(call, options);
-    return { ...data, items: data.items.map((item) => decodedItem(item) as KeyChange<Value>) };
+    const items = data.items.map((item) => decodedItem(item) as KeyChange<Value>);
+    return { ...data, items: await validatedItems(items, options.schema) };
   }
 
   /** Has all nodes forget what only reads before `revision` can see. */
   async compact(revision: number, options: CallOptions = {}): Promise<CompactAnswer> {
+    this.calls.checkOptions("compact", options);
     const send = ask({ method: "POST", path: "/v1/compact", json: { revision } });
     const call = { repetition: "repeatable", shape: compactShape, send } as const;
     return (await this.calls.run(call, options)).data;
   }
 
   /** A page of keys in the order of their bytes; `cursor` is `next_cursor` of the one before. */
-  page<Value = StoredValue>(options?: PageOptions & WithValues): Promise<ListPage<KeyValue<Value>>>;
-  page<Value = StoredValue>(options: PageOptions): Promise<ListPage<ListedKey<Value>>>;
-  async page(options: PageOptions = {}): Promise<ListPage> {
-    return readPage(this.calls, options);
+  page<Value = StoredValue>(
+    options?: PageOptions & WithValues & SchemaOption<Value>,
+  ): Promise<ListPage<KeyValue<Value>>>;
+  page<Value = StoredValue>(
+    options: PageOptions & SchemaOption<Value>,
+  ): Promise<ListPage<ListedKey<Value>>>;
+  async page(options: PageOptions & SchemaOption<unknown> = {}): Promise<ListPage> {
+    this.calls.checkOptions("page", options);
+    const page = await readPage(this.calls, options);
+    return { ...page, items: await validatedItems(page.items, options.schema) };
   }
 
   /** Every key, page by page, all of one revision while it is kept; options count for a page. */
   list<Value = StoredValue>(
-    options?: ListOptions & WithValues,
+    options?: ListOptions & WithValues & SchemaOption<Value>,
   ): AsyncGenerator<KeyValue<Value>, void, undefined>;
   list<Value = StoredValue>(
-    options: ListOptions,
+    options: ListOptions & SchemaOption<Value>,
   ): AsyncGenerator<ListedKey<Value>, void, undefined>;
-  async *list(options: ListOptions = {}): AsyncGenerator<ListedKey, void, undefined> {
+  async *list(
+    options: ListOptions & SchemaOption<unknown> = {},
+  ): AsyncGenerator<ListedKey, void, undefined> {
+    this.calls.checkOptions("list", options);
     let cursor: string | null = null;
     do {
-      const page: ListPage = await this.page({ ...options, ...(cursor !== null && { cursor }) });
-      yield* page.items;
+      const page: ListPage = await readPage(this.calls, {
+        ...options,
+        ...(cursor !== null && { cursor }),
+      });
+      for (const item of page.items) yield await validatedItem(item, options.schema);
       cursor = page.next_cursor;
     } while (cursor !== null);
   }
 
-  /** Committed entries, as the node asked has them. */
-  async log(options: LogOptions = {}): Promise<LogPage> {
+  /** Committed entries, as the node asked has them. A `schema` validates the values of sets. */
+  async log(options: LogOptions & SchemaOption<unknown> = {}): Promise<LogPage> {
+    this.calls.checkOptions("log", options);
     const { from, limit } = options;
     const send = ask({ path: "/v1/log", query: { from, limit } });
     const { data } = await this.calls.run({ repetition: "read", shape: logShape, send }, options);
@@ -214,11 +251,15 @@ export class Client extends Coordination {
       took_effect,
       reason,
     }));
+    for (const [index, item] of items.entries()) {
+      if (item.command.startsWith("SET ")) items[index] = await validatedItem(item, options.schema);
+    }
     return { ...data, items };
   }
 
   /** Every node's role, progress and health, as the node asked knows them. */
   async status(options: CallOptions = {}): Promise<StatusAnswer> {
+    this.calls.checkOptions("status", options);
     const send = ask({ path: "/cluster/status" });
     return (await this.calls.run({ repetition: "read", shape: statusShape, send }, options)).data;
   }
@@ -228,6 +269,7 @@ export class Client extends Coordination {
     to: number | null = null,
     options: CallOptions = {},
   ): Promise<TransferAnswer> {
+    this.calls.checkOptions("transferLeadership", options);
     const json = to === null ? {} : { to };
     const send = ask({ method: "POST", path: "/v1/cluster/transfer-leadership", json });
     const call = { repetition: "once", isLong: true, shape: transferShape, send } as const;
@@ -236,6 +278,7 @@ export class Client extends Coordination {
 
   /** Has the node asked take a snapshot now. */
   async snapshot(options: CallOptions = {}): Promise<SnapshotAnswer> {
+    this.calls.checkOptions("snapshot", options);
     const send = ask({ method: "POST", path: "/v1/snapshot" });
     const call = { repetition: "repeatable", isLong: true, shape: snapshotShape, send } as const;
     return (await this.calls.run(call, options)).data;
@@ -245,7 +288,8 @@ export class Client extends Coordination {
    * Everything, as a file for `--restore`. A `timeoutMs` given here is for all of it; without one a
    * backup may take as long as it needs, once it has begun, but never be silent for 15 s.
    */
-  backup(options: CallOptions = {}): Promise<Backup> {
+  async backup(options: CallOptions = {}): Promise<Backup> {
+    this.calls.checkOptions("backup", options);
     return openBackup(this.calls, options);
   }
 

@@ -3,9 +3,10 @@ import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
 import { isClientError } from "./errors";
 import type { HearOptions } from "./event-stream";
+import { refused } from "./faults";
 import { Lease } from "./lease";
 import { Leases } from "./leases";
-import { leavable } from "./leavable";
+import { leavable, withSchema } from "./leavable";
 import { LEASE_TTL_MS_DEFAULT, REOPEN_MS_MAX, TIMEOUT_MS_MAX } from "./limits";
 import {
   type Acquired,
@@ -16,12 +17,14 @@ import {
   mayPass,
   type Work,
 } from "./locks";
+import type { SchemaOption } from "./options";
 import { Registration } from "./registration";
 import { pathOfKey, pathWith } from "./requests";
+import { validatedItem } from "./schema";
 import { watchState } from "./state-watch";
 import { pause } from "./surroundings";
 import type { NewValue, Storable, StoredValue } from "./values";
-import { type WatchedRevision, type WatchOptions, watch } from "./watch";
+import { validatedRevision, type WatchedRevision, type WatchOptions, watch } from "./watch";
 
 type LeaseOptions = CallOptions & { readonly ttlMs?: number | undefined };
 
@@ -44,11 +47,13 @@ export class Coordination {
    * left. The watch begins with the first turn of the loop; `timeoutMs` is for that.
    */
   watch<Value = StoredValue>(
-    options: WatchOptions,
+    options: WatchOptions & SchemaOption<Value>,
   ): AsyncGenerator<WatchedRevision<Value>, void, undefined> {
-    const tell = options.initial ? watchState : watch;
-    const begin = (bounded: WatchOptions) => tell(this.calls.apart(), bounded);
-    return leavable(options, begin) as AsyncGenerator<WatchedRevision<Value>, void, undefined>;
+    const revisions = leavable(this.calls, "watch", options, (calls, bounded) => {
+      const all = bounded.initial ? watchState(calls, bounded) : watch(calls, bounded);
+      return withSchema(all, bounded.schema, validatedRevision);
+    });
+    return revisions as AsyncGenerator<WatchedRevision<Value>, void, undefined>;
   }
 
   /**
@@ -56,6 +61,7 @@ export class Coordination {
    * it ends, and after `ttlMs`, by default 10 s, if this program dies.
    */
   async lease(options: LeaseOptions = {}): Promise<Lease> {
+    this.calls.checkOptions("lease", options);
     return this.grant(options, { outlastsOutages: false });
   }
 
@@ -69,6 +75,7 @@ export class Coordination {
     options: LeaseOptions = {},
   ): Promise<Registration> {
     const { calls } = this;
+    calls.checkOptions("register", options);
     // What no path can name could neither be read again nor deleted.
     pathOfKey(key);
     const grant = ({ signal, timeoutMs }: CallOptions) =>
@@ -82,6 +89,7 @@ export class Coordination {
    * the lock was lost before `work` had ended, so that another client may have acquired it.
    */
   async lock<Result>(name: string, work: Work<Result>, options: LockOptions = {}): Promise<Result> {
+    this.checkLock("lock", work, options);
     return this.hold(pathWith("/v1/locks/", name), work, options);
   }
 
@@ -91,6 +99,7 @@ export class Coordination {
     work: Work<Result>,
     options: LockOptions = {},
   ): Promise<Result> {
+    this.checkLock("elect", work, options);
     return this.hold(pathWith("/v1/elections/", name), work, options);
   }
 
@@ -100,11 +109,24 @@ export class Coordination {
    */
   leaders<Value = StoredValue>(
     name: string,
-    options: HearOptions = {},
+    options: HearOptions & SchemaOption<Value> = {},
   ): AsyncGenerator<Leader<Value> | null, void, undefined> {
     const path = pathWith("/v1/elections/", name);
-    const begin = (bounded: HearOptions) => leaders(this.calls.apart(), path, bounded);
-    return leavable(options, begin) as AsyncGenerator<Leader<Value> | null, void, undefined>;
+    const all = leavable(this.calls, "leaders", options, (calls, bounded) =>
+      withSchema(
+        leaders(calls, path, bounded),
+        bounded.schema,
+        async (leader, schema) => leader && validatedItem(leader, schema),
+      ),
+    );
+    return all as AsyncGenerator<Leader<Value> | null, void, undefined>;
+  }
+
+  private checkLock(call: string, work: unknown, options: unknown): void {
+    if (typeof work !== "function") {
+      throw refused(`the second argument must be a function: ${call}(name, work, options)`);
+    }
+    this.calls.checkOptions(call, options);
   }
 
   private async hold<Result>(

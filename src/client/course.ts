@@ -1,7 +1,7 @@
 /** Remembers a call from try to try, and concludes what is true of all its tries. */
 import type { Call } from "./call";
 import type { ClientError } from "./errors";
-import { fault, type Tried } from "./faults";
+import { fault, isDenial, type Tried } from "./faults";
 
 /** Decided by the replicated state, under the call's own key: so for every try of it. */
 const DECIDED: ReadonlySet<string> = new Set(["precondition_failed", "idempotency_mismatch"]);
@@ -16,6 +16,10 @@ const ABSENT: ReadonlySet<string> = new Set([
   "forbidden_origin",
 ]);
 
+/** Whether a failure is specific to the endpoint, so that another one may succeed. */
+export const isNodeFailure = ({ code, facts }: ClientError): boolean =>
+  ABSENT.has(code) || code === "no_answer" || (facts.status ?? 0) >= 500;
+
 export class Course {
   failures = 0;
   /** Whether an earlier try may have been applied, though nobody has said so. */
@@ -25,9 +29,10 @@ export class Course {
   /** The failures of endpoints where no node was met. */
   private readonly absences = new Map<string, ClientError>();
   private hasMetNode = false;
+  private readonly failedEndpoints = new Set<string | null>();
 
   constructor(
-    private readonly call: Pick<Call<unknown>, "idempotencyKey" | "repetition">,
+    private readonly call: Pick<Call<unknown>, "confirmsDenial" | "idempotencyKey" | "repetition">,
     private readonly endpointCount: number,
   ) {}
 
@@ -46,6 +51,7 @@ export class Course {
   goesOnAfter(failed: ClientError): boolean {
     const { endpoint, outcome, retryable } = failed.facts;
     this.failures++;
+    this.failedEndpoints.add(endpoint);
     if (failed.code !== "unreachable") this.told = failed;
     if (FINAL.has(failed.code)) return false;
     if (ABSENT.has(failed.code)) {
@@ -54,7 +60,8 @@ export class Course {
       this.hasMetNode = true;
     }
     const mayBeMadeTwice = outcome === "unknown" && this.call.repetition === "repeatable";
-    const goesOn = (retryable || mayBeMadeTwice) && !this.hasStrangersOnly;
+    const mayHelp = retryable || mayBeMadeTwice || this.mayDifferElsewhere(failed);
+    const goesOn = mayHelp && !this.hasStrangersOnly;
     if (goesOn && outcome === "unknown") this.isInDoubt = true;
     return goesOn;
   }
@@ -71,6 +78,13 @@ export class Course {
       retryable: false,
       ...(status !== null && { status }),
     });
+  }
+
+  /** Whether a failure that its node calls final is worth one try at each other endpoint. */
+  private mayDifferElsewhere(failed: ClientError): boolean {
+    if (this.failedEndpoints.size === this.endpointCount) return false;
+    if (isDenial(failed)) return this.call.confirmsDenial === true;
+    return this.call.repetition === "read" && isNodeFailure(failed);
   }
 
   /** Waiting is in vain then: a gateway's 502 passes when its node is back, a log-in page stays. */

@@ -2,6 +2,7 @@
 import { createParser, type EventSourceMessage } from "eventsource-parser";
 import type { Attempt, CallOptions } from "./call";
 import type { Calls } from "./calls";
+import { isNodeFailure } from "./course";
 import { type ClientError, isClientError } from "./errors";
 import { reasonOf } from "./faults";
 import { REOPEN_MS_MAX, SILENCE_MS_MAX } from "./limits";
@@ -84,10 +85,14 @@ export async function openEvents(
     );
     return new EventStream(data.endpoint, data.number, data.body, silence);
   } catch (error) {
-    if (!isClientError(error) || !(error.facts.retryable || error.code === "aborted")) throw error;
+    if (!isClientError(error) || !(isTransient(error) || error.code === "aborted")) throw error;
     return error;
   }
 }
+
+/** Whether a loop that has started continues after `error`: an outage, or a restore. */
+export const isTransient = (error: ClientError): boolean =>
+  error.facts.retryable || error.code === "wrong_cluster" || isNodeFailure(error);
 
 export interface HearOptions extends CallOptions {
   /** Told why the connection broke, or why none is found; it goes on by itself. */
@@ -103,8 +108,11 @@ export async function* hearOn<Told>(
   { onLost = () => {}, ...options }: HearOptions,
   {
     hear,
+    isBoundToCluster = false,
     requestOf,
   }: {
+    /** Whether the loop throws `wrong_cluster` instead of continuing after a restore. */
+    readonly isBoundToCluster?: boolean;
     readonly hear: (stream: EventStream) => AsyncGenerator<Told, string, undefined>;
     readonly requestOf: (attempt: Attempt) => EventsRequest;
   },
@@ -115,7 +123,7 @@ export async function* hearOn<Told>(
     const opened = await openEvents(calls, options, requestOf);
     if (signal?.aborted) return;
     if (opened instanceof Error) {
-      if (!hasBegun) throw opened;
+      if (!hasBegun || (isBoundToCluster && opened.code === "wrong_cluster")) throw opened;
       onLost(opened.message);
     } else {
       hasBegun = true;

@@ -2,7 +2,7 @@
 import { type Outcome, REQUEST_ERROR_CODES, type RequestErrorCode } from "../errors";
 import type { Staleness } from "./answers";
 import type { Reply } from "./call";
-import { BalsaError, type ClientError, type ClientErrorCode } from "./errors";
+import { BalsaError, type ClientError, type ClientErrorCode, isClientError } from "./errors";
 import { ForeignPageError, StrangerError, stalenessOf } from "./exchange";
 import type { SchemaIssue } from "./schema";
 import type { Shape } from "./shapes";
@@ -82,12 +82,26 @@ export const refused = (detail: string): ClientError =>
     status: null,
   });
 
-/** What was read is not what the caller's schema says. */
-export function invalidValue(key: string, issues: readonly SchemaIssue[]): ClientError {
+/** Whether a node has rejected the client's account or its rights, which no retry changes. */
+export const isDenial = (error: unknown): boolean =>
+  isClientError(error, "unauthenticated") || isClientError(error, "forbidden");
+
+/** The likely cause of a denial for a client that was accepted before. */
+export const causeOfDenial = ({ code, message }: ClientError): string =>
+  code === "unauthenticated"
+    ? `the token has expired, or its account was removed (${code}: ${message})`
+    : `the account has lost its rights (${code}: ${message})`;
+
+/** A value does not fit the caller's schema. `outcome` is that of the write that returned it. */
+export function invalidValue(
+  key: string,
+  issues: readonly SchemaIssue[],
+  outcome: Outcome,
+): ClientError {
   const [{ message, path = [] } = { message: "no reason" }] = issues;
   const place = path.map((part) => String(typeof part === "object" ? part.key : part)).join(".");
   const detail = `the value of ${key} does not fit the schema: ${place && `${place}: `}${message}`;
-  const facts = { detail, outcome: null, retryable: false, endpoint: null, status: null };
+  const facts = { detail, outcome, retryable: false, endpoint: null, status: null };
   return new BalsaError("invalid_value", { ...facts, issues });
 }
 

@@ -52,6 +52,7 @@ export type {
   ListOptions,
   LogOptions,
   ReadOptions,
+  SchemaOption,
   WriteOptions,
 } from "./options";
 export type { Registration } from "./registration";

@@ -36,14 +36,14 @@ export class Inspection {
 
   /** Every machine, its state and a little of what it knows. */
   machines(options: CallOptions = {}): Promise<InspectAnswer> {
-    return this.read(inspectShape, { path: "/v1/inspect" }, options);
+    return this.read("machines", inspectShape, { path: "/v1/inspect" }, options);
   }
 
   /** A page of what the machines did, and why. */
   transitions(options: TransitionsOptions = {}): Promise<TransitionsAnswer> {
-    const { from, limit, machine } = options;
+    const { from, limit, machine } = { ...options };
     const request = { path: "/v1/inspect/transitions", query: { from, limit, machine } };
-    return this.read(transitionsShape, request, options);
+    return this.read("transitions", transitionsShape, request, options);
   }
 
   /**
@@ -52,29 +52,36 @@ export class Inspection {
    * may take.
    */
   follow(options: FollowOptions = {}): AsyncGenerator<Followed, void, undefined> {
-    return leavable(options, (bounded) => follow(this.calls.apart(), bounded));
+    return leavable(this.calls, "inspection.follow", options, follow);
   }
 
   /** The definition of a machine: `raft` where none is named. */
   chart(machine = "raft", options: CallOptions = {}): Promise<ChartAnswer> {
-    return this.read(chartShape, { path: "/v1/inspect/chart", query: { machine } }, options);
+    return this.read(
+      "chart",
+      chartShape,
+      { path: "/v1/inspect/chart", query: { machine } },
+      options,
+    );
   }
 
   /** How fast the node goes, and where its peers stand. */
   live(options: CallOptions = {}): Promise<LiveAnswer> {
-    return this.read(liveShape, { path: "/v1/inspect/live" }, options);
+    return this.read("live", liveShape, { path: "/v1/inspect/live" }, options);
   }
 
   /** Why there is no leader, why writes wait, what keeps a follower behind: in sentences. */
   why(options: CallOptions = {}): Promise<WhyAnswer> {
-    return this.read(whyShape, { path: "/v1/why" }, options);
+    return this.read("why", whyShape, { path: "/v1/why" }, options);
   }
 
   private async read<Data>(
+    name: string,
     shape: Shape<Data>,
     request: ApiRequest,
     options: CallOptions,
   ): Promise<Data> {
+    this.calls.checkOptions(`inspection.${name}`, options);
     // These routes answer at once, and take no timeout.
     const send = ask({ ...request, isUntimed: true });
     return (await this.calls.run({ repetition: "read", shape, send }, options)).data;

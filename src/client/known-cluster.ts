@@ -8,23 +8,45 @@ export class KnownCluster {
   /** Clusters that another one has replaced. */
   private readonly replaced = new Set<string>();
 
+  /** Endpoints where the last request has met no node. */
+  private readonly absent = new Set<string>();
+  /** The cluster that an endpoint named before its present one. */
+  private readonly namedBefore = new Map<string, string>();
+
+  /** Whether the client has moved on from the cluster `id`, as after a restore. */
+  isReplaced(id: string | null): boolean {
+    return id !== null && id !== this.id;
+  }
+
+  noteAbsent(endpoint: string): void {
+    this.absent.add(endpoint);
+  }
+
   /**
    * Notes who answered. Returns what is wrong where that is another cluster, else null.
    *
    * A cluster that was restored from a backup has another id at the same addresses. When no
    * endpoint is known to belong elsewhere, the client reports the new cluster once, then goes on
    * with it. It never goes back, because a load balancer before two clusters would alternate.
+   * The new cluster may have fewer nodes, so absent endpoints do not count once the responding
+   * endpoint has itself changed from the old cluster to the new one.
    */
   meet({ headers }: Response, endpoint: string): string | null {
     const named = headers.get("x-balsa-cluster");
     if (named === null) return null;
+    const before = this.named.get(endpoint);
+    if (before !== undefined && before !== named) this.namedBefore.set(endpoint, before);
     this.named.set(endpoint, named);
+    this.absent.delete(endpoint);
     const known = this.id ?? named;
     if (named === known) {
       this.id = known;
       return null;
     }
-    const [other] = [...this.named].filter(([, cluster]) => cluster !== named);
+    const hasChanged = this.namedBefore.get(endpoint) === known;
+    const other = [...this.named].find(
+      ([at, cluster]) => cluster !== named && !(hasChanged && this.absent.has(at)),
+    );
     if (other !== undefined) {
       return `${endpoint} belongs to cluster ${named}, but ${other[0]} to cluster ${other[1]}`;
     }

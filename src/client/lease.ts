@@ -1,7 +1,7 @@
 /** A lease that renews itself: what a program holds while it runs. */
 import type { CallOptions } from "./call";
 import { type ClientError, isClientError } from "./errors";
-import { fault, readingFrom } from "./faults";
+import { causeOfDenial, fault, isDenial, readingFrom } from "./faults";
 import type { LeaseAnswer, Leases } from "./leases";
 import { REOPEN_MS_MAX, TIMEOUT_MS_MAX } from "./limits";
 import { pause, type Surroundings } from "./surroundings";
@@ -130,9 +130,15 @@ export class Lease {
 
   private async keep(): Promise<void> {
     const { signal, surroundings } = this;
+    const { clusterId } = this.leases;
     for (;;) {
       await pause(surroundings, Math.min(PAUSE_MS_MAX, Math.max(0, this.restMs())), signal);
       if (signal.aborted) return;
+      // A restored cluster may know the lease, but lacks the writes made after the backup.
+      if (clusterId !== null && clusterId !== this.leases.clusterId) {
+        this.lost.abort(lostBecause("the cluster was replaced, as by a restore"));
+        return;
+      }
       const sentAtMs = surroundings.nowMs();
       const timeoutMs = this.patienceMs(TIMEOUT_MS_MAX);
       if (timeoutMs < 1) {
@@ -146,6 +152,9 @@ export class Lease {
       } catch (error) {
         // Any other failure may pass before its time is over.
         if (isClientError(error, "lease_not_found")) this.lost.abort(error);
+        if (isClientError(error) && isDenial(error)) {
+          this.lost.abort(Object.assign(lostBecause(causeOfDenial(error)), { cause: error }));
+        }
         await pause(surroundings, this.patienceMs(REOPEN_MS_MAX), signal);
       }
     }

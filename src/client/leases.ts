@@ -2,7 +2,7 @@
 import type { CallOptions, Repetition } from "./call";
 import type { Calls } from "./calls";
 import { isClientError } from "./errors";
-import { fault, readingFrom } from "./faults";
+import { fault, readingFrom, refused } from "./faults";
 import { LEASES_RENEWED_MAX, RENEWALS_GATHERED_MS, TIMEOUT_MS_DEFAULT } from "./limits";
 import { type ApiRequest, ask } from "./requests";
 import {
@@ -62,8 +62,19 @@ export class Leases {
   /** @internal */
   constructor(private readonly calls: Calls) {}
 
+  /**
+   * The id of the cluster that the client uses, once it is known.
+   *
+   * @internal
+   */
+  get clusterId(): string | null {
+    return this.calls.cluster.id;
+  }
+
   /** At least 2 s. */
-  grant(ttlMs: number, options: CallOptions = {}): Promise<LeaseAnswer> {
+  async grant(ttlMs: number, options: CallOptions = {}): Promise<LeaseAnswer> {
+    this.calls.checkOptions("leases.grant", options);
+    if (Number.isNaN(Number(ttlMs))) throw refused("ttlMs must be a number of milliseconds");
     const idempotencyKey = this.calls.surroundings.drawIdempotencyKey();
     const headers = { "idempotency-key": idempotencyKey };
     const json = { ttl: durationOf(ttlMs) };
@@ -71,7 +82,8 @@ export class Leases {
   }
 
   /** Gives a lease its whole time again. */
-  renew(lease: string, options: CallOptions = {}): Promise<LeaseAnswer> {
+  async renew(lease: string, options: CallOptions = {}): Promise<LeaseAnswer> {
+    this.calls.checkOptions("leases.renew", options);
     return this.run(leaseShape, { method: "PUT", path: pathOf(lease) }, options);
   }
 
@@ -96,20 +108,29 @@ export class Leases {
       if (isForAll) throw error;
       return null;
     });
-    if (!renewed?.has(lease)) await this.renew(lease, options);
+    if (renewed?.has(lease)) return;
+    await this.sendRenewal(leaseShape, { method: "PUT", path: pathOf(lease) }, options);
   }
 
   /** Ends a lease, and deletes its keys. */
-  revoke(lease: string, options: CallOptions = {}): Promise<{ lease: string; deleted: number }> {
+  async revoke(
+    lease: string,
+    options: CallOptions = {},
+  ): Promise<{ lease: string; deleted: number }> {
+    this.calls.checkOptions("leases.revoke", options);
     return this.run(revokedShape, { method: "DELETE", path: pathOf(lease) }, options);
   }
 
-  get(lease: string, options: CallOptions = {}): Promise<LeaseStatus> {
+  async get(lease: string, options: CallOptions = {}): Promise<LeaseStatus> {
+    this.calls.checkOptions("leases.get", options);
     return this.run(leaseStatusShape, { path: pathOf(lease) }, options);
   }
 
   /** A page of up to 100, in the order of their numbers. */
-  list(options: CallOptions & { readonly after?: string | undefined } = {}): Promise<LeasePage> {
+  async list(
+    options: CallOptions & { readonly after?: string | undefined } = {},
+  ): Promise<LeasePage> {
+    this.calls.checkOptions("leases.list", options);
     const { after } = options;
     return this.run(leasesShape, { path: PATH, query: { after } }, options);
   }
@@ -141,13 +162,12 @@ export class Leases {
       const { leases, timeoutMs } = batch;
       const [only = ""] = leases;
       if (leases.length === 1) {
-        // A request without a body costs the node less, and so does a connection that stays. What
-        // became of one that fails does not matter: as after a read, it is asked again.
+        // A request without a body costs the node less, and so does a connection that stays.
         const alone = { method: "PUT", path: pathOf(only) } as const;
-        return new Set([(await this.run(leaseShape, alone, { timeoutMs }, "read")).lease]);
+        return new Set([(await this.sendRenewal(leaseShape, alone, { timeoutMs })).lease]);
       }
       const request = { method: "POST", path: `${PATH}/renew`, json: { leases } } as const;
-      const answer = await this.run(renewedShape, request, { timeoutMs });
+      const answer = await this.sendRenewal(renewedShape, request, { timeoutMs });
       return new Set(answer.renewed.map(({ lease }) => lease));
     });
     const batch: Batch = { leases: [], timeoutMs: TIMEOUT_MS_DEFAULT, renewed };
@@ -155,12 +175,25 @@ export class Leases {
     return batch;
   }
 
+  /**
+   * The outcome of a failed renewal does not matter, so it is retried like a read. A denial loses
+   * the lease, so one node alone must not decide it.
+   */
+  private async sendRenewal<Data>(
+    shape: Shape<Data>,
+    request: ApiRequest,
+    options: CallOptions,
+  ): Promise<Data> {
+    const call = { repetition: "read", confirmsDenial: true, shape, send: ask(request) } as const;
+    return (await this.calls.run(call, options)).data;
+  }
+
   private async run<Data>(
     shape: Shape<Data>,
     request: ApiRequest,
     options: CallOptions,
-    repetition: Repetition = request.method === undefined ? "read" : "repeatable",
   ): Promise<Data> {
+    const repetition: Repetition = request.method === undefined ? "read" : "repeatable";
     return (await this.calls.run({ repetition, shape, send: ask(request) }, options)).data;
   }
 }

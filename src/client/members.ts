@@ -20,17 +20,24 @@ export class Members {
   constructor(private readonly calls: Calls) {}
 
   async list(options: CallOptions = {}): Promise<MembersAnswer> {
+    this.calls.checkOptions("members.list", options);
     const send = ask({ path: PATH });
     return (await this.calls.run({ repetition: "read", shape: membersShape, send }, options)).data;
   }
 
   async get(id: number, options: CallOptions = {}): Promise<MemberAnswer> {
+    this.calls.checkOptions("members.get", options);
     const send = ask({ path: `${PATH}/${id}` });
     return (await this.calls.run({ repetition: "read", shape: memberShape, send }, options)).data;
   }
 
   /** Adds a node at its `host:port` for peers: a learner, promoted by itself once it keeps up. */
-  add(id: number, peerAddress: string, options: AddMemberOptions = {}): Promise<MemberAnswer> {
+  async add(
+    id: number,
+    peerAddress: string,
+    options: AddMemberOptions = {},
+  ): Promise<MemberAnswer> {
+    this.calls.checkOptions("members.add", options);
     const { learner, wait } = options;
     const json = { id, peer_address: peerAddress };
     const request = { method: "POST", path: PATH, query: { learner, wait }, json } as const;
@@ -38,22 +45,25 @@ export class Members {
   }
 
   /** Makes a voter of a learner that stays one otherwise. */
-  promote(id: number, options: CallOptions = {}): Promise<MemberAnswer> {
+  async promote(id: number, options: CallOptions = {}): Promise<MemberAnswer> {
+    this.calls.checkOptions("members.promote", options);
     const request = { method: "PUT", path: `${PATH}/${id}`, json: { learner: false } } as const;
     return this.change(memberShape, request, options);
   }
 
   /** Has the others dial a member elsewhere. */
-  move(id: number, peerAddress: string, options: CallOptions = {}): Promise<MemberAnswer> {
+  async move(id: number, peerAddress: string, options: CallOptions = {}): Promise<MemberAnswer> {
+    this.calls.checkOptions("members.move", options);
     const json = { peer_address: peerAddress };
     return this.change(memberShape, { method: "PUT", path: `${PATH}/${id}`, json }, options);
   }
 
   /** Removes a member for good; `force`: even if those who are left are no reachable majority. */
-  remove(
+  async remove(
     id: number,
     options: CallOptions & { readonly force?: boolean | undefined } = {},
   ): Promise<RemovedAnswer> {
+    this.calls.checkOptions("members.remove", options);
     const { force } = options;
     const request = { method: "DELETE", path: `${PATH}/${id}`, query: { force } } as const;
     return this.change(removedShape, request, options);

@@ -25,11 +25,15 @@ export interface ClientOptions extends Certificates {
   readonly surroundings?: Partial<Surroundings> | undefined;
 }
 
-export interface ReadOptions<Value> extends CallOptions {
+/** The option of every call that returns values. */
+export interface SchemaOption<Value> {
+  /** Validates each value and gives it its type; a value that does not fit is `invalid_value`. */
+  readonly schema?: StandardSchema<Value> | undefined;
+}
+
+export interface ReadOptions<Value> extends CallOptions, SchemaOption<Value> {
   /** Reads what was there at this revision; `compacted` where that is not kept any more. */
   readonly revision?: number | undefined;
-  /** Validates the value and gives it its type; a value that does not fit is `invalid_value`. */
-  readonly schema?: StandardSchema<Value> | undefined;
 }
 
 export interface WriteOptions extends CallOptions {

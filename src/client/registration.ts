@@ -1,7 +1,8 @@
 /** A key that is there as long as its program runs, such as the address of a service. */
 import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
-import { isClientError } from "./errors";
+import { type ClientError, isClientError } from "./errors";
+import { causeOfDenial, fault, isDenial, readingFrom } from "./faults";
 import type { Lease } from "./lease";
 import { REOPEN_MS_MAX } from "./limits";
 import { ask } from "./requests";
@@ -25,9 +26,19 @@ export class Registration {
   private operation = "";
   /** Settles when the key was last set, or could not be: one request follows the other. */
   private turn: Promise<void> = Promise.resolve();
+  /** Why the key cannot be kept, if a node has refused it permanently. */
+  private failure: ClientError | null = null;
 
   /** @internal */
   constructor(private readonly parts: RegistrationParts) {}
+
+  /**
+   * Aborted when the key is no longer kept: after `end`, or when the nodes refuse it permanently,
+   * as after the token has expired. Its `reason` is a `ClientError` that names the cause.
+   */
+  get signal(): AbortSignal {
+    return this.ended.signal;
+  }
 
   /** @internal */
   async begin(value: unknown, options: CallOptions): Promise<this> {
@@ -46,14 +57,18 @@ export class Registration {
     value: NewValue | (Value & Storable<Value>),
     options: CallOptions = {},
   ): Promise<void> {
+    this.parts.calls.checkOptions("registration.set", options);
     await this.put(options, this.operationOf(value));
+    if (this.failure !== null) throw this.failure;
   }
 
   /** Deletes the key. Where that fails, it ends when the time of its lease is over. */
   async end(options: CallOptions = {}): Promise<void> {
-    this.ended.abort();
+    this.parts.calls.checkOptions("registration.end", options);
+    const facts = { detail: "the registration was ended", outcome: null, retryable: false };
+    this.ended.abort(fault("aborted", readingFrom(""), facts));
     await this.turn;
-    await this.lease?.end(options);
+    if (this.failure === null) await this.lease?.end(options);
   }
 
   private operationOf(value: unknown): string {
@@ -109,17 +124,36 @@ export class Registration {
   private async keep(): Promise<void> {
     const { signal } = this.ended;
     for (let isSet = true; ; ) {
-      // Whatever the failure was, another try may help: nodes come back, and rights, too.
       if (isSet) await whenAborted(this.lease?.signal);
       else await pause(this.parts.calls.surroundings, REOPEN_MS_MAX, signal);
       if (signal.aborted) return;
-      isSet = await this.put({}).then(
-        () => true,
-        () => false,
-      );
+      try {
+        // If the renewal was denied, a new lease would only hide the cause.
+        const cause: unknown = this.lease?.signal.reason?.cause;
+        if (isDenial(cause)) throw cause;
+        await this.put({});
+        isSet = true;
+      } catch (error) {
+        if (isClientError(error) && isPermanent(error)) return this.fail(error);
+        isSet = false;
+      }
     }
   }
+
+  private async fail(error: ClientError): Promise<void> {
+    const cause = isDenial(error) ? causeOfDenial(error) : error.message;
+    const detail = `the registration of ${this.parts.key} is lost: ${cause}`;
+    const { endpoint, status } = error.facts;
+    const facts = { detail, outcome: null, retryable: false, ...(status !== null && { status }) };
+    this.failure = fault(error.code, readingFrom(endpoint ?? ""), facts);
+    this.ended.abort(this.failure);
+    // Stops the renewals. If the revocation is refused too, the lease expires.
+    await this.lease?.end().catch(() => {});
+  }
 }
+
+const isPermanent = (error: ClientError): boolean =>
+  isDenial(error) || error.code === "invalid_request" || error.code === "too_large";
 
 const whenAborted = (signal: AbortSignal | undefined): Promise<void> =>
   new Promise((resolve) => {

@@ -1,4 +1,5 @@
 /** Schemas that validate the values that are read. */
+import type { Outcome } from "../errors";
 import { invalidValue } from "./faults";
 import type { StoredValue } from "./values";
 
@@ -26,10 +27,39 @@ export async function validated<Value>(
   key: string,
   value: StoredValue,
   schema: StandardSchema<Value> | undefined,
+  outcome: Outcome = null,
 ): Promise<Value> {
   // Without a schema nothing is known of the value but what the caller says.
-  if (schema === undefined) return value as Value;
+  if (!schema) return value as Value;
   const result = await schema["~standard"].validate(value);
   if (result.issues === undefined) return result.value;
-  throw invalidValue(key, result.issues);
+  throw invalidValue(key, result.issues, outcome);
+}
+
+interface Item {
+  readonly key: string | null;
+  readonly value?: unknown;
+}
+
+/** The item with its validated value. Deletions and keys without values pass unchanged. */
+export async function validatedItem<One extends Item>(
+  item: One,
+  schema: StandardSchema<unknown> | undefined,
+  outcome: Outcome = null,
+): Promise<One> {
+  if (!schema || item.value === undefined) return item;
+  const value = await validated(item.key ?? "", item.value as StoredValue, schema, outcome);
+  return { ...item, value };
+}
+
+/** Validates the items in order, so that the error names the first one that does not fit. */
+export async function validatedItems<One extends Item>(
+  items: readonly One[],
+  schema: StandardSchema<unknown> | undefined,
+  outcome: Outcome = null,
+): Promise<readonly One[]> {
+  if (!schema) return items;
+  const checked: One[] = [];
+  for (const item of items) checked.push(await validatedItem(item, schema, outcome));
+  return checked;
 }

@@ -2,6 +2,7 @@
 import type { KeyValue } from "./answers";
 import type { Calls } from "./calls";
 import { isClientError } from "./errors";
+import { isTransient } from "./event-stream";
 import { REOPEN_MS_MAX } from "./limits";
 import type { PageOptions } from "./options";
 import { readPage } from "./pages";
@@ -16,8 +17,8 @@ import {
 
 /**
  * First tells all keys as they are, then each change. Where changes are no longer kept, as after a
- * long pause, it tells what has become of the keys meanwhile. **Errors**: those of `watch`, but not
- * `compacted`.
+ * long pause or a restore, it reloads the keys and emits the differences. **Errors**: those of
+ * `watch`, but not `compacted`, and `wrong_cluster` only at the start.
  */
 export async function* watchState(
   calls: Calls,
@@ -25,20 +26,27 @@ export async function* watchState(
 ): AsyncGenerator<WatchedRevision, void, undefined> {
   const { onLost = () => {}, signal } = options;
   const known = new KnownKeys();
+  const { cluster } = calls;
   for (let hasBegun = false; !signal?.aborted; ) {
+    let clusterId = cluster.id;
     try {
       const { items, revision } = await readState(calls, options);
-      const events = known.compare(items, revision);
+      // The pages may come from two clusters.
+      if (cluster.isReplaced(clusterId)) continue;
+      clusterId = cluster.id;
+      const events = known.compare(items, revision, clusterId);
       if (!hasBegun || events.length > 0) yield { revision, events };
       hasBegun = true;
-      for await (const told of watch(calls, { ...options, from: revision + 1 })) {
+      for await (const told of watch(calls, { ...options, from: revision + 1 }, clusterId)) {
         known.note(told.events);
         yield told;
       }
     } catch (error) {
       if (signal?.aborted) return;
       const isCompacted = isClientError(error, "compacted");
-      const mayPass = hasBegun && isClientError(error) && error.facts.retryable;
+      if (!isClientError(error)) throw error;
+      // A restored cluster can reject a revision of the old one with any code.
+      const mayPass = hasBegun && (isTransient(error) || cluster.isReplaced(clusterId));
       if (!isCompacted && !mayPass) throw error;
       onLost(error.message);
       await pause(calls.surroundings, calls.surroundings.random() * REOPEN_MS_MAX, signal);
@@ -87,6 +95,7 @@ const idOf = ({ key, key_encoding }: Pick<Known, "key" | "key_encoding">): strin
 /** The keys that were told, without their values. */
 class KnownKeys {
   private readonly all = new Map<string, Known>();
+  private clusterId: string | null = null;
 
   note(changes: readonly WatchedChange[]): void {
     for (const change of changes) {
@@ -98,13 +107,21 @@ class KnownKeys {
   }
 
   /** What has changed between the keys that were told and `items`, all there is at `revision`. */
-  compare(items: readonly KeyValue[], revision: number): readonly WatchedChange[] {
+  compare(
+    items: readonly KeyValue[],
+    revision: number,
+    clusterId: string | null,
+  ): readonly WatchedChange[] {
+    // In another cluster, an equal revision does not prove an equal value.
+    const isSameCluster = this.clusterId === null || this.clusterId === clusterId;
+    this.clusterId = clusterId;
     const gone = new Map(this.all);
     const changes: WatchedChange[] = [];
     for (const item of items) {
       const before = gone.get(idOf(item));
       gone.delete(idOf(item));
-      if (before?.mod_revision !== item.mod_revision) changes.push({ type: "set", ...item });
+      const isUnchanged = isSameCluster && before?.mod_revision === item.mod_revision;
+      if (!isUnchanged) changes.push({ type: "set", ...item });
     }
     for (const known of gone.values()) {
       changes.push({ type: "delete", ...known, mod_revision: revision });

@@ -1,6 +1,8 @@
 /** Transactions as a program has them, and as JSON carries them. */
 import type { KeyValue, ListedKey } from "./answers";
 import { refused } from "./faults";
+import { checkFields } from "./option-checks";
+import { type StandardSchema, validatedItem, validatedItems } from "./schema";
 import { storable } from "./storable";
 import {
   base64OfBytes,
@@ -80,6 +82,68 @@ export interface TxnAnswer<Value = StoredValue> {
   readonly index: number;
 }
 
+const TXN_FIELDS = ["if", "then", "else"];
+const COMPARED_FIELDS = [
+  "value",
+  "encoding",
+  "version",
+  "create_revision",
+  "mod_revision",
+  "lease",
+];
+const RELATIONS = ["gt", "lt", "ne"];
+const CONDITION_FIELDS = [
+  "key",
+  "prefix",
+  "key_encoding",
+  "exists",
+  ...COMPARED_FIELDS,
+  ...RELATIONS,
+];
+/** The further fields of each operation, by the field that names it. */
+const OPERATION_FIELDS: Readonly<Record<string, readonly string[]>> = {
+  set: ["value", "encoding", "lease"],
+  delete: [],
+  delete_prefix: [],
+  get: [],
+  list: ["limit", "keys_only"],
+};
+
+/** Rejects unknown fields; the node checks their values. **Errors**: `invalid_request`. */
+export function checkTxn(txn: unknown, path = "txn"): void {
+  if (txn instanceof JsonText) return;
+  checkFields(path, txn, TXN_FIELDS);
+  for (const branch of TXN_FIELDS) {
+    const parts = txn[branch];
+    if (parts === undefined || parts instanceof JsonText) continue;
+    if (!Array.isArray(parts)) throw refused(`${path}.${branch} must be an array`);
+    const check = branch === "if" ? checkCondition : checkOperation;
+    for (const [index, part] of parts.entries()) {
+      if (!(part instanceof JsonText)) check(part, `${path}.${branch}[${index}]`);
+    }
+  }
+}
+
+function checkCondition(condition: unknown, path: string): void {
+  checkFields(path, condition, CONDITION_FIELDS);
+  for (const relation of RELATIONS) {
+    const compared = condition[relation];
+    if (compared !== undefined) checkFields(`${path}.${relation}`, compared, COMPARED_FIELDS);
+  }
+}
+
+function checkOperation(operation: unknown, path: string): void {
+  const fields: Readonly<Record<string, unknown>> = Object(operation);
+  const kinds = Object.keys(OPERATION_FIELDS);
+  const kind = kinds.find((name) => fields[name] !== undefined);
+  if (kind === undefined) {
+    checkFields(path, operation, [...kinds, ...TXN_FIELDS]);
+    checkTxn(operation, path);
+  } else {
+    checkFields(path, operation, [kind, ...(OPERATION_FIELDS[kind] ?? []), "key_encoding"]);
+  }
+}
+
 /** The body of a transaction. **Errors**: `invalid_request` for a value that JSON would change. */
 export function txnBody(part: unknown): string {
   if (part instanceof JsonText) return part.text;
@@ -122,3 +186,21 @@ export const decodedResults = (results: readonly OperationAnswer[]): readonly Op
     ...(result.items && { items: result.items.map((item) => decodedItem(item) as ListedKey) }),
     ...(result.results && { results: decodedResults(result.results) }),
   }));
+
+/** Validates the values that a transaction has read. **Errors**: `invalid_value`, as `applied`. */
+export async function validatedResults(
+  results: readonly OperationAnswer[],
+  schema: StandardSchema<unknown> | undefined,
+): Promise<readonly OperationAnswer[]> {
+  if (!schema) return results;
+  const checked: OperationAnswer[] = [];
+  for (const result of results) {
+    checked.push({
+      ...result,
+      ...(result.item && { item: await validatedItem(result.item, schema, "applied") }),
+      ...(result.items && { items: await validatedItems(result.items, schema, "applied") }),
+      ...(result.results && { results: await validatedResults(result.results, schema) }),
+    });
+  }
+  return checked;
+}

@@ -4,6 +4,7 @@ import type { Calls } from "./calls";
 import { type EventStream, type HearOptions, hearOn } from "./event-stream";
 import { fault, readingFrom, refused } from "./faults";
 import { WATCH_SPANS_MAX } from "./limits";
+import { type StandardSchema, validatedItem } from "./schema";
 import { watchedShape } from "./shapes";
 import { decodedItem } from "./txn";
 import type { StoredValue } from "./values";
@@ -42,20 +43,25 @@ export interface WatchedRevision<Value = StoredValue> {
 
 /**
  * Tells until the signal is aborted. **Errors**: `ClientError`: `compacted` where changes that come
- * next are not kept, and what keeps the watch from beginning.
+ * next are not kept, `wrong_cluster` after a restore, and what keeps the watch from beginning.
+ * `clusterId` is the cluster whose revision `from` is, if that is known.
  */
 export async function* watch(
   calls: Calls,
   options: WatchOptions,
+  clusterId: string | null = null,
 ): AsyncGenerator<WatchedRevision, void, undefined> {
-  const place: Place = { next: options.from ?? null };
+  const place: Place = { clusterId, next: options.from ?? null };
   yield* hearOn(calls, options, {
+    isBoundToCluster: true,
     hear: (stream) => hear(calls, stream, place, options.progress === true),
     requestOf: ({ timeout }) => ({ path: pathOf(options, { from: place.next, timeout }) }),
   });
 }
 
 interface Place {
+  /** The cluster that `next` is a revision of. */
+  clusterId: string | null;
   /** The first revision that was not told; null before anything was. */
   next: number | null;
 }
@@ -69,6 +75,13 @@ async function* hear(
   /** Parts of a revision that is not whole yet: another node would tell it from its beginning. */
   const parts: WatchedChange[] = [];
   try {
+    // Another call of this client may have moved on to a restored cluster in the meantime.
+    if (calls.cluster.isReplaced(place.clusterId)) {
+      const detail = `cluster ${calls.cluster.id} has replaced cluster ${place.clusterId}`;
+      const facts = { detail, outcome: null, retryable: false };
+      throw fault("wrong_cluster", readingFrom(stream.endpoint), facts);
+    }
+    place.clusterId = calls.cluster.id;
     for await (const { data, event } of stream.events()) {
       const told = calls.readJson(data);
       if (event === "end") {
@@ -101,6 +114,23 @@ const decoded = ({ previous, ...change }: WatchedChange): WatchedChange => ({
   ...(decodedItem(change) as KeyChange),
   ...(previous !== undefined && { previous: previous && (decodedItem(previous) as KeyValue) }),
 });
+
+/** Validates the values of a revision, also the previous ones. **Errors**: `invalid_value`. */
+export async function validatedRevision<Value>(
+  { events, revision }: WatchedRevision,
+  schema: StandardSchema<Value> | undefined,
+): Promise<WatchedRevision<Value>> {
+  const checked: unknown[] = [];
+  for (const { previous, ...change } of events) {
+    checked.push({
+      ...(await validatedItem(change, schema)),
+      ...(previous !== undefined && {
+        previous: previous && (await validatedItem(previous, schema)),
+      }),
+    });
+  }
+  return { revision, events: checked as WatchedChange<Value>[] };
+}
 
 /** What is watched. **Errors**: `invalid_request` for what no node takes. */
 export function spansOf({ key = [], prefix = [] }: WatchOptions): {

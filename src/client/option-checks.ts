@@ -1,0 +1,220 @@
+/**
+ * Checks the arguments of a call before anything is sent. Types do not protect JavaScript callers,
+ * and a dropped option changes what a call does: a misspelled condition overwrites a key.
+ */
+import { refused } from "./faults";
+import type { ClientOptions } from "./options";
+
+interface Rule {
+  /** The options that the call obeys, besides `timeoutMs` and `signal`. */
+  readonly own?: readonly string[];
+  /** Options of other calls that cannot be ignored, because the caller expects an effect. */
+  readonly rejected?: readonly string[];
+}
+
+const COMMON = ["timeoutMs", "signal"];
+const SELECTORS = ["key", "prefix"];
+const POSITIONS = ["revision", "from", "before", "after", "cursor"];
+const CONDITIONS = ["ifRevision", "revision"];
+/** Options that decide which cluster a client calls, and as which account. */
+const IDENTITY = ["endpoints", "token", "ca", "cert", "key"] as const;
+const TUNING = ["tryTimeoutMs", "unreachableTimeoutMs", "surroundings"];
+
+const GET: Rule = { own: ["revision", "schema"], rejected: ["prefix", ...POSITIONS] };
+const LIST: Rule = {
+  own: ["prefix", "keysOnly", "consistency", "revision", "limit", "cursor", "schema"],
+  rejected: [...SELECTORS, ...POSITIONS],
+};
+const LOCK: Rule = {
+  own: ["ttlMs", "waitMs", "value"],
+  rejected: [...CONDITIONS, "lease", "wait"],
+};
+
+/** A call that is not listed has only the common options, and ignores those of other calls. */
+const RULES = {
+  createClient: {
+    own: [...IDENTITY, ...TUNING],
+    rejected: [...CONDITIONS, "prefix", "schema", "lease"],
+  },
+  get: GET,
+  getStale: GET,
+  set: {
+    own: ["ifRevision", "lease", "idempotencyKey"],
+    rejected: [...CONDITIONS, "ttlMs", "previous"],
+  },
+  delete: {
+    own: ["ifRevision", "idempotencyKey"],
+    rejected: [...CONDITIONS, "prefix", "value", "previous"],
+  },
+  txn: {
+    own: ["idempotencyKey", "schema"],
+    rejected: [...CONDITIONS, "lease", "ttlMs", "prefix"],
+  },
+  history: { own: ["before", "limit", "schema"], rejected: ["prefix", ...POSITIONS] },
+  list: LIST,
+  page: LIST,
+  log: { own: ["from", "limit", "schema"], rejected: [...SELECTORS, ...POSITIONS] },
+  watch: {
+    own: [...SELECTORS, "initial", "from", "previous", "progress", "onLost", "schema"],
+    rejected: POSITIONS,
+  },
+  compact: { rejected: SELECTORS },
+  backup: { rejected: [...SELECTORS, ...POSITIONS] },
+  lease: { own: ["ttlMs"], rejected: ["lease"] },
+  register: { own: ["ttlMs"], rejected: [...CONDITIONS, "lease"] },
+  "registration.set": { rejected: [...CONDITIONS, "lease"] },
+  lock: LOCK,
+  elect: LOCK,
+  leaders: { own: ["onLost", "schema"], rejected: POSITIONS },
+  "leases.renew": { rejected: ["ttlMs"] },
+  "leases.list": { own: ["after"], rejected: [...SELECTORS, ...POSITIONS] },
+  accounts: { rejected: ["ttlMs", "prefix"] },
+  "members.add": { own: ["learner", "wait"], rejected: ["waitMs"] },
+  "members.remove": { own: ["force"] },
+  "inspection.transitions": { own: ["machine", "from", "limit"], rejected: POSITIONS },
+  "inspection.follow": { own: ["machine", "from"], rejected: POSITIONS },
+} satisfies Record<string, Rule>;
+
+const RULE_OF: ReadonlyMap<string, Rule> = new Map(Object.entries(RULES));
+const KNOWN = new Set([...COMMON, ...[...RULE_OF.values()].flatMap(({ own = [] }) => own)]);
+
+/** Names from other clients, in lower case, with the names that have the same purpose here. */
+const SYNONYMS: ReadonlyMap<string, readonly string[]> = new Map([
+  ["revision", ["ifRevision", "from", "before"]],
+  ["rev", ["revision", "ifRevision", "from"]],
+  ["modrevision", ["ifRevision"]],
+  ["ifmatch", ["ifRevision"]],
+  ["nx", ["ifRevision"]],
+  ["startrevision", ["from"]],
+  ["prevkv", ["previous"]],
+  ["hosts", ["endpoints"]],
+  ["url", ["endpoints"]],
+  ["password", ["token"]],
+  ["auth", ["token"]],
+]);
+
+type Form = readonly [description: string, fits: (value: unknown) => boolean];
+
+const has = (value: unknown, name: string): boolean => name in Object(value);
+const isText = (value: unknown): boolean => typeof value === "string";
+const TEXTS: Form = ["a string or a list of strings", (value) => [value].flat().every(isText)];
+/** The string "false" would count as true. */
+const FLAG: Form = ["true or false", (value) => value !== "false" && typeof value !== "object"];
+
+/** The forms of values that no node would reject, because they are converted or never sent. */
+const FORMS: ReadonlyMap<string, Form> = new Map([
+  ["signal", ["an AbortSignal", (value) => has(value, "aborted")]],
+  ["schema", ["a Standard Schema, such as one of Zod", (value) => has(value, "~standard")]],
+  ["onLost", ["a function", (value) => typeof value === "function"]],
+  ["waitMs", ["a number of milliseconds", (value) => value === Number(value)]],
+  ["ttlMs", ["a number of milliseconds", (value) => !Number.isNaN(Number(value))]],
+  ["lease", ["the id of a lease", (value) => typeof value !== "object"]],
+  ["prefix", ["a string", (value) => typeof value !== "object" && typeof value !== "boolean"]],
+  ["watch.key", TEXTS],
+  ["watch.prefix", TEXTS],
+  ["initial", FLAG],
+  ["previous", FLAG],
+  ["progress", FLAG],
+]);
+
+/**
+ * Describes what is wrong with the options of `call`, or returns null. `client` holds the options
+ * of the client, which a call may repeat but not change.
+ */
+export function flawInOptions(
+  call: string,
+  options: unknown,
+  client: Partial<ClientOptions> = {},
+): string | null {
+  const { own = [], rejected = [] } = RULE_OF.get(call) ?? {};
+  const names = [...own, ...COMMON];
+  if (!isRecord(options)) {
+    const example = `{ ${names.join(", ")} }`;
+    return `the options of ${call} must be an object such as ${example}, not ${kindOf(options)}`;
+  }
+  for (const [name, value] of Object.entries(options)) {
+    if (!KNOWN.has(name)) return unknownOption(call, name, names);
+    // A null prefix would be sent as the text "null".
+    if (value === undefined || (value === null && name !== "prefix")) continue;
+    if (names.includes(name)) {
+      const [description, fits] = FORMS.get(`${call}.${name}`) ?? FORMS.get(name) ?? [];
+      if (fits?.(value) === false) return `${name} must be ${description}, not ${kindOf(value)}`;
+    } else if (IDENTITY.some((one) => one === name && `${client[one]}` === `${value}`)) {
+      // The program passes one configuration object to the client and to its calls.
+    } else if (rejected.includes(name)) {
+      return unknownOption(call, name, names);
+    } else if (name !== "key" && IDENTITY.some((one) => one === name)) {
+      return `${call} has no option "${name}"; pass it to createClient`;
+    }
+  }
+  return null;
+}
+
+function unknownOption(call: string, name: string, names: readonly string[]): string {
+  const start = `${call} has no option ${JSON.stringify(name)}`;
+  if ((call === "set" || call === "txn") && /^(ttl|expir|[ep]x$)/i.test(name)) {
+    return `${start}; for a key that expires, set it with the id from leases.grant(ttlMs) as lease`;
+  }
+  if (call === "delete" && name === "prefix") {
+    return `${start}; use txn({ then: [{ delete_prefix }] })`;
+  }
+  return `${start}; ${suggestionFor(name, names)}`;
+}
+
+/**
+ * Checks an argument whose fields are sent as they are. `what` names it in the message.
+ * **Errors**: `invalid_request`.
+ */
+export function checkFields(
+  what: string,
+  given: unknown,
+  names: readonly string[],
+): asserts given is Readonly<Record<string, unknown>> {
+  if (!isRecord(given)) throw refused(`${what} must be an object, not ${kindOf(given)}`);
+  for (const [name, value] of Object.entries(given)) {
+    if (value === undefined || names.includes(name)) continue;
+    throw refused(`${what} has no field ${JSON.stringify(name)}; ${suggestionFor(name, names)}`);
+  }
+}
+
+/** False also for a signal, a promise or a map, which have no fields that could be checked. */
+const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  ["Object", "Module", "AbortController"].includes(tagOf(value));
+
+const tagOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
+
+/** Never includes the value itself, which may be a secret. */
+function kindOf(value: unknown): string {
+  if (value === null || value === undefined || Number.isNaN(value)) return `${value}`;
+  const kind = typeof value === "object" && !isRecord(value) ? tagOf(value) : typeof value;
+  return `${/^[aeiou]/i.test(kind) ? "an" : "a"} ${kind}`;
+}
+
+/** The most edits by which a name counts as a misspelling of another. */
+const EDITS_MAX = 2;
+
+function suggestionFor(name: string, names: readonly string[]): string {
+  const simple = (text: string) => text.toLowerCase().replaceAll(/[-_]|ms$/g, "");
+  const given = simple(name);
+  const editsMax = Math.min(EDITS_MAX, Math.floor(given.length / 3));
+  const match =
+    names.find((known) => simple(known) === given) ??
+    SYNONYMS.get(given)?.find((known) => names.includes(known)) ??
+    names.find((known) => editDistance(given, simple(known)) <= editsMax) ??
+    names.find((known) => given.startsWith(simple(known)));
+  return match === undefined ? `it takes ${names.join(", ")}` : `did you mean "${match}"?`;
+}
+
+/** The Levenshtein distance. */
+function editDistance(from: string, to: string): number {
+  let row = Array.from({ length: to.length + 1 }, (_, column) => column);
+  for (const [line, letter] of [...from].entries()) {
+    const next = [line + 1];
+    for (const [column, other] of [...to].entries()) {
+      const replaced = (row[column] ?? 0) + (letter === other ? 0 : 1);
+      next.push(Math.min(replaced, (row[column + 1] ?? 0) + 1, (next[column] ?? 0) + 1));
+    }
+    row = next;
+  }
+  return row.at(-1) ?? 0;
+}
