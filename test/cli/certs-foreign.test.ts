@@ -5,7 +5,8 @@ import { Typist } from "./command-line";
 
 function certs(folder: OpensslFolder, ...args: string[]) {
   const typist = new Typist();
-  typist.network.now = Date.now();
+  // The certificates from openssl are dated by the real clock.
+  Object.defineProperty(typist.network, "now", { value: Date.now() });
   return typist.type(["certs", ...args, "--out", folder.path]);
 }
 
