@@ -7,7 +7,8 @@ import { refused } from "./faults";
 import { Lease } from "./lease";
 import { Leases } from "./leases";
 import { leavable, withSchema } from "./leavable";
-import { LEASE_TTL_MS_DEFAULT, REOPEN_MS_MAX, TIMEOUT_MS_MAX } from "./limits";
+import { LEASE_TTL_MS_DEFAULT, REOPEN_MS_MAX } from "./limits";
+import { guardLock } from "./lock-guard";
 import {
   type Acquired,
   acquire,
@@ -15,6 +16,7 @@ import {
   type LockOptions,
   leaders,
   mayPass,
+  timeoutOfWait,
   type Work,
 } from "./locks";
 import type { SchemaOption } from "./options";
@@ -136,17 +138,18 @@ export class Coordination {
   ): Promise<Result> {
     const { key, lease, token } = await this.enter(path, options);
     const ends = options.signal === undefined ? [] : [options.signal];
+    void guardLock(this.calls.apart(), { key, lease, token });
     let result: Result;
     try {
-      result = await work(token, AbortSignal.any([lease.signal, ...ends]), key);
+      result = await work(token, AbortSignal.any([lease.signal, ...ends]), key, lease);
       lease.assertKept();
     } catch (error) {
       // The work gets a signal that ends its calls when the lock is lost.
       const isLost = isClientError(error, "aborted") && lease.signal.aborted;
-      await giveBack(lease);
+      await lease.abandon();
       throw isLost ? lease.signal.reason : error;
     }
-    await lease.release(timeFor(lease));
+    await lease.release(key, options);
     return result;
   }
 
@@ -172,9 +175,13 @@ export class Coordination {
     let lease: Lease | null = null;
     for (let hasWaited = false; ; ) {
       try {
-        lease ??= await this.grant(options, { outlastsOutages: true });
+        const leftMs = () => Math.max(0, endsAtMs - surroundings.nowMs());
+        // A single try is bounded like any other call, a wait by its own end.
+        const timeoutMs = () => (waitMs === 0 ? options.timeoutMs : timeoutOfWait(leftMs()));
+        const bounded = hasWaited ? { ...options, timeoutMs: timeoutMs() } : options;
+        lease ??= await this.grant(bounded, { outlastsOutages: true });
         hasWaited = true;
-        const wish = { ...options, waitMs: Math.max(0, endsAtMs - surroundings.nowMs()) };
+        const wish = { ...options, timeoutMs: timeoutMs(), waitMs: leftMs() };
         // Begins with the node that has granted the lease: another one may hang.
         calls ??= this.calls.apart();
         const acquired = await acquire(calls, { lease, path }, wish);
@@ -184,7 +191,7 @@ export class Coordination {
         const hasTime = !signal?.aborted && surroundings.nowMs() < endsAtMs;
         const goesOn = hasTime && (isLost || (hasWaited && mayPass(error)));
         if (lease !== null && (isLost || !goesOn)) {
-          await giveBack(lease);
+          await lease.abandon();
           lease = null;
         }
         if (!goesOn) throw error;
@@ -197,7 +204,3 @@ export class Coordination {
 interface Held extends Acquired {
   readonly lease: Lease;
 }
-
-/** Where no node answers, the lock ends by itself. */
-const giveBack = (lease: Lease): Promise<void> => lease.end(timeFor(lease)).catch(() => {});
-const timeFor = ({ ttlMs }: Lease) => ({ timeoutMs: Math.min(ttlMs, TIMEOUT_MS_MAX) });

@@ -14,6 +14,10 @@ const MOMENTS = 20;
 /** Timers take no more than 24 days. */
 const PAUSE_MS_MAX = 86_400_000;
 
+/** How long a failed call waits for its lease to be revoked, and how long that is tried. */
+const ABANDON_WAIT_MS = 500;
+const ABANDON_TIMEOUT_MS = 3_000;
+
 /** What a lease begins with. */
 interface LeaseStart {
   /** When the request was sent whose answer is known. */
@@ -34,6 +38,8 @@ export class Lease {
   /** When the last renewal that was answered had been sent: its time counts from then. */
   private renewedAtMs: number;
   private readonly outlastsOutages: boolean;
+  /** Whether its keys are known to be gone. */
+  private isGone = false;
 
   /** @internal */
   constructor(
@@ -52,6 +58,22 @@ export class Lease {
   /** Aborted when it is ended, or can no longer be relied on: its keys may be gone. */
   get signal(): AbortSignal {
     return this.lost.signal;
+  }
+
+  /** The time until the earliest moment at which it can expire; 0 if its keys are gone. */
+  remainingMs(): number {
+    return this.isGone ? 0 : this.leftMs(1);
+  }
+
+  /** @internal */
+  noteDeleted(key: string): void {
+    this.isGone = true;
+    this.lost.abort(deleted(key));
+  }
+
+  /** @internal */
+  noteDenied(error: ClientError): void {
+    this.lost.abort(Object.assign(lostBecause(causeOfDenial(error)), { cause: error }));
   }
 
   /**
@@ -83,16 +105,31 @@ export class Lease {
   }
 
   /**
-   * Ends it once the work is done that relied on its keys. Where that fails, it ends by itself.
-   * **Errors**: `lease_not_found` where somebody else has ended it, or deleted its keys, before.
+   * Revokes it after a failure or an abort, without holding up the caller during an outage. If the
+   * revocation fails, the lease expires.
    *
    * @internal
    */
-  async release(options: CallOptions): Promise<void> {
-    const deleted = await this.revoke(options).catch(() => null);
+  async abandon(): Promise<void> {
+    const settled = new AbortController();
+    const stopWaiting = () => settled.abort();
+    this.revoke({ timeoutMs: ABANDON_TIMEOUT_MS }).then(stopWaiting, stopWaiting);
+    await pause(this.surroundings, ABANDON_WAIT_MS, settled.signal);
+  }
+
+  /**
+   * Revokes it after the work that relied on `key`. If that fails, the lease expires.
+   * **Errors**: `lease_not_found` if the key was already gone.
+   *
+   * @internal
+   */
+  async release(key: string, { signal }: CallOptions): Promise<void> {
+    const timeoutMs = Math.min(this.ttlMs, TIMEOUT_MS_MAX);
+    const count = await this.revoke({ signal, timeoutMs }).catch(() => null);
+    if (count === null && signal?.aborted) await this.abandon();
     // With a late answer its time may have been over only after the work.
     const hadTime = this.leftMs(LOST_AFTER) >= 1;
-    if (deleted === 0 && hadTime) throw lostBecause("somebody else has ended it");
+    if (count === 0 && hadTime) throw deleted(key);
   }
 
   /**
@@ -151,10 +188,11 @@ export class Lease {
         this.renewedAtMs = sentAtMs;
       } catch (error) {
         // Any other failure may pass before its time is over.
-        if (isClientError(error, "lease_not_found")) this.lost.abort(error);
-        if (isClientError(error) && isDenial(error)) {
-          this.lost.abort(Object.assign(lostBecause(causeOfDenial(error)), { cause: error }));
+        if (isClientError(error, "lease_not_found")) {
+          this.isGone = true;
+          this.lost.abort(error);
         }
+        if (isClientError(error) && isDenial(error)) this.noteDenied(error);
         await pause(surroundings, this.patienceMs(REOPEN_MS_MAX), signal);
       }
     }
@@ -165,6 +203,9 @@ export class Lease {
     return this.outlastsOutages ? mostMs : Math.min(mostMs, this.leftMs(LOST_AFTER));
   }
 }
+
+const deleted = (key: string): ClientError =>
+  lostBecause(`the key ${key} was deleted or overwritten, or its lease was revoked`);
 
 function lostBecause(reason: string): ClientError {
   const detail = `the lease is lost: ${reason}`;

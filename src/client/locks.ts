@@ -22,12 +22,14 @@ export interface LockOptions extends CallOptions {
 /**
  * Called while the lock is held. `token` is greater than that of every earlier holder; `signal` is
  * aborted when the lock is lost. `key` lasts as long as the lock and has `token` as its
- * `create_revision`, which a transaction can check.
+ * `create_revision`, which a transaction can check. `lease.remainingMs()` is the time left
+ * before the lock can pass to another holder.
  */
 export type Work<Result> = (
   token: number,
   signal: AbortSignal,
   key: string,
+  lease: Pick<Lease, "remainingMs" | "ttlMs">,
 ) => Result | Promise<Result>;
 
 /** The holder of a lock, or an elected leader. */
@@ -51,6 +53,13 @@ export const mayPass = (error: unknown): boolean =>
   error.code !== "lock_held" &&
   (error.facts.retryable || error.facts.outcome === "unknown");
 
+/** How long after the end of a wait its last request may still be answered. */
+const WAIT_MARGIN_MS = 3_000;
+
+/** The timeout of a request that is sent with `leftMs` left to wait. */
+export const timeoutOfWait = (leftMs: number): number =>
+  leftMs > LOCK_TRY_MS ? LOCK_TRY_MS : leftMs + WAIT_MARGIN_MS;
+
 /**
  * Asks once for a lock, and waits for it. Asked again with the same lease, it finds its place in
  * the queue. **Errors**: `lock_held`, and why the lease was lost.
@@ -58,7 +67,12 @@ export const mayPass = (error: unknown): boolean =>
 export async function acquire(
   calls: Calls,
   { lease, path }: { readonly lease: Lease; readonly path: string },
-  { signal, value = "", waitMs }: LockOptions & { readonly waitMs: number },
+  {
+    signal,
+    timeoutMs = LOCK_TRY_MS,
+    value = "",
+    waitMs,
+  }: LockOptions & { readonly waitMs: number },
 ): Promise<Acquired> {
   const ends = signal === undefined ? lease.signal : AbortSignal.any([signal, lease.signal]);
   // With a key its place is kept when the request fails.
@@ -67,11 +81,15 @@ export async function acquire(
     "idempotency-key": calls.surroundings.drawIdempotencyKey(),
   };
   const body = txnBody({ lease: lease.id, value });
-  const query = { wait: `${Math.min(Math.ceil(waitMs), LOCK_WAIT_MS_MAX)}ms` };
-  const send = ask({ method: "POST", path, query, headers, body });
+  const endsAtMs = calls.surroundings.nowMs() + waitMs;
+  const send = (attempt: Attempt) => {
+    const leftMs = Math.max(0, Math.ceil(endsAtMs - calls.surroundings.nowMs()));
+    const query = { wait: `${Math.min(leftMs, LOCK_WAIT_MS_MAX)}ms` };
+    return ask({ method: "POST", path, query, headers, body })(attempt);
+  };
   const call = { repetition: "repeatable", isLong: true, shape: lockShape, send } as const;
   try {
-    return (await calls.run(call, { timeoutMs: LOCK_TRY_MS, signal: ends })).data;
+    return (await calls.run(call, { timeoutMs, signal: ends })).data;
   } catch (error) {
     lease.signal.throwIfAborted();
     throw error;

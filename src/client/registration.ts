@@ -45,7 +45,8 @@ export class Registration {
     try {
       await this.put(options, this.operationOf(value));
     } catch (error) {
-      await this.end(options).catch(() => {});
+      this.ended.abort(error);
+      await this.lease?.abandon();
       throw error;
     }
     void this.keep();

@@ -1,0 +1,69 @@
+/** Detects that a held lock's key is gone, which renewing its lease does not reveal. */
+import type { Calls } from "./calls";
+import { isClientError } from "./errors";
+import { isDenial } from "./faults";
+import type { Lease } from "./lease";
+import type { Acquired } from "./locks";
+import { ask } from "./requests";
+import { txnShape } from "./shapes";
+import { pause } from "./surroundings";
+import { watch } from "./watch";
+
+/** Short work ends before its key is checked at all; the release then detects a deletion. */
+const FIRST_CHECK_MS = 100;
+const RETRY_MS = 1_000;
+const POLL_MS_MAX = 10_000;
+/**
+ * How many held locks of one program are watched; the others are polled every third of their TTL.
+ * Each watch holds a connection, and renewals must still get one: Bun has 256, a browser 6.
+ */
+const WATCHES_MAX = 32;
+const WATCHES_MAX_IN_BROWSER = 2;
+let watches = 0;
+
+interface Guarded extends Acquired {
+  readonly lease: Lease;
+}
+
+/** Aborts the lease's signal when the key is gone or access is denied. Ends with the lease. */
+export async function guardLock(calls: Calls, held: Guarded): Promise<void> {
+  const { surroundings } = calls;
+  const { key, lease } = held;
+  const { signal } = lease;
+  await pause(surroundings, FIRST_CHECK_MS, signal);
+  while (!signal.aborted) {
+    try {
+      const { revision, succeeded } = await checkKey(calls, held);
+      if (succeeded) await untilChanged(calls, held, revision + 1);
+      else lease.noteDeleted(key);
+    } catch (error) {
+      // In an outage the renewals decide how long the lock can be relied on.
+      if (isClientError(error) && isDenial(error)) lease.noteDenied(error);
+      await pause(surroundings, RETRY_MS, signal);
+    }
+  }
+}
+
+async function checkKey(calls: Calls, { key, lease, token }: Guarded) {
+  const json = { if: [{ key, create_revision: token, lease: lease.id }] };
+  const send = ask({ method: "POST", path: "/v1/txn", json });
+  const call = { repetition: "read", confirmsDenial: true, shape: txnShape, send } as const;
+  return (await calls.run(call, { signal: lease.signal })).data;
+}
+
+/** Returns when the key should be checked again. */
+async function untilChanged(calls: Calls, { key, lease }: Guarded, from: number): Promise<void> {
+  const { surroundings } = calls;
+  if (watches >= (surroundings.pageOrigin ? WATCHES_MAX_IN_BROWSER : WATCHES_MAX)) {
+    return pause(surroundings, Math.min(lease.ttlMs / 3, POLL_MS_MAX), lease.signal);
+  }
+  watches++;
+  try {
+    for await (const _ of watch(calls, { key, from, signal: lease.signal })) return;
+  } catch {
+    // The next check reports a denial, and finds a revision that is not compacted.
+    await pause(surroundings, surroundings.random() * RETRY_MS, lease.signal);
+  } finally {
+    watches--;
+  }
+}
