@@ -1,8 +1,10 @@
 /** The command line program with what it has of this process. */
+
 import { connect } from "node:net";
 import { setTimeout } from "node:timers/promises";
 import { connect as connectSecurely } from "node:tls";
 import packageJson from "../../package.json";
+import { disableDnsCache } from "../actors/bun/dns";
 import { readCommandLine } from "../cli/arguments";
 import { runChild, stopSignals } from "../cli/child";
 import { ENDPOINTS_DEFAULT, runCommandLine } from "../cli/program";
@@ -19,6 +21,7 @@ const PROBE_MS = 1_000;
 
 /** Does what `args`, without the program's name, ask for; answers the exit code. */
 export function runBalsa(args: readonly string[]): Promise<number> {
+  disableDnsCache();
   // Ctrl-C ends what is under way, which then says what came of it; a second one does not wait.
   const interrupted = new AbortController();
   const interrupt = (name: NodeJS.Signals) => {

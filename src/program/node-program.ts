@@ -1,10 +1,12 @@
 /** The composition root: config, store, links, node, API, in this order; and the way out. */
+
 import { randomBytes, randomInt } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import packageJson from "../../package.json";
 import { type NodeCertificates, openCertificates } from "../actors/bun/certificate-files";
 import { bunClock } from "../actors/bun/clock";
+import { disableDnsCache } from "../actors/bun/dns";
 import { backupFile, DataDirectory } from "../actors/bun/files";
 import { tcpNetwork } from "../actors/bun/tcp";
 import { defaultLimits } from "../actors/limits";
@@ -233,6 +235,7 @@ function stopOnSignals({
 
 /** Does what `args`, without the program's name, ask for; answers the exit code. */
 export async function runNodeProgram(args: readonly string[]): Promise<number> {
+  disableDnsCache();
   // A broken assumption anywhere stops the node, in one line like every other end.
   process.on("uncaughtException", exitWith);
   process.on("unhandledRejection", exitWith);

@@ -6,6 +6,7 @@ const FUNCTIONS = {
   flock: { args: [i32, i32], returns: i32 },
   getsockname: { args: [i32, ptr, ptr], returns: i32 },
   getsockopt: { args: [i32, i32, i32, ptr, ptr], returns: i32 },
+  setenv: { args: [ptr, ptr, i32], returns: i32 },
   setrlimit: { args: [i32, ptr], returns: i32 },
   shutdown: { args: [i32, i32], returns: i32 },
 } as const;

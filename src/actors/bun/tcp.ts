@@ -4,8 +4,9 @@ import type { Socket, SocketHandler, TCPSocketListener } from "bun";
 import { StartupError } from "../../errors";
 import { run } from "../../sockets";
 import type { Address, NodeId } from "../../types";
-import { formatAddress, parseAddress } from "../address";
+import { formatAddress, type HostAndPort, parseAddress } from "../address";
 import type { ByteStream, StreamHandlers, StreamListener, StreamNetwork } from "../stream";
+import { HostResolver } from "./dns";
 import { withAllFiles } from "./open-files";
 import { codeOf, reasonOf } from "./socket-errors";
 import { flawOf, newsFilter, type PeerTls, TLS_HANDSHAKE, upgrade, whyNotNode } from "./tls";
@@ -26,13 +27,14 @@ export function tcpNetwork(
   const isNews = newsFilter();
   /** Peers that did not take part in the last attempt with TLS. */
   const withoutTls = new Set<Address>();
+  const resolver = new HostResolver();
   return {
     dial(address, handlers) {
       // Versions before TLS hang up at its first byte, as does one that distrusts a certificate.
       const isPlain = tls === null || (tls.acceptsPlain && withoutTls.delete(address));
       const stream = new TcpStream(address, handlers);
       if (!isPlain) stream.onUnheard = () => withoutTls.add(address);
-      connect(address, stream, isPlain ? null : tls);
+      void connect(stream, isPlain ? null : tls, resolver);
       return stream;
     },
 
@@ -63,7 +65,7 @@ class TcpStream implements ByteStream {
   /** Whether a refusal is to be told. */
   isNews: (reason: string) => boolean = () => true;
   private socket: Socket<Owner> | null = null;
-  private closed = false;
+  closed = false;
   private isHeard = false;
   /** Whether this node has dialled, and the other end has shown who it is. */
   private isOpen = false;
@@ -158,40 +160,57 @@ const shared = {
   error: ({ data }, error) => run(() => data?.stream.lost(reasonOf(error))),
 } satisfies SocketHandler<Owner | undefined>;
 
-function connect(address: Address, stream: TcpStream, tls: PeerTls | null): void {
-  const place = parseAddress(address);
-  if (place === null) {
-    queueMicrotask(() => stream.lost(`${address} is not an address`));
-    return;
+/** Resolves the stream's host again, and tries its addresses until one accepts. */
+async function connect(
+  stream: TcpStream,
+  tls: PeerTls | null,
+  resolver: HostResolver,
+): Promise<void> {
+  let reason = "host not found";
+  const place = parseAddress(stream.remote);
+  if (place === null)
+    return queueMicrotask(() => stream.lost(`${stream.remote} is not an address`));
+  for (const ip of await resolver.resolve(place.host)) {
+    if (stream.closed) return;
+    try {
+      // A link to a peer is as much the node's own as a file of its log.
+      await withAllFiles(() => connectTo({ ...place, ip }, stream, tls));
+      return;
+    } catch (error) {
+      reason = reasonOf(error);
+    }
   }
+  run(() => stream.lost(reason));
+}
+
+/** Rejects if the TCP connection fails; later events go to `stream`. */
+function connectTo(
+  { host, ip, port }: HostAndPort & { readonly ip: string },
+  stream: TcpStream,
+  tls: PeerTls | null,
+): Promise<unknown> {
   const open = (socket: Socket<Owner>) =>
     run(() => {
       socket.setNoDelay(true);
       stream.adopt(socket);
       if (tls === null) stream.opened();
     });
-  const connectError = (_: Socket<Owner>, error: Error) => run(() => stream.lost(reasonOf(error)));
-  const common = { hostname: place.host, port: place.port, data: { stream } };
-  // A link to a peer is as much the node's own as a file of its log.
-  const dialled = withAllFiles(() =>
-    tls === null
-      ? Bun.connect<Owner>({ ...common, socket: { ...shared, connectError, open } })
-      : Bun.connect<Owner>({
-          ...common,
-          // Who the other end is, is judged when the handshake has ended, with the reason.
-          tls: { ...tls.certificate.credentials, rejectUnauthorized: false },
-          socket: {
-            ...shared,
-            connectError,
-            open,
-            handshake: (socket, isDone, error) =>
-              run(() => {
-                if (stream.secured(socket, isDone, error)) stream.opened();
-              }),
-          },
+  const common = { hostname: ip, port, data: { stream } };
+  if (tls === null) return Bun.connect<Owner>({ ...common, socket: { ...shared, open } });
+  const name = host === ip ? {} : { serverName: host };
+  return Bun.connect<Owner>({
+    ...common,
+    // Who the other end is, is judged when the handshake has ended, with the reason.
+    tls: { ...tls.certificate.credentials, ...name, rejectUnauthorized: false },
+    socket: {
+      ...shared,
+      open,
+      handshake: (socket, isDone, error) =>
+        run(() => {
+          if (stream.secured(socket, isDone, error)) stream.opened();
         }),
-  );
-  dialled.catch((error) => stream.lost(reasonOf(error)));
+    },
+  });
 }
 
 type Place = { readonly address: Address; readonly host: string; readonly port: number };
