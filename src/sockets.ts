@@ -1,5 +1,5 @@
 /** What every server does with Bun's sockets: runs their events, and passes bytes on. */
-import type { Socket } from "bun";
+import type { Socket, SocketAddress } from "bun";
 
 /**
  * Runs what an event of a socket causes. Bun reports what its callbacks throw as an error of the
@@ -16,8 +16,88 @@ export function run(work: () => void): void {
   }
 }
 
+/** How long a client may take to read what was sent before its connection ended. Units: ms. */
+const LINGER_MS = 10_000;
+
+/**
+ * Closes the sending half of a connection, and the rest when the client does. A full close would
+ * answer the client's next bytes with a reset, which discards the data that it has not read yet.
+ */
+export function endAfterDelivery(socket: Socket<unknown>): void {
+  socket.shutdown();
+  setTimeout(() => socket.terminate(), LINGER_MS).unref();
+}
+
+/** Waits for `work`, but no longer than `timeoutMs`. */
+export async function waitAtMost(work: Promise<unknown>, timeoutMs: number): Promise<void> {
+  const timeout = Promise.withResolvers<void>();
+  const timer = setTimeout(timeout.resolve, timeoutMs);
+  await Promise.race([work, timeout.promise]);
+  clearTimeout(timer);
+}
+
+/** Where the HTTP server behind a `Relay` listens. */
+export const RELAY_HOST = "127.0.0.1";
+
+/** A relayed connection. Its owner reports the events of the client's socket to it. */
+export interface Pipe {
+  onData(bytes: Uint8Array): void;
+  onDrain(): void;
+  onClose(): void;
+}
+
+/**
+ * Relays client connections to an HTTP server of this process on a loopback port. Other local
+ * processes can reach that port too, so a server that relies on TLS must check `identityOf`.
+ */
+export class Relay<Identity> {
+  /** By the source port of the connection to the server. */
+  readonly #identities = new Map<number, Identity>();
+
+  constructor(private readonly serverPort: number) {}
+
+  /** The client behind a connection to the server; undefined if it was not relayed. */
+  identityOf(source: Pick<SocketAddress, "address" | "port"> | null): Identity | undefined {
+    return source?.address === RELAY_HOST ? this.#identities.get(source.port) : undefined;
+  }
+
+  open(client: Socket<unknown>, identity: Identity): Pipe {
+    const toServer = new Flow(client);
+    let toClient: Flow | null = null;
+    let port = 0;
+    const connecting = Bun.connect({
+      hostname: RELAY_HOST,
+      port: this.serverPort,
+      socket: {
+        binaryType: "uint8array",
+        open: (server) => {
+          server.setNoDelay(true);
+          port = server.localPort;
+          this.#identities.set(port, identity);
+          toClient = new Flow(server);
+          toClient.begin(client);
+          toServer.begin(server);
+        },
+        data: (_, bytes) => toClient?.pass(bytes),
+        drain: () => toServer.drain(),
+        close: () => {
+          // The system may now give the port to another process.
+          this.#identities.delete(port);
+          toClient?.end();
+        },
+      },
+    });
+    connecting.catch(() => client.terminate());
+    return {
+      onData: (bytes) => toServer.pass(bytes),
+      onDrain: () => toClient?.drain(),
+      onClose: () => toServer.end(),
+    };
+  }
+}
+
 /** Bytes on their way to a socket. */
-export class Flow {
+class Flow {
   #to: Socket<unknown> | null = null;
   #waiting: Uint8Array[] = [];
   #isEnding = false;

@@ -4,6 +4,7 @@ import { formatAddress, type HostAndPort } from "../addresses";
 import type { Credentials, Visitor } from "../certificates";
 import { StartupError, unauthenticated } from "../errors";
 import { BODY_BYTES_MAX, IDLE_TIMEOUT_SECONDS } from "../request-limits";
+import { RELAY_HOST, waitAtMost } from "../sockets";
 import type { Address } from "../types";
 import type { Api } from "./app";
 import { isOpen } from "./callers";
@@ -25,7 +26,7 @@ export interface ApiServer {
 /** Takes the connections of clients in place of the server, which listens on 127.0.0.1 then. */
 export interface Door {
   readonly port: number;
-  visitorAt(port: number): Visitor | undefined;
+  visitorAt(source: Bun.SocketAddress | null): Visitor | undefined;
   stop(): void;
 }
 
@@ -102,8 +103,7 @@ function listenBehindDoor(
   const visitorOf = (request: Request): Visitor => {
     const known = visitors.get(request);
     if (known !== undefined) return known;
-    const port = server.requestIP(request)?.port ?? 0;
-    const visitor = door.visitorAt(port) ?? {
+    const visitor = door.visitorAt(server.requestIP(request)) ?? {
       name: null,
       flaw: "this port is for the node itself",
     };
@@ -115,7 +115,7 @@ function listenBehindDoor(
     const isAdmitted = flaw === null || isOpen(request);
     return isAdmitted ? api.fetch(request) : refusal(flaw, request.method);
   };
-  const server = serve(api, { host: "127.0.0.1", port: 0 }, asksClients ? { fetch: admitted } : {});
+  const server = serve(api, { host: RELAY_HOST, port: 0 }, asksClients ? { fetch: admitted } : {});
   const door = bind(at, () => openDoor(server.port ?? 0));
   return { ...served(api, at, { server, door }), visitorOf };
 }
@@ -145,10 +145,7 @@ function served(
     visitorOf: () => null,
     async stop(graceMs) {
       door?.stop();
-      const { promise: outOfTime, resolve } = Promise.withResolvers<void>();
-      const timer = setTimeout(resolve, graceMs);
-      await Promise.race([current.server.stop(), outOfTime]);
-      clearTimeout(timer);
+      await waitAtMost(current.server.stop(), graceMs);
       await current.server.stop(true);
     },
   };

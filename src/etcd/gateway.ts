@@ -1,14 +1,16 @@
 /**
- * etcd's API as JSON over HTTP/1.1: `POST /v3/kv/range` and the like. A call that answers several
+ * etcd's API as JSON over HTTP: `POST /v3/kv/range` and the like. A call that answers several
  * messages sends each as one line, and as one chunk, because some clients read chunk by chunk.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { endIfAssertionFailed } from "../assert";
+import { SMALL_BODY_BYTES_MAX } from "../request-limits";
 import type { AccessService } from "../service/access";
 import { seesTotals } from "../service/judges";
 import { NOBODY } from "../types";
+import { admit, isOpenCall } from "./admission";
 import { type CallContext, type Calls, EtcdError, STATUS } from "./calls";
-import { asEtcd, etcdErrorOf } from "./errors";
+import { asEtcd, etcdError, etcdErrorOf } from "./errors";
 import { answerProbe, METRICS_PATH } from "./probes";
 import { fromJson, type JsonObject, toJson } from "./protocol/json";
 import { MalformedMessage } from "./protocol/messages";
@@ -31,6 +33,16 @@ const HTTP_STATUS: Readonly<Record<number, number>> = {
 /** Also of earlier versions of etcd. */
 const PREFIX = /^\/v3(alpha|beta)?(?=\/)/;
 
+/** Fits the largest gRPC message in base64, with the JSON around it. */
+export const GATEWAY_BODY_BYTES_MAX = 3 * 1024 * 1024;
+/**
+ * Objects, arrays and commas in a body. They determine the cost of parsing; the largest valid
+ * transaction has fewer than a quarter of this.
+ */
+export const GATEWAY_BODY_ITEMS_MAX = 32_768;
+/** HAProxy checks health with OPTIONS unless it is configured otherwise. */
+const PROBE_METHODS: readonly string[] = ["GET", "HEAD", "OPTIONS"];
+
 const routes = new Map<string, MethodPath>();
 for (const [path, method] of Object.entries(METHODS)) {
   for (const route of method.routes) routes.set(route, path as MethodPath);
@@ -45,15 +57,17 @@ export class Gateway {
   ) {}
 
   async answer(request: Request): Promise<Response> {
-    const url = new URL(request.url);
+    const url = urlOf(request);
     const { pathname } = url;
     const path = PREFIX.test(pathname) ? routes.get(pathname.replace(PREFIX, "")) : undefined;
-    if (request.method === "GET") {
+    if (PROBE_METHODS.includes(request.method)) {
       const probed = await this.#probe(url, request).catch((error) =>
         refusal(this.#errorOf(error)),
       );
       if (probed !== null) return probed;
     }
+    // No CORS headers are sent, so a browser's preflight still fails.
+    if (request.method === "OPTIONS") return new Response(null);
     if (path === undefined) return new Response("Not Found", { status: 404 });
     if (request.method !== "POST") return new Response("Method Not Allowed", { status: 405 });
     // Only a page in a browser says where it comes from, and no page has to write here.
@@ -80,7 +94,6 @@ export class Gateway {
     const call = this.calls[path];
     if (call === undefined) throw unimplemented(path);
     const method = METHODS[path];
-    const message = fromJson(method.request, await request.text());
     const client = new AbortController();
     const context: CallContext = {
       metadata: new Map(request.headers),
@@ -89,6 +102,10 @@ export class Gateway {
       certificateName: null,
       abort: ({ code, message }) => client.abort(new EtcdError(code, message)),
     };
+    const bytesMax = isOpenCall(path) ? SMALL_BODY_BYTES_MAX : GATEWAY_BODY_BYTES_MAX;
+    if (Number(request.headers.get("content-length")) > bytesMax) throw etcdError("tooLarge");
+    await admit(this.access, path, context);
+    const message = fromJson(method.request, await readBody(request, bytesMax));
     if (method.kind === "unary") {
       const answer = await (call as AnyUnary)(message, context);
       return json(200, toJson(method.answer, answer));
@@ -139,6 +156,32 @@ export class Gateway {
     this.onInternalError(error);
     return new EtcdError(STATUS.INTERNAL, "internal error");
   }
+}
+
+/** Ignores the host: HTTP/1.0 needs none, and Bun then reports only the path. */
+const urlOf = ({ url }: Request): URL =>
+  new URL(`http://localhost/${url.replace(/^(?:https?:\/\/[^/]*)?\/?/, "")}`);
+
+/** Stops reading at `bytesMax`, because a chunked body declares no length. */
+async function readBody({ body }: Request, bytesMax: number): Promise<string> {
+  const parts: Uint8Array[] = [];
+  let bytes = 0;
+  try {
+    for await (const part of body ?? []) {
+      bytes += part.length;
+      if (bytes > bytesMax) break;
+      parts.push(part);
+    }
+  } catch {
+    throw new MalformedMessage("the body ended before it was complete");
+  }
+  if (bytes > bytesMax) throw etcdError("tooLarge");
+  const text = new TextDecoder().decode(Buffer.concat(parts));
+  const item = /[{[,]/g;
+  for (let count = 1; item.test(text); count++) {
+    if (count > GATEWAY_BODY_ITEMS_MAX) throw etcdError("tooLarge");
+  }
+  return text;
 }
 
 type AnyUnary = (request: object, context: CallContext) => Promise<object>;

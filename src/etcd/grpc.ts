@@ -3,6 +3,7 @@
  * Source: grpc/grpc, `doc/PROTOCOL-HTTP2.md`.
  */
 import { endIfAssertionFailed } from "../assert";
+import type { Admit } from "./admission";
 import {
   type CallContext,
   type Calls,
@@ -230,6 +231,33 @@ class StreamingCall extends GrpcCall<StreamingMethod> {
   }
 }
 
+/**
+ * Holds the request undecoded until its caller is authenticated, then starts the call. The stream's
+ * initial window bounds what is held.
+ */
+function afterAdmission(
+  stream: Http2Stream,
+  admission: Promise<unknown>,
+  start: () => StreamHandler,
+): StreamHandler {
+  const held: ((call: StreamHandler) => void)[] = [];
+  const onAdmitted = () => {
+    if (stream.isClosed) return stream.end(statusOnly(CANCELLED));
+    const call = start();
+    stream.handler = call;
+    for (const event of held) event(call);
+  };
+  admission.then(onAdmitted, (error: unknown) => stream.end(statusOnly(statusOf(error))));
+  return {
+    onData: (bytes, isLast) => void held.push((call) => call.onData(bytes, isLast)),
+    onDrain: () => void held.push((call) => call.onDrain()),
+    onClose() {},
+  };
+}
+
+export const isGrpc = (fields: RequestFields): boolean =>
+  /^application\/grpc($|[+;])/.test(fields.get("content-type") ?? "");
+
 /** How a client's messages may be compressed. Answers never are. */
 const ENCODINGS: readonly string[] = ["identity", "gzip"];
 const encodingOf = (fields: RequestFields): string => fields.get("grpc-encoding") ?? "identity";
@@ -243,7 +271,7 @@ function refusalOf(fields: RequestFields | null): Uint8Array | null {
     return statusOnly({ code: STATUS.RESOURCE_EXHAUSTED, message });
   }
   if (fields.get(":method") !== "POST") return httpStatus(405);
-  if (!/^application\/grpc($|[+;])/.test(fields.get("content-type") ?? "")) return httpStatus(415);
+  if (!isGrpc(fields)) return httpStatus(415);
   const encoding = encodingOf(fields);
   if (ENCODINGS.includes(encoding)) return null;
   const message = `grpc: Decompressor is not installed for grpc-encoding "${encoding}"`;
@@ -266,7 +294,7 @@ export type AcceptCall = (
 ) => StreamHandler;
 
 /** Has `calls` answered on any connection. */
-export function grpcOf(calls: Calls): AcceptCall {
+export function grpcOf(calls: Calls, admit: Admit = () => null): AcceptCall {
   const methods = new Map(
     Object.entries(METHODS).flatMap(([path, method]) => {
       const call = calls[path as MethodPath];
@@ -278,9 +306,12 @@ export function grpcOf(calls: Calls): AcceptCall {
     const path = fields?.get(":path") ?? "";
     const method = methods.get(path);
     if (fields !== null && refusal === null && method !== undefined) {
-      return method.kind === "unary"
-        ? new UnaryCall(method, stream, fields, certificateName)
-        : new StreamingCall(method, stream, fields, certificateName);
+      const start = () =>
+        method.kind === "unary"
+          ? new UnaryCall(method, stream, fields, certificateName)
+          : new StreamingCall(method, stream, fields, certificateName);
+      const admission = admit(path, { metadata: fields, certificateName });
+      return admission === null ? start() : afterAdmission(stream, admission, start);
     }
     stream.end(
       refusal ?? statusOnly({ code: STATUS.UNIMPLEMENTED, message: whyUnimplemented(path) }),

@@ -1,17 +1,19 @@
-/** etcd's port: gRPC over HTTP/2, and the JSON gateway over HTTP/1.1, told by their first bytes. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+/**
+ * The port for etcd's clients: gRPC over HTTP/2, and the JSON gateway over HTTP/1 or HTTP/2. The
+ * first bytes of a connection select the protocol.
+ */
 import type { Server, Socket, SocketHandler, TCPSocketListener, TLSOptions } from "bun";
 import { formatAddress, type HostAndPort } from "../addresses";
 import { StartupError } from "../errors";
-import { run } from "../sockets";
+import { BODY_BYTES_MAX } from "../request-limits";
+import { endAfterDelivery, type Pipe, RELAY_HOST, Relay, run, waitAtMost } from "../sockets";
 import type { Address } from "../types";
+import type { Admit } from "./admission";
 import type { Calls } from "./calls";
-import { type AcceptCall, grpcOf } from "./grpc";
+import { type AcceptCall, grpcOf, isGrpc } from "./grpc";
 import { Http2Connection } from "./h2/connection";
 import { NO_BYTES, PREFACE } from "./h2/frames";
-import { passTo } from "./passage";
+import { type HttpHandler, serveHttp } from "./h2/http-exchange";
 
 export interface EtcdPort {
   /** Where it listens, with the port that the system chose if none was asked for. */
@@ -23,24 +25,25 @@ export interface EtcdPort {
    * **Errors**: `StartupError`, and the old one stays.
    */
   renew(tls: TLSOptions): void;
-  /** Ends streams, lets other calls finish for at most `graceMs`, then closes all connections. */
+  /**
+   * Ends streams, lets other calls finish within `graceMs`, then closes all connections. It waits
+   * twice as long if a client is still transferring data.
+   */
   stop(graceMs: number): Promise<void>;
 }
 
 export interface EtcdPortOptions {
   readonly at: HostAndPort;
   readonly calls: Calls;
-  /** Answers HTTP/1.1. */
-  readonly gateway: (request: Request, server: Server<undefined>) => Response | Promise<Response>;
+  /** Authenticates a gRPC call before its messages are decoded. */
+  readonly admit?: Admit;
+  /** Handles every request that is not gRPC. */
+  readonly gateway: HttpHandler;
   readonly tls?: TLSOptions | null;
 }
 
 /** What a connection is before and after its first bytes have told. */
-export interface ConnectionRole {
-  /** `bytes` belongs to the role from then on. */
-  onData(bytes: Uint8Array): void;
-  onDrain(): void;
-  onClose(): void;
+interface ConnectionRole extends Pipe {
   /** Asked every `CHECK_MS`; false closes the connection. */
   isAlive(): boolean;
   /** The port closes: ends the connection as soon as what is under way is answered. */
@@ -58,40 +61,15 @@ interface Owner {
 
 /** How often a client that sends nothing is asked for a sign of life. */
 const CHECK_MS = 30_000;
-/** A client that takes both gets HTTP/1.1: it is a browser or curl, which gRPC doesn't answer. */
-const PROTOCOLS = new TextEncoder().encode("\x08http/1.1\x02h2");
-
-/**
- * Watches may be quiet for hours, and clients keep connections that they don't use. Bun would close
- * both after ten seconds. Its types lack this option for unix sockets.
- */
-const PATIENCE: object = { idleTimeout: 0 };
+/** In order of preference. A proxy that offers both may carry gRPC, which needs HTTP/2. */
+const PROTOCOLS = new TextEncoder().encode("\x02h2\x08http/1.1");
 
 /** **Errors**: `StartupError`. */
-export function listenEtcd({ at, calls, gateway, tls = null }: EtcdPortOptions): EtcdPort {
-  const sockets = new Set<ClientSocket>();
-  const folder = mkdtempSync(join(tmpdir(), "balsa-etcd-"));
-  const path = join(folder, "gateway");
-  const acceptCall = grpcOf(calls);
-  const whenClosed = Promise.withResolvers<void>();
-  let isStopping = false;
-  const handlers: SocketHandler<Owner | undefined> = {
-    binaryType: "uint8array",
-    open: (socket) =>
-      run(() => {
-        socket.setNoDelay(true);
-        socket.data = { role: opening(socket, acceptCall, path) };
-        sockets.add(socket);
-      }),
-    data: ({ data }, bytes) => run(() => data?.role.onData(bytes)),
-    drain: ({ data }) => run(() => data?.role.onDrain()),
-    close: (socket) =>
-      run(() => {
-        sockets.delete(socket);
-        socket.data?.role.onClose();
-        if (isStopping && sockets.size === 0) whenClosed.resolve();
-      }),
-  };
+export function listenEtcd(options: EtcdPortOptions): EtcdPort {
+  const { at, tls = null } = options;
+  const connections = new Connections((socket) => opening(socket, accept, relay));
+  const { handlers } = connections;
+  const accept = streamRouter(options);
   let listener = bind({ ...at, isShared: false }, tls, handlers);
   const sharedPort = { ...at, port: listener.port, isShared: true };
   if (tls !== null) {
@@ -99,10 +77,8 @@ export function listenEtcd({ at, calls, gateway, tls = null }: EtcdPortOptions):
     listener.stop();
     listener = bind(sharedPort, tls, handlers);
   }
-  const server = Bun.serve({ unix: path, fetch: gateway, development: false, ...PATIENCE });
-  const check = setInterval(() => {
-    for (const socket of sockets) if (!socket.data?.role.isAlive()) socket.terminate();
-  }, CHECK_MS);
+  const { relay, server } = serveHttp1(options.gateway);
+  const check = setInterval(() => connections.closeDead(), CHECK_MS);
   return {
     address: formatAddress(at.host, listener.port),
     server,
@@ -115,19 +91,92 @@ export function listenEtcd({ at, calls, gateway, tls = null }: EtcdPortOptions):
     async stop(graceMs) {
       clearInterval(check);
       listener.stop();
-      isStopping = true;
-      if (sockets.size === 0) whenClosed.resolve();
-      for (const socket of sockets) socket.data?.role.finish();
       void server.stop();
       server.closeIdleConnections();
-      const timer = setTimeout(whenClosed.resolve, graceMs);
-      await whenClosed.promise;
-      clearTimeout(timer);
-      for (const socket of sockets) socket.terminate();
+      await connections.close(graceMs);
       await server.stop(true);
-      rmSync(folder, { recursive: true, force: true });
     },
   };
+}
+
+/** The open connections of the port, across the listeners that certificate renewals create. */
+class Connections {
+  readonly #sockets = new Set<ClientSocket>();
+  #onAllClosed = () => {};
+  /** Whether any client has sent data or made room for more since this was reset. */
+  #hasTraffic = false;
+
+  constructor(private readonly roleOf: (socket: ClientSocket) => ConnectionRole) {}
+
+  readonly handlers: SocketHandler<Owner | undefined> = {
+    binaryType: "uint8array",
+    open: (socket) =>
+      run(() => {
+        socket.setNoDelay(true);
+        socket.data = { role: this.roleOf(socket) };
+        this.#sockets.add(socket);
+      }),
+    data: ({ data }, bytes) => {
+      this.#hasTraffic = true;
+      run(() => data?.role.onData(bytes));
+    },
+    drain: ({ data }) => {
+      this.#hasTraffic = true;
+      run(() => data?.role.onDrain());
+    },
+    close: (socket) =>
+      run(() => {
+        this.#sockets.delete(socket);
+        socket.data?.role.onClose();
+        if (this.#sockets.size === 0) this.#onAllClosed();
+      }),
+  };
+
+  closeDead(): void {
+    for (const socket of this.#sockets) if (!socket.data?.role.isAlive()) socket.terminate();
+  }
+
+  /** See `EtcdPort.stop`. */
+  async close(graceMs: number): Promise<void> {
+    if (this.#sockets.size === 0) return;
+    const allClosed = new Promise<void>((resolve) => {
+      this.#onAllClosed = resolve;
+    });
+    for (const socket of this.#sockets) socket.data?.role.finish();
+    await waitAtMost(allClosed, graceMs / 2);
+    this.#hasTraffic = false;
+    await waitAtMost(allClosed, graceMs / 2);
+    if (this.#hasTraffic) await waitAtMost(allClosed, graceMs);
+    for (const socket of this.#sockets) socket.terminate();
+  }
+}
+
+/** Sends each HTTP/2 stream to gRPC or to the gateway, by its content type. */
+function streamRouter({ admit, calls, gateway }: EtcdPortOptions): AcceptCall {
+  const acceptCall = grpcOf(calls, admit);
+  return (stream, fields, certificateName) =>
+    fields === null || isGrpc(fields)
+      ? acceptCall(stream, fields, certificateName)
+      : serveHttp(stream, fields, gateway);
+}
+
+/** Starts the inner HTTP/1 server. It refuses connections that bypass the public port's TLS. */
+function serveHttp1(gateway: HttpHandler): { relay: Relay<true>; server: Server<undefined> } {
+  const server: Server<undefined> = Bun.serve({
+    hostname: RELAY_HOST,
+    port: 0,
+    reusePort: false,
+    development: false,
+    maxRequestBodySize: BODY_BYTES_MAX,
+    // Watches may be quiet for hours, and clients keep idle connections.
+    idleTimeout: 0,
+    fetch: (request) =>
+      relay.identityOf(server.requestIP(request))
+        ? gateway(request)
+        : new Response("this port is for the node itself\n", { status: 403 }),
+  });
+  const relay = new Relay<true>(server.port ?? 0);
+  return { relay, server };
 }
 
 function bind(
@@ -154,7 +203,7 @@ function bind(
 }
 
 /** Waits for the bytes that tell what the client speaks. */
-function opening(socket: ClientSocket, acceptCall: AcceptCall, path: string): ConnectionRole {
+function opening(socket: ClientSocket, acceptCall: AcceptCall, relay: Relay<true>): ConnectionRole {
   let bytes: Uint8Array = NO_BYTES;
   let checks = 0;
   const become = (role: ConnectionRole, rest: Uint8Array) => {
@@ -166,7 +215,8 @@ function opening(socket: ClientSocket, acceptCall: AcceptCall, path: string): Co
       bytes = Buffer.concat([bytes, part]);
       const compared = Math.min(bytes.length, PREFACE.length);
       if (Buffer.compare(bytes.subarray(0, compared), PREFACE.subarray(0, compared)) !== 0) {
-        become(passTo(path, socket), bytes);
+        // The inner server manages the lifetime of its connections.
+        become({ ...relay.open(socket, true), isAlive: () => true, finish() {} }, bytes);
       } else if (bytes.length >= PREFACE.length) {
         become(http2On(socket, acceptCall), bytes.subarray(PREFACE.length));
       }
@@ -185,7 +235,7 @@ function http2On(socket: ClientSocket, acceptCall: AcceptCall): ConnectionRole {
     {
       // Bun answers -1 once the client is gone.
       write: (bytes) => Math.max(0, socket.write(bytes)),
-      end: () => void socket.end(),
+      end: () => endAfterDelivery(socket),
     },
     (stream, fields) => acceptCall(stream, fields, certificateName),
   );

@@ -15,6 +15,7 @@ import {
 } from "../addresses";
 import { createApi } from "../api/app";
 import { type ApiSecurity, listenApi } from "../api/listen";
+import { admit } from "../etcd/admission";
 import { Gateway } from "../etcd/gateway";
 import { type EtcdPort, listenEtcd } from "../etcd/listen";
 import { etcdCalls } from "../etcd/service";
@@ -169,6 +170,7 @@ function serveEtcd(
   const port = listenEtcd({
     at,
     calls,
+    admit: (path, headers) => admit(access, path, headers),
     gateway: (request) => gateway.answer(request),
     tls: certificate && tlsOf(certificate),
   });

@@ -114,14 +114,14 @@ describe("a node that asks clients for certificates", () => {
   });
 
   test("forgets a name with its connection, whose port another program may get", async () => {
-    const ports: number[] = [];
+    const sources: (Bun.SocketAddress | null)[] = [];
     await using server = Bun.serve({
       port: 0,
       hostname: HOST,
       fetch(request, self) {
-        const port = self.requestIP(request)?.port ?? 0;
-        ports.push(port);
-        return new Response(door.visitorAt(port)?.name);
+        const source = self.requestIP(request);
+        sources.push(source);
+        return new Response(door.visitorAt(source)?.name);
       },
     });
     const certificate = { credentials: { cert, key, ca } };
@@ -130,7 +130,7 @@ describe("a node that asks clients for certificates", () => {
     const tls = credentialsOf({ name: "app" });
     const answer = await fetch(`https://${HOST}:${door.port}`, { tls, keepalive: false });
     expect(await answer.text()).toBe("app");
-    while (ports.some((port) => door.visitorAt(port) !== undefined)) await Bun.sleep(1);
+    while (sources.some((source) => door.visitorAt(source) !== undefined)) await Bun.sleep(1);
     door.stop();
   });
 

@@ -3,9 +3,9 @@
  * their bytes on. It does what Bun's server cannot: speak with TLS and without it on one port, and
  * tell whose certificate a client has shown.
  */
-import type { Socket, SocketHandler, TCPSocketListener } from "bun";
+import type { Socket, SocketAddress, SocketHandler, TCPSocketListener } from "bun";
 import type { Visitor } from "../../certificates";
-import { Flow } from "../../sockets";
+import { type Pipe, Relay } from "../../sockets";
 import { flawOf, type PeerTls, TLS_HANDSHAKE, upgrade } from "./tls";
 
 export interface FrontDoorOptions extends PeerTls {
@@ -17,18 +17,18 @@ export interface FrontDoorOptions extends PeerTls {
 
 /** What is known of an accepted connection: null before its first bytes. */
 interface Client {
-  passage: Passage | "below TLS" | null;
+  passage: Pipe | "below TLS" | null;
 }
 
 export class FrontDoor {
   readonly port: number;
   readonly #listener: TCPSocketListener<Client>;
-  /** By the port from which their bytes are passed on. */
-  readonly #visitors = new Map<number, Visitor>();
+  readonly #relay: Relay<Visitor>;
 
   /** **Errors**: those of `Bun.listen`. */
   constructor(private readonly options: FrontDoorOptions) {
     const { hostname, port } = options;
+    this.#relay = new Relay(options.serverPort);
     this.#listener = Bun.listen<Client>({
       hostname,
       port,
@@ -42,16 +42,16 @@ export class FrontDoor {
         data: (socket, bytes) => {
           const { passage } = socket.data;
           if (passage === null) this.#begin(socket, bytes);
-          else if (passage !== "below TLS") passage.toServer.pass(bytes);
+          else if (passage !== "below TLS") passage.onData(bytes);
         },
       },
     });
     this.port = this.#listener.port;
   }
 
-  /** Who has come through `port`; undefined for a connection that did not come this way. */
-  visitorAt(port: number): Visitor | undefined {
-    return this.#visitors.get(port);
+  /** The client behind a connection to the server; undefined if it did not come this way. */
+  visitorAt(source: SocketAddress | null): Visitor | undefined {
+    return this.#relay.identityOf(source);
   }
 
   /** Accepts nothing more. Connections that are there stay. */
@@ -67,8 +67,8 @@ export class FrontDoor {
         socket.terminate();
         return;
       }
-      socket.data.passage = this.#open(socket, { name: null, flaw: null });
-      socket.data.passage.toServer.pass(bytes);
+      socket.data.passage = this.#relay.open(socket, { name: null, flaw: null });
+      socket.data.passage.onData(bytes);
       return;
     }
     socket.data.passage = "below TLS";
@@ -81,65 +81,25 @@ export class FrontDoor {
       socket: {
         ...clientHandlers,
         data: ({ data: { passage } }, plain) => {
-          if (passage !== null && passage !== "below TLS") passage.toServer.pass(plain);
+          if (passage !== null && passage !== "below TLS") passage.onData(plain);
         },
         handshake: (secured, isDone, error) => {
           const flaw = requestCert ? flawOf(secured, isDone, error) : null;
           const name = requestCert && flaw === null ? commonNameOf(secured) : null;
-          secured.data.passage = this.#open(secured, { name, flaw });
+          secured.data.passage = this.#relay.open(secured, { name, flaw });
         },
       },
     });
   }
-
-  /** Connects a client with the server. */
-  #open(client: Socket<Client>, visitor: Visitor): Passage {
-    const toServer = new Flow(client);
-    let port = 0;
-    const dialled = Bun.connect<Passage | undefined>({
-      hostname: "127.0.0.1",
-      port: this.options.serverPort,
-      socket: {
-        binaryType: "uint8array",
-        open: (server) => {
-          server.setNoDelay(true);
-          port = server.localPort;
-          this.#visitors.set(port, visitor);
-          const toClient = new Flow(server);
-          toClient.begin(client);
-          server.data = { toClient, toServer };
-          passage.toClient = toClient;
-          toServer.begin(server);
-        },
-        data: ({ data }, bytes) => data?.toClient?.pass(bytes),
-        drain: () => toServer.drain(),
-        close: ({ data }) => {
-          // Before the system gives the port to anybody else.
-          this.#visitors.delete(port);
-          data?.toClient?.end();
-        },
-      },
-    });
-    dialled.catch(() => client.terminate());
-    const passage: Passage = { toServer, toClient: null };
-    return passage;
-  }
 }
 
-/** Both ways between a client and the server. */
-interface Passage {
-  readonly toServer: Flow;
-  /** null until the server is connected. */
-  toClient: Flow | null;
-}
-
-const passageOf = ({ data }: Socket<Client | undefined>): Passage | null =>
+const passageOf = ({ data }: Socket<Client | undefined>): Pipe | null =>
   data === undefined || data.passage === "below TLS" ? null : data.passage;
 
 const clientHandlers = {
   binaryType: "uint8array",
-  drain: (socket) => passageOf(socket)?.toClient?.drain(),
-  close: (socket) => passageOf(socket)?.toServer.end(),
+  drain: (socket) => passageOf(socket)?.onDrain(),
+  close: (socket) => passageOf(socket)?.onClose(),
 } satisfies SocketHandler<Client>;
 
 function commonNameOf(socket: Socket<unknown>): string | null {

@@ -12,6 +12,7 @@ import {
   type ErrorCode,
   FLAG,
   FRAME,
+  FRAME_BYTES_MAX,
   NO_BYTES,
   SETTING,
   WINDOW_MAX,
@@ -32,6 +33,8 @@ export const HEADER_BYTES_MAX = 16_384;
 export const IDLE_FRAMES_MAX = 1_000;
 /** What all streams together may have on the way. It is given back on arrival. */
 const CONNECTION_WINDOW = 1_048_576;
+/** The largest valid value of `SETTINGS_MAX_FRAME_SIZE`. */
+const FRAME_SIZE_SETTING_MAX = 2 ** 24 - 1;
 
 export class Http2Connection {
   private readonly sender: Sender;
@@ -156,8 +159,18 @@ export class Http2Connection {
         break;
       case FRAME.PUSH_PROMISE:
         throw protocolError("clients promise nothing");
+      case FRAME.PRIORITY:
+        if (id === 0) throw protocolError("PRIORITY needs a stream");
+        assertSize(payload.length === 5);
+        this.countIdleFrame();
+        break;
+      case FRAME.GOAWAY:
+        if (id !== 0) throw protocolError("GOAWAY applies to the whole connection");
+        assertSize(payload.length >= 8);
+        this.countIdleFrame();
+        break;
       default:
-        // Priorities and unknown frames mean nothing here.
+        // Frames of unknown types are ignored.
         this.countIdleFrame();
     }
   }
@@ -202,9 +215,12 @@ export class Http2Connection {
 
   private onTrailers(id: number): void {
     const stream = this.streamOf(id);
-    if (stream === null || stream.hasClientEnded) return;
-    stream.hasClientEnded = true;
-    if (!stream.isClosed) stream.handler?.onData(NO_BYTES, true);
+    if (stream === null || stream.isClosed) return;
+    if (stream.hasClientEnded) stream.abort(ERROR.STREAM_CLOSED);
+    else {
+      stream.hasClientEnded = true;
+      stream.handler?.onData(NO_BYTES, true);
+    }
   }
 
   private open(id: number, isLast: boolean, fields: readonly HeaderField[] | null): void {
@@ -219,8 +235,8 @@ export class Http2Connection {
     else if (fields !== null && request === null) stream.abort(ERROR.PROTOCOL_ERROR);
     else {
       this.streams.set(id, stream);
-      stream.handler = this.accept(stream, request);
       stream.hasClientEnded = isLast;
+      stream.handler = this.accept(stream, request);
       if (isLast) stream.handler.onData(NO_BYTES, true);
     }
   }
@@ -255,17 +271,30 @@ export class Http2Connection {
     if (isAnswer) return;
     this.countIdleFrame();
     for (let at = 0; at < payload.length; at += 6) {
-      const value = uint32(payload, at + 2);
-      if (payload[at + 1] === SETTING.INITIAL_WINDOW_SIZE) this.resizeWindows(value);
+      this.applySetting(uint32(payload, at) >>> 16, uint32(payload, at + 2));
     }
     this.sender.out.frame(FRAME.SETTINGS, FLAG.ACK, 0, NO_BYTES);
     this.sender.schedule();
   }
 
+  /** Identifiers have 16 bits, and unknown ones are ignored (section 6.5.2). */
+  private applySetting(setting: number, value: number): void {
+    if (setting === SETTING.INITIAL_WINDOW_SIZE) this.resizeWindows(value);
+    if (setting === SETTING.ENABLE_PUSH && value > 1) throw protocolError("invalid ENABLE_PUSH");
+    const isFrameSize = value >= FRAME_BYTES_MAX && value <= FRAME_SIZE_SETTING_MAX;
+    if (setting === SETTING.MAX_FRAME_SIZE && !isFrameSize) {
+      throw protocolError("invalid MAX_FRAME_SIZE");
+    }
+  }
+
   /** Open streams change by the difference; what was sent already stays counted. */
   private resizeWindows(window: number): void {
     assertWindow(window);
-    for (const stream of this.streams.values()) stream.widen(window - this.streamWindow);
+    const change = window - this.streamWindow;
+    for (const stream of this.streams.values()) {
+      if (!stream.isClosed) assertWindow(stream.sendWindow + change);
+      stream.widen(change);
+    }
     this.streamWindow = window;
   }
 

@@ -25,6 +25,7 @@ export const FRAME = {
 export const FLAG = { ACK: 1, END_STREAM: 1, END_HEADERS: 4, PADDED: 8, PRIORITY: 32 } as const;
 
 export const SETTING = {
+  ENABLE_PUSH: 2,
   INITIAL_WINDOW_SIZE: 4,
   MAX_FRAME_SIZE: 5,
   MAX_CONCURRENT_STREAMS: 3,

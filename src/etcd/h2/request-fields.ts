@@ -18,6 +18,7 @@ const FORBIDDEN = new Set([
   "upgrade",
 ]);
 const NAME = /^[!#-'*+.^-z|~\d-]+$/;
+const INVALID_IN_VALUE = /[\0\r\n]/;
 
 /** null where the request is malformed. */
 export function requestFields(fields: readonly HeaderField[]): RequestFields | null {
@@ -28,8 +29,10 @@ export function requestFields(fields: readonly HeaderField[]): RequestFields | n
     const isPseudo = PSEUDO_FIELDS.has(name);
     if (isPseudo && (hasRegular || isKnown)) return null;
     if (!isPseudo && (!NAME.test(name) || FORBIDDEN.has(name))) return null;
+    if (INVALID_IN_VALUE.test(value)) return null;
+    if (name === "te" && value.toLowerCase() !== "trailers") return null;
     hasRegular ||= !isPseudo;
     if (!isKnown) request.set(name, value);
   }
-  return REQUIRED.every((name) => request.has(name)) ? request : null;
+  return REQUIRED.every((name) => request.get(name)) ? request : null;
 }

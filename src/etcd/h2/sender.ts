@@ -7,7 +7,7 @@ import type { Http2Stream } from "./stream";
 export interface Transport {
   /** Takes what it can and answers how many bytes that was. After less, it calls for the rest. */
   write(bytes: Uint8Array): number;
-  /** Closes behind what was taken so far. */
+  /** Closes the connection without losing what was written. Called once. */
   end(): void;
 }
 
@@ -43,6 +43,7 @@ export class Sender {
   private readonly pings: Uint8Array[] = [];
   private isFull = false;
   private isEnding = false;
+  private hasEnded = false;
   private hasSentHeaders = false;
 
   constructor(private readonly transport: Transport) {}
@@ -82,8 +83,8 @@ export class Sender {
     this.schedule();
   }
 
-  data(stream: number, bytes: Uint8Array): void {
-    this.out.frame(FRAME.DATA, 0, stream, bytes);
+  data(stream: number, bytes: Uint8Array, flags = 0): void {
+    this.out.frame(FRAME.DATA, flags, stream, bytes);
     this.window -= bytes.length;
     this.framesSinceAnswer = 0;
   }
@@ -135,13 +136,16 @@ export class Sender {
 
   private readonly flush = (): void => {
     this.isScheduled = false;
+    if (this.hasEnded) this.out.written(this.out.length);
     while (!this.isFull) {
       this.fill();
       if (this.out.length === 0) break;
       this.out.written(this.transport.write(this.out.view()));
       this.isFull = this.out.length > 0;
     }
-    if (this.isEnding && !this.isFull) this.transport.end();
+    if (!this.isEnding || this.isFull || this.hasEnded) return;
+    this.hasEnded = true;
+    this.transport.end();
   };
 
   /** Takes a frame from each stream in turn. One with more of them moves behind the others. */

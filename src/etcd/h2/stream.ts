@@ -36,7 +36,7 @@ export class Http2Stream {
     readonly id: number,
     private readonly sender: Sender,
     /** What the client still takes; less than 0 after it has reduced its settings. */
-    private sendWindow: number,
+    public sendWindow: number,
     private readonly forget: (stream: Http2Stream) => void,
   ) {}
 
@@ -56,8 +56,8 @@ export class Http2Stream {
   }
 
   /**
-   * Ends the answer behind its data, with a block of header fields. Every call comes to this: a
-   * stream counts until then, even if the client takes it back before.
+   * Ends the answer behind its data, with `trailers` unless they are empty. Every call comes to
+   * this: a stream counts until then, even if the client takes it back before.
    */
   end(trailers: Uint8Array): void {
     this.sender.resumeNext();
@@ -139,7 +139,8 @@ export class Http2Stream {
   }
 
   private writeEnd(trailers: Uint8Array): void {
-    this.sender.headers(this.id, trailers, FLAG.END_STREAM);
+    if (trailers.length === 0) this.sender.data(this.id, trailers, FLAG.END_STREAM);
+    else this.sender.headers(this.id, trailers, FLAG.END_STREAM);
     // A client that is still sending is told that nobody listens any more.
     if (!this.hasClientEnded) this.sender.out.reset(this.id, ERROR.NO_ERROR);
     this.close();

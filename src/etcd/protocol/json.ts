@@ -172,7 +172,7 @@ export const toJson = <N extends MessageName>(name: N, message: Draft<N>): JsonO
 
 /** Keeps whole numbers that a double would round. */
 const exactly = (_: string, value: unknown, { source }: { source?: string } = {}): unknown =>
-  typeof value === "number" && !Number.isSafeInteger(value) && /^-?\d+$/.test(source ?? "")
+  typeof value === "number" && !Number.isSafeInteger(value) && /^-?\d{1,20}$/.test(source ?? "")
     ? BigInt(source ?? "")
     : value;
 
