@@ -42,7 +42,10 @@ export type WatchMessage =
       readonly reason: "compacted";
       readonly compactedRevision: Revision;
     }
-  | { readonly kind: "end"; readonly reason: "too_slow" | "shutting_down" | "forbidden" };
+  | {
+      readonly kind: "end";
+      readonly reason: "too_slow" | "lagging" | "shutting_down" | "forbidden";
+    };
 
 /** Takes a message; false where it has no room for another one until `resume` is called. */
 export type WatchSink = (message: WatchMessage) => boolean;

@@ -27,6 +27,8 @@ export const nodeThatAnswers: NodeHandle = {
   vitals: () => vitals,
   access: NO_ACCESS,
   leaderJudgesOperators: true,
+  electionTimeoutMs: 500,
+  isCaughtUp: true,
   changeAccess: unasked,
   onAccessChanged: unasked,
   catchUp: unasked,

@@ -182,17 +182,31 @@ export class ClusterView {
     return { clusterId, leaderId, index, isCommitted, members, removed: gone, founders };
   }
 
+  /**
+   * Waits `reportTimeoutMs` for a silent peer, and longer for one that is alive but far away. A
+   * report that arrives after the wait is kept for the next status.
+   */
   #askReport(peer: NodeId, timeoutMs: number): Promise<void> {
-    const { limits, requests } = this.#options;
+    const { clock, limits, requests } = this.#options;
+    const askedMs = clock.nowMs();
     return new Promise((resolve) => {
+      const timer = clock.setTimeout(() => {
+        if (!this.#wasAliveAfter(peer, askedMs)) resolve();
+      }, limits.reportTimeoutMs);
       const end = (answer: PeerAnswer | null) => {
+        clock.clearTimeout(timer);
         if (answer?.type === "report") this.#contact(peer).report = answer.report;
         resolve();
       };
-      const options = { timeoutMs: Math.min(limits.reportTimeoutMs, timeoutMs), end };
+      const options = { timeoutMs: Math.min(limits.peerAnswerTimeoutMs, timeoutMs), end };
       const isSent = requests.send(peer, { type: "report" }, options);
-      if (!isSent) resolve();
+      if (!isSent) end(null);
     });
+  }
+
+  #wasAliveAfter(peer: NodeId, atMs: number): boolean {
+    const link = this.#options.transport.links().find((one) => one.peer === peer);
+    return Math.max(this.heardMs.get(peer) ?? atMs, link?.aliveMs ?? atMs) > atMs;
   }
 
   #statusOf({ id, peerAddress }: Pick<Member, "id" | "peerAddress">, voter: boolean): NodeStatus {

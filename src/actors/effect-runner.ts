@@ -11,6 +11,7 @@ import { type HardState, indexPlus, type LogEntry, type LogIndex, type NodeId } 
 import type { Applier } from "./applier";
 import type { ClusterTime } from "./cluster-time";
 import type { NodeLimits } from "./limits";
+import type { ReplicationLag } from "./replication-lag";
 import type { MemberChanges } from "./requests/member-changes";
 import type { Proposals } from "./requests/proposals";
 import type { Reads } from "./requests/reads";
@@ -27,6 +28,7 @@ export interface EffectRunnerOptions {
   readonly applier: Applier;
   readonly changes: MemberChanges;
   readonly installer: SnapshotInstaller;
+  readonly lag: ReplicationLag;
   readonly log: LogStore;
   readonly outbox: Outbox;
   readonly projection: Pick<KvProjection, "lastTimeMs" | "level">;
@@ -78,8 +80,10 @@ export class EffectRunner {
         time.advance();
         this.#tellsTime = options.projection.level >= LEASE_LEVEL;
       },
-      confirmRound: ({ round }) =>
-        rounds.onConfirmed(round, context().commitIndex, applier.appliedIndex),
+      confirmRound: ({ round }) => {
+        rounds.onConfirmed(round, context().commitIndex, applier.appliedIndex);
+        options.lag.onLeaderCommit(context().commitIndex);
+      },
       becomeLeader: () => {
         rounds.onLeading();
         time.begin(this.#lastTimeMs());
@@ -92,7 +96,8 @@ export class EffectRunner {
   }
 
   #onCommitted(commitIndex: LogIndex): void {
-    const { applier, changes, proposals } = this.#options;
+    const { applier, changes, context, lag, proposals } = this.#options;
+    if (context().leadership !== null) lag.onLeaderCommit(commitIndex);
     applier.applyThrough(commitIndex);
     proposals.onCommitted();
     if (changes.underWay > 0) changes.onCommitted(commitIndex);

@@ -22,6 +22,7 @@ import type { ClusterView } from "./cluster-view";
 import type { Gate } from "./gate";
 import type { ChangeAnswer } from "./node-handle";
 import type { RaftHost } from "./raft-host";
+import type { ReplicationLag } from "./replication-lag";
 import type { MemberChanges } from "./requests/member-changes";
 import type { PeerRequests } from "./requests/peer-requests";
 import type { Proposals } from "./requests/proposals";
@@ -40,6 +41,7 @@ export interface InboxOptions {
   readonly transfers: Transfers;
   readonly gate: Gate;
   readonly host: RaftHost;
+  readonly lag: ReplicationLag;
   readonly log: LogStore;
   readonly proposals: Proposals;
   readonly reads: Reads;
@@ -86,7 +88,7 @@ export class Inbox {
   }
 
   #onRaftMessage(sender: Sender, { hasRoom, message: arrived }: OfRaft): void {
-    const { applier, host, log, rounds, time } = this.#options;
+    const { applier, host, lag, log, rounds, time } = this.#options;
     if (hasRoom === host.context.fullDisks.has(sender.from)) this.#noteRoom(sender, hasRoom);
     const message = log.isFull ? withoutEntries(arrived) : arrived;
     const before = host.context;
@@ -94,7 +96,10 @@ export class Inbox {
     if (message.type !== "AppendEntries" || host.standing.leaderId !== sender.from) return;
     // Taken from every message, not only the first of a round: should this node lead next, its time
     // continues from this leader's.
-    if (message.term === host.context.currentTerm) time.onTold(message.timeMs ?? 0);
+    if (message.term === host.context.currentTerm) {
+      time.onTold(message.timeMs ?? 0);
+      lag.onLeaderCommit(message.leaderCommit);
+    }
     if (message.confirmedAgeMs === null || !isFirstOfRound(before, message)) return;
     // The machine may have ignored the message, such as one from before the leader's restart.
     if (host.context.leaderRound !== message.round) return;

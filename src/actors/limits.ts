@@ -36,7 +36,15 @@ export interface NodeLimits {
   readonly retryDelayMs: number;
   /** How long one node waits for another's part of a status. Units: ms. */
   readonly reportTimeoutMs: number;
-  /** How long a follower waits for a read index before it asks again. Units: ms. */
+  /** How long to wait for the status or state hashes of a peer that is alive. Units: ms. */
+  readonly peerAnswerTimeoutMs: number;
+  /** How long a former leader may still respond after another one is known. Units: ms. */
+  readonly lateAnswerMs: number;
+  /** A node lags once a committed entry has waited this long to be applied. Units: ms. */
+  readonly lagMsMax: number;
+  /** It has caught up once committed entries wait no longer than this. Units: ms. */
+  readonly caughtUpLagMsMax: number;
+  /** How long a follower first waits for a read index; doubles after a timeout. Units: ms. */
   readonly readIndexTimeoutMs: number;
   /** How long a node that stops tries to transfer leadership. Units: ms. */
   readonly handOverTimeoutMs: number;
@@ -135,6 +143,10 @@ export const defaultLimits: NodeLimits = {
   readPageBytes: 1024 * 1024,
   retryDelayMs: 20,
   reportTimeoutMs: 600,
+  peerAnswerTimeoutMs: 600,
+  lateAnswerMs: 100,
+  lagMsMax: 5000,
+  caughtUpLagMsMax: 1000,
   readIndexTimeoutMs: 500,
   handOverTimeoutMs: 2000,
   loadRestMs: 2,
@@ -169,3 +181,24 @@ export const defaultLimits: NodeLimits = {
   snapshotLogBytesMax: 64 * 1024 * 1024,
   window: defaultWindow,
 };
+
+/**
+ * Raises every limit that waits for a peer. The election timeout is the operator's upper bound for
+ * a round trip, because no election succeeds over a slower network. `handOverTimeoutMs` stays
+ * fixed: a stop must end within 5 s, and the transfer continues once `TimeoutNow` is sent.
+ */
+export function scaleLimits(limits: NodeLimits, electionTimeoutMs: number): NodeLimits {
+  const atLeast = (ms: number, timeouts: number) =>
+    Math.max(ms, Math.ceil(timeouts * electionTimeoutMs));
+  return {
+    ...limits,
+    peerAnswerTimeoutMs: atLeast(limits.peerAnswerTimeoutMs, 1.5),
+    lateAnswerMs: atLeast(limits.lateAnswerMs, 0.2),
+    lagMsMax: atLeast(limits.lagMsMax, 2),
+    caughtUpLagMsMax: atLeast(limits.caughtUpLagMsMax, 1),
+    // One round trip to the leader, the leader's round in progress, and the round for this read.
+    readIndexTimeoutMs: atLeast(limits.readIndexTimeoutMs, 3),
+    renewalTimeoutMs: atLeast(limits.renewalTimeoutMs, 3),
+    expiryTimeoutMs: atLeast(limits.expiryTimeoutMs, 2),
+  };
+}

@@ -195,18 +195,25 @@ export class LocalNode extends LocalCoordination implements NodeHandle {
     this.parts.transfers.submit({ account, to, isForwarded: false, timeoutMs, settle });
   }
 
+  get electionTimeoutMs(): number {
+    return this.options.timing.electionTimeoutMs;
+  }
+
+  get isCaughtUp(): boolean {
+    return this.parts.lag.isCaughtUp;
+  }
+
   unreadiness(): string | null {
-    const { applier, host } = this.parts;
-    const committed = this.options.committedAtStart;
+    const { applier, host, lag } = this.parts;
     if (this.stopping) return "this node is shutting down";
-    if (host.standing.leaderId === null) {
+    if (host.standing.leaderId === null && !(lag.isCaughtUp && lag.hasRecentLeader)) {
       return noLeaderSentence(this.parts.describeNoLeader());
     }
-    if (applier.appliedIndex >= committed) return null;
-    return (
-      `this node has applied ${applier.appliedIndex} of the ${committed} entries that were ` +
-      "committed when it started"
-    );
+    if (lag.isCaughtUp) return null;
+    const { appliedIndex } = applier;
+    return appliedIndex < lag.leaderCommit
+      ? `this node has applied ${appliedIndex} of the ${lag.leaderCommit} committed entries`
+      : "this node has not applied an entry of the current leader yet";
   }
 
   metrics(): readonly Metric[] {

@@ -114,6 +114,10 @@ export const gauge = (name: string, help: string, value: number): Metric => ({
   samples: [{ labels: {}, value }],
 });
 
+/** A timeout for an internal read, which can take three round trips: `msMin` or more. */
+export const readTimeoutMs = (node: Pick<NodeHandle, "electionTimeoutMs">, msMin: number): number =>
+  Math.max(msMin, 3 * node.electionTimeoutMs);
+
 /** Why a committed command changed nothing. */
 export const NO_EFFECT_REASONS = [
   /** Its condition did not hold. */
@@ -255,7 +259,11 @@ export interface NodeHandle extends AccessHandle {
    * `RequestError` `membership_conflict`, `not_found`, `no_leader`, `timeout`.
    */
   transferLeadership(to: NodeId | null, timeoutMs: number, account?: AccountId): Promise<NodeId>;
-  /** null when able to serve, else why not. */
+  /** The upper bound for a round trip between nodes; internal timeouts scale with it. */
+  readonly electionTimeoutMs: number;
+  /** Whether this node kept up with the last leader that it heard. False after a start. */
+  readonly isCaughtUp: boolean;
+  /** null when the node has caught up and has a leader, short elections aside; else the reason. */
   unreadiness(): string | null;
   metrics(): readonly Metric[];
   /** `host:port` of every member's API as announced, for Origin and Host checks. */

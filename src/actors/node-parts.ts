@@ -1,4 +1,5 @@
 /** What a node is made of, and how the parts are put together. */
+import { termAt } from "../machines/log-shape";
 import { configurationAt, configurationOf } from "../machines/raft/context";
 import { raftMachine } from "../machines/raft/raft.machine";
 import type { RaftEffect } from "../machines/raft/types";
@@ -19,6 +20,7 @@ import { nodeReport } from "./node-facts";
 import type { NodeSettings } from "./node-options";
 import { type Reach, reachOf } from "./peer-reach";
 import { RaftHost, type RaftHostOptions } from "./raft-host";
+import { ReplicationLag } from "./replication-lag";
 import { MemberChanges } from "./requests/member-changes";
 import { OperatorRights } from "./requests/operator-rights";
 import { PeerRequests } from "./requests/peer-requests";
@@ -39,6 +41,7 @@ interface HostParts extends Pick<RaftHostOptions, "input" | "onStanding" | "onFa
 export class NodeParts {
   readonly deadlines: Deadlines;
   readonly rounds: RoundClock;
+  readonly lag: ReplicationLag;
   readonly time: ClusterTime;
   readonly requests: PeerRequests;
   readonly applier: Applier;
@@ -64,12 +67,13 @@ export class NodeParts {
 
   constructor(options: NodeSettings, hostParts: HostParts) {
     this.#options = options;
-    const { clock, identity, startId, transport } = options;
+    const { clock, identity, startId } = options;
     this.startedMs = clock.nowMs();
     this.deadlines = new Deadlines(clock);
     this.rounds = new RoundClock(clock);
     this.time = new ClusterTime(clock, options.timing.electionTimeoutMs);
-    this.requests = new PeerRequests(startId, { transport, clock, deadlines: this.deadlines });
+    this.lag = this.#makeLag();
+    this.requests = new PeerRequests(startId, { ...options, deadlines: this.deadlines });
     this.applier = this.#makeApplier();
     this.view = this.#makeView();
     this.diskKeeper = new DiskKeeper({ ...options, host: () => this.host });
@@ -79,7 +83,11 @@ export class NodeParts {
     this.changes = this.#makeChanges(operators);
     this.transfers = this.#makeTransfers(operators);
     this.upkeep = this.#makeUpkeep();
-    this.watches = new Watches({ ...options, isLed: () => this.host.isLed });
+    this.watches = new Watches({
+      ...options,
+      isLed: () => this.host.isLed,
+      isLagging: () => this.lag.isLagging,
+    });
     this.comparison = this.#makeComparison(hostParts);
     this.memoryCheck = new MemoryCheck({ ...options, onFailure: hostParts.onFailure });
     this.membership = this.#makeMembership(hostParts);
@@ -117,6 +125,18 @@ export class NodeParts {
     return nodeReport(this.host, this.applier.appliedIndex);
   }
 
+  #makeLag(): ReplicationLag {
+    return new ReplicationLag({
+      ...this.#options,
+      electionTimeoutMs: this.#options.timing.electionTimeoutMs,
+      appliedIndex: () => this.applier.appliedIndex,
+      hasAppliedInCurrentTerm: () => {
+        const { currentTerm, log } = this.host.context;
+        return termAt(log, this.applier.appliedIndex) === currentTerm;
+      },
+    });
+  }
+
   #makeApplier(): Applier {
     return new Applier({
       ...this.#options,
@@ -126,6 +146,7 @@ export class NodeParts {
         if (this.watches.count > 0) this.watches.onApplied();
       },
       onAdvanced: (appliedIndex) => {
+        this.lag.onApplied();
         if (this.reads.underWay > 0) this.reads.onApplied(appliedIndex);
         if (!this.compaction.isTelling) this.compaction.onApplied();
       },

@@ -5,6 +5,7 @@
 import { type FatalError, StartupError } from "../errors";
 import type { Hello, Refusal } from "../messages";
 import type { LogIndex, NodeId } from "../types";
+import { scaleLimits } from "./limits";
 import { LocalNode } from "./local-node";
 import type { NodeOptions, NodeSettings } from "./node-options";
 import { NodeParts } from "./node-parts";
@@ -32,6 +33,7 @@ export class NodeActor {
   constructor({ recovered, watch, ...options }: NodeOptions) {
     this.#options = {
       ...options,
+      limits: scaleLimits(options.limits, options.timing.electionTimeoutMs),
       watch: watch ?? null,
       committedAtStart: recovered.commitIndex,
       recoveredLogBytes: bytesBehindSnapshot(recovered),

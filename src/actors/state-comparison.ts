@@ -37,7 +37,7 @@ export interface Comparison {
 export interface StateComparisonOptions {
   readonly id: NodeId;
   readonly clock: Clock;
-  readonly limits: Pick<NodeLimits, "compareMs" | "reportTimeoutMs">;
+  readonly limits: Pick<NodeLimits, "compareMs" | "peerAnswerTimeoutMs">;
   readonly logger: Logger;
   readonly log: Pick<LogStore, "lastIndex">;
   readonly snapshots: Pick<SnapshotStore, "distrust">;
@@ -114,7 +114,7 @@ export class StateComparison {
         peer,
         { type: "stateMarks" },
         {
-          timeoutMs: limits.reportTimeoutMs,
+          timeoutMs: limits.peerAnswerTimeoutMs,
           end: (answer) => {
             underWay--;
             if (answer?.type === "stateMarks") marks.set(peer, answer.marks);

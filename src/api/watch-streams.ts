@@ -104,6 +104,8 @@ function endJson(message: Extract<WatchMessage, { kind: "end" }>): string {
     }
     case "too_slow":
       return JSON.stringify({ code, says: "nothing was taken for too long; begin again" });
+    case "lagging":
+      return JSON.stringify({ code, says: "this node lags behind the leader; use another node" });
     case "forbidden":
       return JSON.stringify({
         code,

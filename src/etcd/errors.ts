@@ -32,6 +32,7 @@ const ERRORS = {
   ],
   noLeader: [STATUS.UNAVAILABLE, "no leader"],
   stopped: [STATUS.UNAVAILABLE, "server stopped"],
+  lagging: [STATUS.UNAVAILABLE, "this member lags behind the leader"],
   timeout: [STATUS.UNAVAILABLE, "request timed out"],
   noUser: [STATUS.INVALID_ARGUMENT, "user name is empty"],
   wrongPassword: [STATUS.INVALID_ARGUMENT, "authentication failed, invalid user ID or password"],

@@ -51,6 +51,7 @@ const LEADERS_MAX = 16;
 /** Ends of a watch that the client sees as an error. After any other, it may watch again. */
 const ENDS: Readonly<Record<string, EtcdErrorName>> = {
   forbidden: "forbidden",
+  lagging: "lagging",
   shutting_down: "stopped",
 };
 

@@ -1,26 +1,44 @@
 /** What load balancers, probes and Prometheus ask a member of etcd. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { gauge, type Metric, type NodeHandle } from "../actors/node-handle";
 import { renderMetric } from "../observe/metric-text";
 import { type Calls, EtcdError, STATUS } from "./calls";
 import { databaseBytesOf, ETCD_VERSION } from "./maintenance";
 
+/** How often a health watch checks for a change. Units: ms. */
+const HEALTH_POLL_MS = 250;
+
 /**
- * gRPC's own health checks: as with etcd, a node that answers at all says that it serves. If it
- * said no while there is no leader, it would be restarted, and that brings no leader.
+ * gRPC's health checks. The default service is `SERVING` once the node has caught up. Losing the
+ * leader does not change that, because a probe would restart the node, which brings no leader. The
+ * service `liveness` is always `SERVING`.
  */
-export const healthCalls: Calls = {
-  "/grpc.health.v1.Health/Check": async ({ service }) => {
-    if (service !== "") throw new EtcdError(STATUS.NOT_FOUND, "unknown service");
-    return { status: "SERVING" };
-  },
-  "/grpc.health.v1.Health/Watch": async function* (requests, { signal }) {
-    for await (const { service } of requests) {
-      yield { status: service === "" ? "SERVING" : "SERVICE_UNKNOWN" };
-      if (!signal.aborted) await new Promise((end) => signal.addEventListener("abort", end));
-      return;
-    }
-  },
-};
+export function healthCalls(node: Pick<NodeHandle, "isCaughtUp">): Calls {
+  const statusOf = (service: string) => {
+    if (service === "") return node.isCaughtUp ? "SERVING" : "NOT_SERVING";
+    return service === "liveness" ? "SERVING" : "SERVICE_UNKNOWN";
+  };
+  return {
+    "/grpc.health.v1.Health/Check": async ({ service }) => {
+      const status = statusOf(service);
+      if (status === "SERVICE_UNKNOWN") throw new EtcdError(STATUS.NOT_FOUND, "unknown service");
+      return { status };
+    },
+    "/grpc.health.v1.Health/Watch": async function* (requests, { signal }) {
+      for await (const { service } of requests) {
+        let sent: string | null = null;
+        while (!signal.aborted) {
+          const status = statusOf(service);
+          if (status !== sent) yield { status };
+          sent = status;
+          // It rejects only when the client leaves, which ends the loop.
+          await sleep(HEALTH_POLL_MS, undefined, { signal }).catch(() => {});
+        }
+        return;
+      }
+    },
+  };
+}
 
 export const METRICS_PATH = "/metrics";
 
@@ -57,8 +75,9 @@ const UNAVAILABLE = { status: 503 } as const;
 /** `serializable=true` asks of this node alone, `exclude=NOSPACE` not of its disk. */
 function health(node: NodeHandle, asked: URLSearchParams): Response {
   const isFull = !node.holdings().hasDiskRoom && !asked.getAll("exclude").includes("NOSPACE");
-  const isAlone = asked.get("serializable") !== "true" && node.unreadiness() !== null;
-  const reason = isFull ? "ALARM NOSPACE" : isAlone ? "RAFT NO LEADER" : "";
+  const unreadiness = asked.get("serializable") === "true" ? null : node.unreadiness();
+  const isAlone = unreadiness !== null && node.vitals().leaderId === null;
+  const reason = isFull ? "ALARM NOSPACE" : isAlone ? "RAFT NO LEADER" : (unreadiness ?? "");
   const body = { health: String(reason === ""), reason };
   return Response.json(body, reason === "" ? {} : UNAVAILABLE);
 }

@@ -74,7 +74,7 @@ export function etcdCalls(access: AccessService): Calls {
   const calls = paths.map((path) => {
     return [path, METHODS[path].kind === "unary" ? unary(path) : streaming(path)];
   });
-  return { ...Object.fromEntries(calls), ...authCalls(access), ...healthCalls };
+  return { ...Object.fromEntries(calls), ...authCalls(access), ...healthCalls(node) };
 }
 
 const hasCredentials = ({ certificate, token }: Credentials): boolean =>
@@ -91,10 +91,13 @@ function abortWithoutLeader(
   context: CallContext,
 ): ReturnType<typeof setInterval> {
   let checks = 0;
-  return setInterval(() => {
-    checks = hasLeader(node) ? 0 : checks + 1;
-    if (checks > LEADERLESS_CHECKS_MAX) context.abort(etcdError("noLeader"));
-  }, LEADER_CHECK_MS);
+  return setInterval(
+    () => {
+      checks = hasLeader(node) ? 0 : checks + 1;
+      if (checks > LEADERLESS_CHECKS_MAX) context.abort(etcdError("noLeader"));
+    },
+    Math.max(LEADER_CHECK_MS, node.electionTimeoutMs),
+  );
 }
 
 /** etcd's clients send a token alone, others behind the name of its scheme. */

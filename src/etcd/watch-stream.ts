@@ -3,6 +3,7 @@
  * for a client that reads slowly, because each watch goes on from the history once there is room.
  */
 import { mayRead } from "../access";
+import { readTimeoutMs } from "../actors/node-handle";
 import { forbidden, RequestError } from "../errors";
 import type { GuardedNode } from "../service/guarded-node";
 import type { WatchService } from "../service/watches";
@@ -30,13 +31,13 @@ const NO_ID = -1;
 
 interface WatchParts {
   readonly watches: WatchService;
-  readonly node: Pick<GuardedNode, "catchUp" | "refusal">;
+  readonly node: Pick<GuardedNode, "catchUp" | "electionTimeoutMs" | "isCaughtUp" | "refusal">;
   readonly headers: Headers;
 }
 
 export class WatchStream {
   readonly #service: WatchService;
-  readonly #node: Pick<GuardedNode, "catchUp" | "refusal">;
+  readonly #node: Pick<GuardedNode, "catchUp" | "electionTimeoutMs" | "isCaughtUp" | "refusal">;
   readonly #headers: Headers;
   readonly #watches = new Map<number, WatchedKeys>();
   readonly #queue: Answer[] = [];
@@ -167,12 +168,16 @@ export class WatchStream {
   async #denialOf(span: KeySpan): Promise<string | null> {
     const denial = () => this.#node.refusal((account) => mayRead(account, span));
     if (denial() === null) return null;
-    const isRecent = await this.#node.catchUp(BEGIN_MS).then(
+    const isRecent = await this.#node.catchUp(this.#beginMs).then(
       () => true,
       () => false,
     );
     const refusal = isRecent ? denial() : null;
     return refusal && etcdErrorOf(refusal).message;
+  }
+
+  get #beginMs(): number {
+    return readTimeoutMs(this.#node, BEGIN_MS);
   }
 
   #freeId(): number {
@@ -188,7 +193,7 @@ export class WatchStream {
     const wanted = { spans: [span], from, wantsPrevious: request.prev_kv };
     const isThere = () => this.#watches.get(watched.id) === watched;
     try {
-      const watch = await this.#service.begin(wanted, BEGIN_MS, (message) =>
+      const watch = await this.#service.begin(wanted, this.#beginMs, (message) =>
         isThere() ? this.#tell(watched, message) : false,
       );
       watched.watch = watch;
@@ -204,6 +209,8 @@ export class WatchStream {
   #refuse(watched: WatchedKeys, error: RequestError): void {
     if (error.code === "compacted") {
       this.#endCompacted(watched, error.facts.compactedRevision);
+    } else if (error.code === "timeout" && !this.#node.isCaughtUp) {
+      this.#fail(etcdError("lagging"));
     } else if (error.code === "no_leader" || error.code === "timeout") {
       // Only a revision that this node has not heard of needs a leader.
       setTimeout(() => this.#watches.has(watched.id) && this.#begin(watched), 1_000);
@@ -242,6 +249,7 @@ export class WatchStream {
   #onEnd(watched: WatchedKeys, message: Extract<WatchMessage, { kind: "end" }>): void {
     if (message.reason === "compacted") this.#endCompacted(watched, message.compactedRevision);
     else if (message.reason === "shutting_down") this.#fail(etcdError("stopped"));
+    else if (message.reason === "lagging") this.#fail(etcdError("lagging"));
     else if (message.reason === "forbidden") this.#refuse(watched, forbidden());
     else {
       // The client has read nothing for long. It may go on whenever it likes.

@@ -121,17 +121,21 @@ export interface Asking {
   readonly credentials?: Credentials | null;
   /** Whether a member may be asked without TLS, too. */
   readonly acceptsPlain?: boolean;
+  /** The upper bound for a round trip. */
+  readonly electionTimeoutMs?: number;
 }
 
 /** Asks a member over HTTP. Errors: what went wrong, in one line. */
 export async function askMembers(
   address: Address,
-  { acceptsPlain = false, credentials = null, token }: Asking = {},
+  { acceptsPlain = false, credentials = null, electionTimeoutMs = 0, token }: Asking = {},
 ): Promise<MembersView> {
+  // One round trip each for TCP, TLS, the request, and the reports that the member gathers.
+  const timeoutMs = Math.max(ANSWER_MS, 4 * electionTimeoutMs);
   const ask = (scheme: string, tls = {}) =>
     fetch(`${scheme}://${address}/v1/cluster/members`, {
       ...(token && { headers: { authorization: authorizationOf(token) } }),
-      signal: AbortSignal.timeout(ANSWER_MS),
+      signal: AbortSignal.timeout(timeoutMs),
       // The nodes reach each other without one, whatever `http_proxy` says.
       proxy: false,
       ...tls,

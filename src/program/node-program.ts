@@ -10,6 +10,7 @@ import { disableDnsCache } from "../actors/bun/dns";
 import { backupFile, DataDirectory } from "../actors/bun/files";
 import { tcpNetwork } from "../actors/bun/tcp";
 import { defaultLimits } from "../actors/limits";
+import { linkLimitsFor } from "../actors/links/link-environment";
 import { PeerLinks, type PeerLinksOptions } from "../actors/links/peer-links";
 import type { LogFacts, Logger } from "../actors/logger";
 import { NodeActor } from "../actors/node.actor";
@@ -74,7 +75,8 @@ async function beginningOf(
   directory: DataDirectory,
   { certificates, logger }: { readonly certificates: NodeCertificates; readonly logger: Logger },
 ): Promise<JoinInfo | null> {
-  const { acceptsPlain, clusterToken, founders, join: addresses, nodeId } = config;
+  const { acceptsPlain, clusterToken, electionTimeoutMs, founders, nodeId } = config;
+  const { join: addresses } = config;
   const isFirstStart = !directory.exists(IDENTITY_FILE);
   if (founders !== null) {
     return joinInfoOfFounder({ founders, clusterToken, nodeId, isFirstStart });
@@ -83,7 +85,7 @@ async function beginningOf(
   const pause = (delayMs: number) => Bun.sleep(delayMs);
   const { credentials = null } = certificates.peer ?? certificates.api ?? {};
   const asking = { acceptsPlain, credentials, token: process.env.BALSA_TOKEN };
-  const ask = (address: Address) => askMembers(address, asking);
+  const ask = (address: Address) => askMembers(address, { ...asking, electionTimeoutMs });
   return awaitMembership({ nodeId, addresses, logger, ask, pause });
 }
 
@@ -141,6 +143,7 @@ function createNode(config: Config, surroundings: NodeSurroundings): WatchedNode
     else observatory.end("failed", reason);
   });
   const { watch } = observatory;
+  const limits = linkLimitsFor(config.electionTimeoutMs);
   const node = new NodeActor({
     identity,
     startId: startId(randomInt(1, START_ID_LIMIT)),
@@ -150,7 +153,7 @@ function createNode(config: Config, surroundings: NodeSurroundings): WatchedNode
     snapshots,
     compaction: config,
     history: config,
-    transport: observatory.over(createLinks(listen, identity, { network, watch })),
+    transport: observatory.over(createLinks(listen, identity, { limits, network, watch })),
     watch,
     clock: bunClock,
     logger,
@@ -170,7 +173,7 @@ function createNode(config: Config, surroundings: NodeSurroundings): WatchedNode
 const createLinks = (
   listen: Address,
   { diskId, incarnation }: Identity,
-  ways: Pick<PeerLinksOptions, "network" | "watch">,
+  ways: Pick<PeerLinksOptions, "limits" | "network" | "watch">,
 ): PeerLinks =>
   new PeerLinks({
     ...ways,

@@ -1,6 +1,6 @@
 /** Who sends a request, and the services as that caller may use them. */
 import { type Account, NO_ACCESS } from "../access";
-import type { NodeHandle } from "../actors/node-handle";
+import { type NodeHandle, readTimeoutMs } from "../actors/node-handle";
 import { beforeWrite, unauthenticated } from "../errors";
 import { ACCOUNTS_MAX } from "../request-limits";
 import { type AccountId, NOBODY } from "../types";
@@ -147,7 +147,8 @@ export class AccessService {
 
   /** Waits a moment for the accounts as they are now. **Errors**: of a node that is cut off. */
   async catchUp(): Promise<void> {
-    await this.#node.catchUp(CATCH_UP_MS).catch((error) => Promise.reject(beforeWrite(error)));
+    const timeoutMs = readTimeoutMs(this.#node, CATCH_UP_MS);
+    await this.#node.catchUp(timeoutMs).catch((error) => Promise.reject(beforeWrite(error)));
   }
 
   /** Remembers the login in `token`, if it is one and right. */

@@ -27,6 +27,7 @@ import type {
   TxnAnswer,
   TxnOptions,
 } from "../actors/node-handle";
+import { readTimeoutMs } from "../actors/node-handle";
 import { beforeWrite, forbidden, type RequestError, unauthenticated } from "../errors";
 import type { LeaseDetail, LeaseRange, LeaseStatus, RenewalOptions } from "../lease";
 import { LEASE_KEYS_SHOWN } from "../request-limits";
@@ -267,7 +268,8 @@ export class GuardedNode extends OpenNode implements NodeHandle {
 
   /** Judges by a copy that is as new as the call. An old one may not even know of accounts. */
   async #assertNow(isEnough: Judge, timeoutMs: number): Promise<void> {
-    const waitMs = this.refusal(isEnough) === null ? timeoutMs : Math.min(timeoutMs, CATCH_UP_MS);
+    const refusedMs = Math.min(timeoutMs, readTimeoutMs(this.node, CATCH_UP_MS));
+    const waitMs = this.refusal(isEnough) === null ? timeoutMs : refusedMs;
     const failure = await this.node.catchUp(waitMs).then(() => null, beforeWrite);
     if (failure !== null) throw failure;
     this.assertAllowed(isEnough);

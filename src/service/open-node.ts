@@ -23,6 +23,12 @@ export class OpenNode {
   get stopping(): boolean {
     return this.node.stopping;
   }
+  get electionTimeoutMs(): number {
+    return this.node.electionTimeoutMs;
+  }
+  get isCaughtUp(): boolean {
+    return this.node.isCaughtUp;
+  }
   vitals(): NodeVitals {
     return this.node.vitals();
   }

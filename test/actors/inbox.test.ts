@@ -101,6 +101,7 @@ function listening() {
       },
     },
     requests: { onAnswer: (...answer: unknown[]) => reached.push(answer) },
+    lag: { onLeaderCommit() {} },
     rounds,
     time,
     transport: {

@@ -20,11 +20,13 @@ import { MapState } from "./map-state";
 export class MapCoordination extends MapState {
   /** Thrown by the next and every later request to the node, while set. */
   fault: RequestError | Error | null = null;
+  isCaughtUp = true;
   readonly watches = new Watches({
     clock: bunClock,
     limits: defaultLimits,
     projection: this.projection,
     isLed: () => true,
+    isLagging: () => !this.isCaughtUp,
   });
 
   async watch(request: WatchRequest, _timeoutMs: number, sink: WatchSink): Promise<Watch> {

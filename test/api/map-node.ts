@@ -58,6 +58,7 @@ export class MapNode extends MapCoordination implements NodeHandle {
   readonly large: { readonly bytes: number; readonly timeoutMs: number }[] = [];
   memory: () => Promise<void> = () => Promise.resolve();
   notReady: string | null = null;
+  electionTimeoutMs = 500;
   stalenessMs: number | null = 7;
   compactedUpTo = 0;
   leaderKnown = true;

@@ -38,3 +38,28 @@ export const defaultLinkLimits: LinkLimits = {
   connection: defaultConnectionTimings,
   acceptance: defaultAcceptanceTimings,
 };
+
+/** The default limits, with timeouts that allow for a round trip of up to one election timeout. */
+export function linkLimitsFor(electionTimeoutMs: number): LinkLimits {
+  const { acceptance, connection } = defaultLinkLimits;
+  const atLeast = (ms: number, roundTrips: number) => Math.max(ms, roundTrips * electionTimeoutMs);
+  return {
+    ...defaultLinkLimits,
+    connection: {
+      ...connection,
+      // One round trip each for TCP and TLS, and as many for TLS and the greeting.
+      connectTimeoutMs: atLeast(connection.connectTimeoutMs, 2),
+      handshakeTimeoutMs: atLeast(connection.handshakeTimeoutMs, 2),
+      silenceTimeoutMs: atLeast(connection.silenceTimeoutMs, 1),
+    },
+    acceptance: {
+      ...acceptance,
+      handshakeTimeoutMs: atLeast(acceptance.handshakeTimeoutMs, 2),
+      // The next ping is sent one interval after the response to the last one has arrived.
+      silenceTimeoutMs: Math.max(
+        acceptance.silenceTimeoutMs,
+        electionTimeoutMs + 2 * connection.pingIntervalMs,
+      ),
+    },
+  };
+}

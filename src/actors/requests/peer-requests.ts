@@ -4,6 +4,7 @@ import type { PeerAnswer, PeerRequest } from "../../messages";
 import type { NodeId, StartId } from "../../types";
 import type { Clock } from "../clock";
 import type { Deadline, Deadlines } from "../deadlines";
+import { defaultLimits, type NodeLimits } from "../limits";
 import type { Transport } from "../transport";
 
 /** Called once: with null where no answer came, though bytes had left. */
@@ -21,13 +22,8 @@ export interface PeerRequestsParts {
   readonly transport: Pick<Transport, "send">;
   readonly clock: Clock;
   readonly deadlines: Deadlines;
+  readonly limits?: Pick<NodeLimits, "lateAnswerMs">;
 }
-
-/**
- * How long a node that was asked as the leader may still answer once another leads: its answer may
- * be under way. Units: ms.
- */
-const LATE_ANSWER_MS = 100;
 
 /** Requests that followers answer, too; the leader alone answers the others. */
 const FOR_EVERY_NODE: readonly PeerRequest["type"][] = ["report", "stateMarks"];
@@ -36,6 +32,7 @@ export class PeerRequests {
   readonly #transport: Pick<Transport, "send">;
   readonly #clock: Clock;
   readonly #deadlines: Deadlines;
+  readonly #lateAnswerMs: number;
   readonly #pending = new Map<number, Pending>();
   /**
    * An answer may reach another process than the one that asked: the node has started again, or
@@ -48,6 +45,7 @@ export class PeerRequests {
     this.#transport = parts.transport;
     this.#clock = parts.clock;
     this.#deadlines = parts.deadlines;
+    this.#lateAnswerMs = (parts.limits ?? defaultLimits).lateAnswerMs;
     this.#lastId = startId;
   }
 
@@ -90,7 +88,7 @@ export class PeerRequests {
       isForLeader && to !== leader ? [id] : [],
     );
     if (outdated.length === 0) return;
-    this.#deadlines.add(this.#clock.nowMs() + LATE_ANSWER_MS, () => {
+    this.#deadlines.add(this.#clock.nowMs() + this.#lateAnswerMs, () => {
       for (const id of outdated) this.#finish(id, null);
     });
   }

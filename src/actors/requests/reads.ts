@@ -11,6 +11,9 @@ import { type Pending, type QueuedRequest, type QueueParts, RequestQueue } from 
 /** Ends with the read index: this node's copy is at least as new as the request. */
 export type ReadRequest = QueuedRequest<LogIndex>;
 
+/** How far the timeout of a request for a read index grows, as a multiple of the first one. */
+const BACKOFF_FACTOR_MAX = 8;
+
 /** The reads that one answer will confirm. */
 interface Round {
   readonly read: number;
@@ -32,6 +35,8 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
   /** Confirmed reads that wait for this copy only, with the index it must reach, ascending. */
   readonly #confirmed = new Map<Pending<ReadRequest>, LogIndex>();
   #lastRead = 0;
+  /** How long the last request for a read index waited. Units: ms. */
+  #lastWait: { readonly leader: NodeId; readonly ms: number } | null = null;
 
   constructor(options: ReadsOptions) {
     super(options, { noun: "reads", untouched: null, pendingMax: options.limits.readsMax });
@@ -80,11 +85,14 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
   protected forward(leader: NodeId): void {
     if (this.#round !== null || !this.isBatchDue) return;
     const read = this.#lastRead + 1;
+    const { clock } = this.parts;
+    const sentMs = clock.nowMs();
     const end = (answer: PeerAnswer | null) => {
+      this.#lastWait = { leader, ms: clock.nowMs() - sentMs };
       if (answer?.type === "readIndex") this.onConfirmed(read, answer.index);
       else this.onDeclined(read);
     };
-    const timeoutMs = this.parts.limits.readIndexTimeoutMs;
+    const timeoutMs = this.#timeoutMsFor(leader);
     const isSent = this.parts.requests.send(leader, { type: "readIndex" }, { timeoutMs, end });
     if (isSent) this.#beginRound(leader);
     else this.retryLater();
@@ -98,6 +106,14 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
 
   protected override onSettled(pending: Pending<ReadRequest>): void {
     this.#confirmed.delete(pending);
+  }
+
+  /** Twice the last wait, because a follower may be much farther away than the leader's quorum. */
+  #timeoutMsFor(leader: NodeId): number {
+    const { readIndexTimeoutMs } = this.parts.limits;
+    const lastMs = this.#lastWait?.leader === leader ? Math.ceil(this.#lastWait.ms) : 0;
+    const timeoutMs = Math.max(readIndexTimeoutMs, 2 * lastMs);
+    return Math.min(timeoutMs, BACKOFF_FACTOR_MAX * readIndexTimeoutMs);
   }
 
   #beginRound(asked: "here" | NodeId): number {

@@ -19,6 +19,8 @@ export interface WatchesOptions {
   readonly projection: Pick<KvProjection, "changes" | "revision">;
   /** Whether a leader is heard: without one this copy may be old, so clients go elsewhere. */
   isLed(): boolean;
+  /** Whether this node lags behind the leader. It then sends no progress and ends its watches. */
+  isLagging(): boolean;
 }
 
 interface Watcher extends Pick<WatchRequest, "spans" | "wantsPrevious"> {
@@ -248,6 +250,7 @@ export class Watches {
     this.#behind.delete(watcher);
     // One that begins with a later revision has not heard everything up to this one.
     if (!watcher.isProgressDue || watcher.next > nextOf(revision)) return;
+    if (this.#options.isLagging()) return;
     watcher.isProgressDue = false;
     watcher.next = nextOf(revision);
     this.#tell(watcher, { kind: "progress", revision });
@@ -257,15 +260,18 @@ export class Watches {
   #awaitReview(): void {
     const { clock, limits } = this.#options;
     this.#timer = clock.setTimeout(() => {
-      for (const watcher of this.#watchers) this.#review(watcher);
+      // Set first, so that removing the last watcher clears it.
       this.#awaitReview();
+      for (const watcher of this.#watchers) this.#review(watcher);
     }, limits.watchProgressMs);
   }
 
   #review(watcher: Watcher): void {
-    const { clock, isLed, limits } = this.#options;
+    const { clock, isLagging, isLed, limits } = this.#options;
     if (watcher.state === "full" && clock.nowMs() - watcher.fullSinceMs >= limits.watchStallMs) {
       this.#end(watcher, { kind: "end", reason: "too_slow" });
+    } else if (isLagging()) {
+      this.#end(watcher, { kind: "end", reason: "lagging" });
     } else if (watcher.state === "current" && isLed()) {
       this.#askForProgress(watcher);
     }

@@ -36,7 +36,7 @@ export const healthRoutes = (node: NodeHandle, { access, metrics, replies }: Hea
         response: { 200: ReadyAnswer, ...anyProblems },
         detail: {
           summary: "Able to serve",
-          description: "Knows a leader and has applied what was committed at start.",
+          description: "Has caught up with the leader. Stays ready during a short election.",
           tags: ["Health"],
         },
       },

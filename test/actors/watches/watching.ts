@@ -31,12 +31,13 @@ export function inWords(message: WatchMessage): string {
 export function watching(limits: Partial<NodeLimits> = {}) {
   const clock = new StillClock();
   const projection = new KvProjection();
-  const role = { isLed: true };
+  const role = { isLed: true, isLagging: false };
   const watches = new Watches({
     clock,
     projection,
     limits: { ...defaultLimits, ...limits },
     isLed: () => role.isLed,
+    isLagging: () => role.isLagging,
   });
   const apply = (entry: LogEntry) => {
     const result = projection.apply(entry);
