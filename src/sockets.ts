@@ -53,6 +53,8 @@ export interface Pipe {
 export class Relay<Identity> {
   /** By the source port of the connection to the server. */
   readonly #identities = new Map<number, Identity>();
+  #openPipes = 0;
+  #onIdle = () => {};
 
   constructor(private readonly serverPort: number) {}
 
@@ -61,7 +63,16 @@ export class Relay<Identity> {
     return source?.address === RELAY_HOST ? this.#identities.get(source.port) : undefined;
   }
 
+  /** Resolves when every client connection has closed, so that no response is still relayed. */
+  whenIdle(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onIdle = resolve;
+      if (this.#openPipes === 0) resolve();
+    });
+  }
+
   open(client: Socket<unknown>, identity: Identity): Pipe {
+    this.#openPipes++;
     const toServer = new Flow(client);
     let toClient: Flow | null = null;
     let port = 0;
@@ -91,7 +102,10 @@ export class Relay<Identity> {
     return {
       onData: (bytes) => toServer.pass(bytes),
       onDrain: () => toClient?.drain(),
-      onClose: () => toServer.end(),
+      onClose: () => {
+        toServer.end();
+        if (--this.#openPipes === 0) this.#onIdle();
+      },
     };
   }
 }

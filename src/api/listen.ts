@@ -28,6 +28,8 @@ export interface Door {
   readonly port: number;
   visitorAt(source: Bun.SocketAddress | null): Visitor | undefined;
   stop(): void;
+  /** Resolves when it has no client connections left. */
+  whenIdle(): Promise<void>;
 }
 
 /** How long clients may take to leave a server with an old certificate. **Units**: ms. */
@@ -145,7 +147,9 @@ function served(
     visitorOf: () => null,
     async stop(graceMs) {
       door?.stop();
-      await waitAtMost(current.server.stop(), graceMs);
+      const stopped = current.server.stop();
+      // A response that the server has sent may still be on its way through the door.
+      await waitAtMost(Promise.all([stopped, door?.whenIdle()]), graceMs);
       await current.server.stop(true);
     },
   };

@@ -3,9 +3,9 @@
  * many keep one of two members of the same name, and round numbers to doubles.
  */
 
-import { invalidRequest } from "../errors";
+import { invalidRequest, refused } from "../errors";
 import { endOfString } from "../json-parts";
-import { JSON_DEPTH_MAX } from "../request-limits";
+import { JSON_DEPTH_MAX, TXN_BYTES_MAX } from "../request-limits";
 
 export type JsonTree =
   | string
@@ -23,17 +23,51 @@ export interface StrictJson {
   readonly memberEdges: readonly number[];
 }
 
-/** Parses `sent`. **Errors**: `invalid_request` where it is malformed or ambiguous. */
+/** The largest transaction, plus the syntax of its operations. Units: characters. */
+export const JSON_STRUCTURE_MAX = TXN_BYTES_MAX + 256 * 1024;
+/** Only this much of a string counts, because escapes can make a valid one six times as long. */
+const STRING_WEIGHT_MAX = 16;
+
+/** Parses `sent`. **Errors**: `invalid_request` if it is malformed or ambiguous; `too_large`. */
 export function parseStrictJson(sent: string): StrictJson {
+  if (sent.length > JSON_STRUCTURE_MAX) assertSmallStructure(sent);
   const parsed = parse(sent);
   const { depth, memberEdges, members, text } = layoutOf(sent);
-  if (depth > JSON_DEPTH_MAX) {
-    throw invalidRequest(`the JSON is nested ${depth} deep; at most ${JSON_DEPTH_MAX}`);
-  }
+  assertDepth(depth);
   if (membersOf(parsed) !== members) {
     throw invalidRequest("an object in the JSON has two members of the same name");
   }
   return { parsed, text, memberEdges };
+}
+
+function assertDepth(depth: number): void {
+  if (depth > JSON_DEPTH_MAX) {
+    throw invalidRequest(`the JSON is nested ${depth} deep; at most ${JSON_DEPTH_MAX}`);
+  }
+}
+
+/**
+ * Refuses JSON that no route could accept before it is parsed, because millions of small tokens
+ * would block the event loop for seconds. White space does not count. `sent` may be malformed.
+ */
+function assertSmallStructure(sent: string): void {
+  let weight = 0;
+  let open = 0;
+  let depth = 0;
+  for (let at = 0; at < sent.length && weight <= JSON_STRUCTURE_MAX; at++) {
+    const start = at;
+    const first = sent[at];
+    if (first === '"') {
+      for (at++; at < sent.length && sent[at] !== '"'; at++) if (sent[at] === "\\") at++;
+    } else if (first === "[" || first === "{") depth = Math.max(depth, ++open);
+    else if (first === "]" || first === "}") open--;
+    if (sent.charCodeAt(start) > 0x20) weight += Math.min(at + 1 - start, STRING_WEIGHT_MAX);
+  }
+  if (weight <= JSON_STRUCTURE_MAX) return;
+  assertDepth(depth);
+  const detail = `the JSON has more than ${JSON_STRUCTURE_MAX} bytes without white space`;
+  const facts = { actual: sent.length, limit: JSON_STRUCTURE_MAX };
+  throw refused("too_large", `${detail}; split it into smaller requests`, facts);
 }
 
 function parse(text: string): JsonTree {

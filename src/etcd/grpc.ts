@@ -12,6 +12,7 @@ import {
   type Streaming,
   type Unary,
 } from "./calls";
+import { etcdError } from "./errors";
 import {
   ANSWER,
   httpStatus,
@@ -27,12 +28,16 @@ import type { Http2Stream, StreamHandler } from "./h2/stream";
 import { MessageQueue, MessageReader, PREFIX_BYTES, writeLength } from "./message-stream";
 import { MalformedMessage, type MessageName } from "./protocol/messages";
 import { METHODS, type MethodPath } from "./protocol/methods";
-import { decode, encode } from "./protocol/protobuf";
+import { decode, encode, TooManyMessages } from "./protocol/protobuf";
+
+/** Bounds the cost of decoding. Only a transaction nests many, and far fewer than this. */
+export const NESTED_MESSAGES_MAX = 16_384;
 
 /** What a call ends with, whatever was thrown. */
 function statusOf(error: unknown): EtcdError {
   endIfAssertionFailed(error);
   if (error instanceof EtcdError) return error;
+  if (error instanceof TooManyMessages) return etcdError("tooManyOperations");
   if (error instanceof MalformedMessage) {
     return new EtcdError(STATUS.INTERNAL, `grpc: error unmarshalling request: ${error.message}`);
   }
@@ -95,7 +100,7 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
     if (this.isFinished) return;
     try {
       for (const message of this.reader.read(bytes)) {
-        this.onMessage(decode(this.method.request, message), message.length);
+        this.onMessage(decode(this.method.request, message, NESTED_MESSAGES_MAX), message.length);
       }
       if (isLast && this.reader.isWithinMessage) {
         throw new EtcdError(STATUS.INTERNAL, "the request ends within a message");

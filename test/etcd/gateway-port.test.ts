@@ -5,8 +5,10 @@ import { type ClientHttp2Session, connect } from "node:http2";
 import { connect as connectTcp } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { JSON_STRUCTURE_MAX } from "../../src/api/strict-json";
 import { admit } from "../../src/etcd/admission";
 import { GATEWAY_BODY_BYTES_MAX, GATEWAY_BODY_ITEMS_MAX, Gateway } from "../../src/etcd/gateway";
+import { NESTED_MESSAGES_MAX } from "../../src/etcd/grpc";
 import { type EtcdPortOptions, listenEtcd } from "../../src/etcd/listen";
 import { BODY_BYTES_MAX, SMALL_BODY_BYTES_MAX } from "../../src/request-limits";
 import { loginOf } from "../../src/service/secrets";
@@ -175,6 +177,24 @@ test("a gRPC message is decoded only after its caller is authenticated", async (
   // The message exceeds the initial window, so it arrives partly before the password is verified.
   const { headers } = await request(session, { ...GRPC_PUT, token }, framed(put(200_000)));
   expect(headers["grpc-status"]).toBe("0");
+});
+
+test("decoding of a gRPC request stops at too many nested messages", async () => {
+  const compares = Buffer.alloc(2 * (NESTED_MESSAGES_MAX + 1), Buffer.of(0x0a, 0));
+  const message = framed(Buffer.concat([compares, Buffer.of(0xff)]));
+  const txn = { ...GRPC_PUT, ":path": "/etcdserverpb.KV/Txn" };
+  const { headers } = await request(serve().http2(), txn, message);
+  expect(headers["grpc-message"]).toBe("etcdserver: too many operations in txn request");
+});
+
+test("the API port refuses too many JSON tokens unparsed, but not escapes or spaces", async () => {
+  const { url } = serveApi();
+  const headers = { "content-type": "application/json" };
+  const statusFor = async (body: string) =>
+    (await fetch(`${url}/v1/kv/a`, { method: "PUT", headers, body })).status;
+  expect(await statusFor(`[${"0,".repeat(JSON_STRUCTURE_MAX / 2)} and no JSON`)).toBe(413);
+  expect(await statusFor(`"${'\\u0041\\"'.repeat(500_000)}"`)).toBe(200);
+  expect(await statusFor(`[${"0,    \n".repeat(400_000)}0]`)).toBe(200);
 });
 
 test("the API port refuses a chunked body at its limit", async () => {

@@ -59,6 +59,11 @@ export class FrontDoor {
     this.#listener.stop();
   }
 
+  /** See `Relay.whenIdle`. */
+  whenIdle(): Promise<void> {
+    return this.#relay.whenIdle();
+  }
+
   /** Goes on as the first bytes of a connection demand. */
   #begin(socket: Socket<Client>, bytes: Uint8Array): void {
     const { acceptsPlain, certificate } = this.options;

@@ -13,6 +13,10 @@ import { LENGTH_DELIMITED, Reader, TWO_POW_32, VARINT, Writer } from "./wire";
 
 /** Messages within messages: as many as protobuf's own decoders read. */
 export const DEPTH_MAX = 100;
+
+/** A message contains more nested messages than its reader accepts. */
+export class TooManyMessages extends MalformedMessage {}
+
 const NO_BYTES = new Uint8Array(0);
 const NONE: readonly unknown[] = [];
 
@@ -141,6 +145,7 @@ class MessageCodec implements Codec {
   }
 
   read(reader: Reader): Fields {
+    if (--reader.messagesLeft < 0) throw new TooManyMessages("too many nested messages");
     const endOfOuter = reader.end;
     reader.end = reader.endOfNext();
     const message = this.readFields(reader);
@@ -230,8 +235,15 @@ function codecOf(name: MessageName): MessageCodec {
  * Unknown fields are skipped. Values of type `bytes` share memory with the message.
  * **Errors**: `MalformedMessage`.
  */
-export const decode = <N extends MessageName>(name: N, bytes: Uint8Array): Message<N> =>
-  codecOf(name).readFields(new Reader(bytes)) as Message<N>;
+export function decode<N extends MessageName>(
+  name: N,
+  bytes: Uint8Array,
+  nestedMessagesMax = Number.POSITIVE_INFINITY,
+): Message<N> {
+  const reader = new Reader(bytes);
+  reader.messagesLeft = nestedMessagesMax;
+  return codecOf(name).readFields(reader) as Message<N>;
+}
 
 const writer = new Writer();
 

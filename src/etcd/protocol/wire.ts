@@ -14,6 +14,8 @@ const KEPT_BYTES_MAX = 65_536;
 export class Reader {
   at = 0;
   depth = 0;
+  /** How many more nested messages may be read. */
+  messagesLeft = Number.POSITIVE_INFINITY;
   /** The halves of the last varint. */
   low = 0;
   high = 0;
