@@ -51,7 +51,7 @@ export interface Acquired {
 export const mayPass = (error: unknown): boolean =>
   isClientError(error) &&
   error.code !== "lock_held" &&
-  (error.facts.retryable || error.facts.outcome === "unknown");
+  (error.facts.retryable || error.facts.outcome === "unknown" || error.code === "wrong_cluster");
 
 /** How long after the end of a wait its last request may still be answered. */
 const WAIT_MARGIN_MS = 3_000;

@@ -1,0 +1,57 @@
+/** Registrations and leases report a permanent refusal instead of disappearing silently. */
+import { describe, expect, test } from "bun:test";
+import { A, B, C, clientOf, saying } from "./three-endpoints";
+
+describe.each([
+  [401, "unauthenticated", "the token has expired, or its account was removed"],
+  [403, "forbidden", "the account has lost its rights"],
+])("after %d %s", (status, code, cause) => {
+  const denied = saying(status, code);
+  const message = expect.stringContaining(cause);
+
+  test("a registration aborts its signal with the cause, and stops", async () => {
+    const { client, network } = clientOf(A, B, C);
+    const registration = await network.settle(client.register("web/1", 1));
+    for (const endpoint of [A, B]) network.tell(endpoint, denied);
+    network.tell(C, "refused");
+    await network.settle(network.passes(4_000));
+    expect(registration.signal.reason).toMatchObject({ code, message });
+    network.asked.length = 0;
+    await expect(registration.set(2)).rejects.toBe(registration.signal.reason);
+    await registration.end();
+    await network.settle(network.passes(30_000));
+    expect(network.asked).toEqual([]);
+  });
+
+  test("a registration that cannot set its key again aborts its signal", async () => {
+    const { client, network, node } = clientOf(A);
+    const registration = await network.settle(client.register("web/1", 1));
+    await network.settle(client.leases.revoke(`${node.items.get("web/1").lease}`));
+    const { api } = network.backend;
+    network.tell(A, (request) => (request.url.includes("/txn") ? denied() : api.handle(request)));
+    await network.settle(network.passes(5_000));
+    expect(registration.signal.reason).toMatchObject({ code, message });
+    expect((await network.settle(client.leases.list())).items).toEqual([]);
+  });
+
+  test("leases are lost at their next renewal, with the cause", async () => {
+    const { client, network } = clientOf(A, B);
+    const leases = await network.settle(Promise.all([client.lease(), client.lease()]));
+    for (const endpoint of [A, B]) network.tell(endpoint, denied);
+    await network.settle(network.passes(4_000));
+    for (const { signal } of leases) {
+      expect(signal.reason).toMatchObject({ code: "lease_not_found", message, cause: { code } });
+    }
+  });
+
+  test("from one node alone, a registration stays", async () => {
+    const { client, network, node } = clientOf(A, B);
+    const registration = await network.settle(client.register("web/1", 1));
+    network.tell(A, denied);
+    await network.settle(network.passes(20_000));
+    expect(registration.signal.aborted).toBe(false);
+    expect(node.items.has("web/1")).toBe(true);
+    await network.settle(registration.end());
+    expect(registration.signal.reason).toMatchObject({ code: "aborted" });
+  });
+});

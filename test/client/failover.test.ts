@@ -1,0 +1,96 @@
+/** One bad node does not hurt a client that knows healthy ones. */
+import { describe, expect, test } from "bun:test";
+import { A, B, clientOf, saying } from "./three-endpoints";
+
+const timedOut = saying(504, "timeout", { outcome: "unknown" });
+/** Responds when the timeout of the request is over, as a node without a leader does. */
+const slowly = (network, respond) => async (request) => {
+  await network.passes(
+    Number.parseInt(new URL(request.url).searchParams.get("timeout") ?? "0", 10),
+  );
+  return respond();
+};
+const FAILURES = {
+  hangs: () => "frozen",
+  "drops the connection": () => "request lost",
+  "responds 500": () => saying(500, "internal", { outcome: "unknown" }),
+  "responds 504": () => timedOut,
+  "responds 504 slowly": (network) => slowly(network, timedOut),
+  "responds 503 slowly": (network) =>
+    slowly(network, saying(503, "no_leader", { retryable: true })),
+};
+
+const first = async (loop) => {
+  for await (const item of loop) return item;
+};
+
+describe.each(Object.keys(FAILURES))("when a node %s", (failure) => {
+  const breakA = (network) => network.tell(A, FAILURES[failure](network));
+
+  test("every repeatable call succeeds at another node", async () => {
+    const calls = [
+      (client) => client.get("k"),
+      (client) => client.set("k", 1),
+      (client) => client.page(),
+      (client) => client.status(),
+      (client) => client.members.list(),
+      (client) => client.accounts.own(),
+      (client) => client.leases.list(),
+      (client) => client.inspection.why(),
+      (client) => client.backup().then(({ stream }) => stream.cancel()),
+      (client) => first(client.watch({ key: "k", progress: true })),
+      (client) => first(client.leaders("job")),
+    ];
+    for (const call of calls) {
+      const { askedOf, client, network } = clientOf(A, B);
+      breakA(network);
+      await network.settle(call(client));
+      expect(askedOf()).toEqual([A, B]);
+    }
+  });
+
+  test.each([2_000, 10_000])("a lease of %d ms is renewed at another node", async (ttlMs) => {
+    const { client, network } = clientOf(A, B);
+    const lease = await network.settle(client.lease({ ttlMs }));
+    breakA(network);
+    await network.settle(network.passes(2 * ttlMs));
+    expect(lease.signal.aborted).toBe(false);
+    await network.settle(lease.end());
+  });
+
+  test("the call after one that cannot be repeated starts at another node", async () => {
+    const { askedOf, client, network } = clientOf(A, B);
+    breakA(network);
+    await network.settle(client.transferLeadership().catch(() => {}));
+    await network.settle(client.status());
+    expect(askedOf().filter((endpoint) => endpoint === A)).toHaveLength(1);
+  });
+});
+
+test("a read that fails permanently everywhere tries each node once", async () => {
+  const { askedOf, client, network } = clientOf(A, B);
+  for (const endpoint of [A, B]) network.tell(endpoint, saying(500, "internal"));
+  await expect(network.settle(client.get("k"))).rejects.toMatchObject({ code: "internal" });
+  expect(askedOf()).toEqual([A, B]);
+});
+
+test("a caller with a deadline of its own leaves a node that hangs", async () => {
+  const { askedOf, client, network } = clientOf(A, B);
+  network.tell(A, "frozen");
+  const deadline = new AbortController();
+  network.surroundings.after(1_000, () => deadline.abort());
+  const aborted = network.settle(client.get("k", { signal: deadline.signal }));
+  await expect(aborted).rejects.toMatchObject({ code: "aborted" });
+  await network.settle(client.get("k"));
+  expect(askedOf()).toEqual([A, B]);
+});
+
+test("the call after a broken backup starts at another node", async () => {
+  const { askedOf, client, network } = clientOf(A, B);
+  const headers = { "content-type": "application/octet-stream", "x-balsa-revision": "1" };
+  network.tell(A, () => new Response("the start of a file", { headers }));
+  const { stream } = await client.backup();
+  await expect(new Response(stream).bytes()).rejects.toThrow("broke off");
+  await client.status();
+  expect(askedOf()).toEqual([A, B]);
+});

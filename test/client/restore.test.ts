@@ -1,0 +1,115 @@
+/** Loops that promise to continue survive when another cluster replaces theirs. */
+import { describe, expect, test } from "bun:test";
+import { createClient } from "../../src/client";
+import { apiOnMap } from "../api/asking";
+import { A, B, C, clientOf } from "./three-endpoints";
+
+/** A cluster whose streams break when it is stopped, and a client that reaches it directly. */
+function clusterOf(id) {
+  const { api, node } = apiOnMap();
+  node.cluster = id;
+  const stopped = new AbortController();
+  const behaviour = async (request) => {
+    const response = await api.handle(request);
+    const { signal } = stopped;
+    return new Response(response.body.pipeThrough(new TransformStream(), { signal }), response);
+  };
+  const fetch = (url, init) => api.handle(new Request(url, init));
+  const direct = createClient({ endpoints: ["localhost"], surroundings: { fetch } });
+  return { behaviour, direct, node, stop: () => stopped.abort() };
+}
+
+describe.each([
+  ["the same endpoints", [A, B, C]],
+  ["fewer endpoints", [B]],
+])("after a restore at %s", (_, restoredAt) => {
+  async function begin() {
+    const { client, network } = clientOf(A, B, C);
+    const [old, restored] = [clusterOf("old"), clusterOf("restored")];
+    // The client has met the old cluster at every endpoint.
+    for (const up of [B, C, A]) {
+      for (const at of [A, B, C]) network.tell(at, at === up ? old.behaviour : "refused");
+      await network.settle(client.status());
+    }
+    const restore = () => {
+      for (const at of [A, B, C]) {
+        network.tell(at, restoredAt.includes(at) ? restored.behaviour : "refused");
+      }
+      old.stop();
+    };
+    return { client, network, old, restore, restored };
+  }
+
+  /** Has another call of the client move on to the new cluster first. */
+  async function adopt({ client, network }) {
+    while (client.clusterId !== "restored") await network.settle(client.status().catch(() => {}));
+  }
+
+  test.each([false, true])("a watch with initial reloads (adopted before: %p)", async (early) => {
+    const scene = await begin();
+    const { client, network, old, restore, restored } = scene;
+    await old.direct.set("a", "old");
+    await old.direct.set("b", "old");
+    // The same revision has another value in the new cluster.
+    await restored.direct.set("a", "restored");
+    await restored.direct.set("other", 1);
+    const watch = client.watch({ key: ["a", "b"], initial: true });
+    await network.settle(watch.next());
+    await old.direct.set("b", "later");
+    await network.settle(watch.next());
+    restore();
+    if (early) await adopt(scene);
+    expect((await network.settle(watch.next())).value.events).toMatchObject([
+      { type: "set", key: "a", value: "restored" },
+      { type: "delete", key: "b" },
+    ]);
+    await restored.direct.set("b", "new");
+    expect((await network.settle(watch.next())).value.events).toMatchObject([{ value: "new" }]);
+    await watch.return();
+  });
+
+  test.each([false, true])("a plain watch throws (adopted before: %p)", async (early) => {
+    const scene = await begin();
+    const watch = scene.client.watch({ key: "a", progress: true });
+    await scene.network.settle(watch.next());
+    scene.restore();
+    if (early) await adopt(scene);
+    const next = scene.network.settle(watch.next());
+    await expect(next).rejects.toMatchObject({ code: "wrong_cluster" });
+  });
+
+  test("a registration sets its last value, even if its lease is in the backup", async () => {
+    const { client, network, old, restore, restored } = await begin();
+    const registration = await network.settle(client.register("web/1", "backed up"));
+    const { lease } = await restored.direct.leases.grant(10_000);
+    expect(lease).toBe(`${old.node.items.get("web/1").lease}`);
+    await restored.direct.set("web/1", "backed up", { lease });
+    await network.settle(registration.set("latest"));
+    restore();
+    await network.settle(network.passes(10_000));
+    expect((await restored.direct.get("web/1")).value).toBe("latest");
+    expect(registration.signal.aborted).toBe(false);
+    await network.settle(registration.end());
+  });
+
+  test("an observer of an election yields the leader of the new cluster", async () => {
+    const { client, network, restore, restored } = await begin();
+    const leaders = client.leaders("job");
+    expect((await network.settle(leaders.next())).value).toBeNull();
+    restore();
+    const next = () => network.settle(leaders.next());
+    const { value } = await restored.direct.elect("job", next, { value: "me" });
+    expect(value).toMatchObject({ value: "me" });
+    await leaders.return();
+  });
+
+  test("a waiter for a lock acquires it in the new cluster", async () => {
+    const { client, network, old, restore } = await begin();
+    await old.direct.lock("job", async () => {
+      const held = client.lock("job", () => client.clusterId);
+      while (old.node.items.size < 2) await Bun.sleep(1);
+      restore();
+      expect(await network.settle(held)).toBe("restored");
+    });
+  });
+});
