@@ -28,6 +28,8 @@ try {
     const file = join(root, "dist", target === null ? "balsa" : `balsa-${target}`);
     const child = Bun.spawnSync([
       ...[process.execPath, "build", "--compile", "--minify-syntax", "--asset-naming=[name].[ext]"],
+      // The settings in the folder where it is started belong to another project.
+      ...["--no-compile-autoload-dotenv", "--no-compile-autoload-bunfig"],
       ...(target === null ? [] : [`--target=bun-${target}`]),
       ...[join(root, "src/balsa.ts"), ...files, "--outfile", file],
     ]);

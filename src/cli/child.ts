@@ -1,94 +1,212 @@
-/** Runs a command that must not outlive something: a lock, or a won election. */
-import { spawn } from "node:child_process";
-import { constants } from "node:os";
+/**
+ * Runs a command that must not outlive a lock or a won election. The command stays in the process
+ * group of `balsa`, so that it can use the terminal; its descendants are found by their ancestry.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { isHangupIgnored } from "../hangup";
-import { UsageError } from "./exit-codes";
-import { descendantsOf, type Process, remainingOf } from "./processes";
+import {
+  isDetached,
+  isInForeground,
+  ownChildren,
+  type Process,
+  ProcessTree,
+  signalAll,
+} from "./processes";
+import { adoptOrphans, type Inheritance, reap, spawnCommand } from "./spawn";
+import { startWatchdog } from "./watchdog";
 
-/** How long a command that is to end may take, before it is killed. Units: ms. */
-const GRACE_MS = 5_000;
-/** How often to look for what a command has left running. Units: ms. */
-const LOOK_MS = 50;
-/** What a shell makes of a program that a signal has ended. */
-const SIGNALLED = 128;
+/** The longest time from `SIGTERM` to `SIGKILL`. */
+const GRACE_MS_MAX = 5_000;
+/** How long to wait for processes that survive `SIGKILL`, such as those of another user. */
+const KILL_TIMEOUT_MS = 1_000;
+/** How often adopted processes are reported to the watchdog while the command runs. */
+const RUNNING_POLL_MS = 250;
+/** How often terminating processes are checked. */
+const EXIT_POLL_MS = 10;
+/** How long a process gets to detach itself, or to restore the terminal before it is suspended. */
+const SETTLE_MS = 100;
 
-/** What asks to end; not a hangup that `nohup` has this process ignore. */
+/** The signals that stop `balsa`, except a hangup that `nohup` ignores. */
 export const stopSignals = (): readonly NodeJS.Signals[] =>
   isHangupIgnored() ? ["SIGINT", "SIGTERM"] : ["SIGINT", "SIGTERM", "SIGHUP"];
 
-/** Has a command ignore hangups, too: the runtime resets signals for the programs it starts. */
-const WITHOUT_HANGUP = ["sh", "-c", 'trap "" HUP; exec "$@"', "sh"];
+/** Any other signal that kills `balsa` leaves the command to the watchdog. */
+const OTHER_FORWARDED: readonly NodeJS.Signals[] = ["SIGQUIT", "SIGUSR1", "SIGUSR2", "SIGALRM"];
+const SUSPENDING: readonly NodeJS.Signals[] = ["SIGTSTP", "SIGTTIN", "SIGTTOU"];
 
 export interface ChildOptions {
+  /** Added to the inherited environment. */
   readonly variables: Readonly<Record<string, string>>;
-  /** When aborted, the command is told to end, and killed if it does not. */
+  /** When it is aborted, the command and all its descendants get `SIGTERM`. */
   readonly signal: AbortSignal;
+  /** How long after the abort they get `SIGKILL`; at most 5 s. */
+  readonly graceMs?: number;
 }
 
 /**
- * Answers its exit code. After a signal that is once nothing is left of what it had started: a
- * shell that a signal ends leaves its own commands running. **Errors**: `UsageError` where there is
- * no such program.
+ * Returns the command's exit code once its descendants have exited too. Only a command that exits
+ * by itself may leave detached processes behind. **Errors**: `UsageError` if it cannot be run.
  */
 export async function runChild(
   command: readonly string[],
-  { signal, variables }: ChildOptions,
+  options: ChildOptions,
+  inheritance: Inheritance = currentInheritance(),
 ): Promise<number> {
-  const [program = "", ...args] = isHangupIgnored() ? [...WITHOUT_HANGUP, ...command] : command;
-  const passedOn = stopSignals();
-  let started: readonly Process[] = [];
-  const passOn = (name: NodeJS.Signals) => {
-    if (child.pid !== undefined) started = [...started, ...descendantsOf(child.pid)];
-    // A terminal has told the whole group already.
-    if (name !== "SIGINT" || !process.stdin.isTTY) child.kill(name);
-  };
-  // Listens first: a signal would end this process otherwise, and leave the command running.
-  for (const name of passedOn) process.on(name, passOn);
-  const child = spawn(program, args, {
-    stdio: "inherit",
-    env: { ...process.env, ...variables },
-  });
-  let killer: NodeJS.Timeout | undefined;
-  const end = () => {
-    passOn("SIGTERM");
-    killer = setTimeout(passOn, GRACE_MS, "SIGKILL");
-  };
-  const { promise, resolve, reject } = Promise.withResolvers<number>();
-  child.on("error", (error) =>
-    reject(new UsageError(`${program} cannot be run: ${error.message}`)),
-  );
-  child.on("exit", (code, name) =>
-    resolve(code ?? SIGNALLED + constants.signals[name ?? "SIGKILL"]),
-  );
-  signal.addEventListener("abort", end);
-  if (signal.aborted) end();
-  try {
-    const code = await promise.finally(() => clearTimeout(killer));
-    await endAll(started);
-    return code;
-  } finally {
-    signal.removeEventListener("abort", end);
-    for (const name of passedOn) process.off(name, passOn);
-  }
+  const environment = withVariables(inheritance.environment, options.variables);
+  return new Supervisor(options).run(command, { ...inheritance, environment });
 }
 
-async function endAll(processes: readonly Process[]): Promise<void> {
-  let left = remainingOf(processes);
-  sendAll(left, "SIGTERM");
-  for (let waitedMs = 0; left.length > 0 && waitedMs < GRACE_MS; waitedMs += LOOK_MS) {
-    await sleep(LOOK_MS);
-    left = remainingOf(left);
-  }
-  sendAll(left, "SIGKILL");
+const entriesOf = (variables: Readonly<Record<string, string | undefined>>): readonly Buffer[] =>
+  Object.entries(variables).map(([name, value]) => Buffer.from(`${name}=${value}`));
+
+const currentInheritance = (): Inheritance => ({
+  environment: entriesOf(process.env),
+  descriptors: [],
+  openFilesMax: null,
+});
+
+function withVariables(environment: readonly Buffer[], variables: ChildOptions["variables"]) {
+  const isKept = (entry: Buffer) =>
+    !Object.hasOwn(variables, entry.toString("latin1", 0, entry.indexOf("=")));
+  return [...environment.filter(isKept), ...entriesOf(variables)];
 }
 
-function sendAll(processes: readonly Process[], name: NodeJS.Signals): void {
-  for (const { pid } of processes) {
+class Supervisor {
+  // The watchdog starts first, so that it is not part of the tree.
+  readonly #watchdog = startWatchdog();
+  readonly #tree = new ProcessTree();
+  readonly #options: ChildOptions;
+  #pid = 0;
+  #exitCode: number | null = null;
+  #killAtMs = Number.POSITIVE_INFINITY;
+  /** The signals that `balsa` has received while the command ran. */
+  readonly #received = new Set<NodeJS.Signals>();
+  #suspension: NodeJS.Timeout | undefined;
+  /** From a suspension until it is known whether the lock has survived it. */
+  #isFrozen = false;
+  #wake = () => {};
+
+  constructor(options: ChildOptions) {
+    this.#options = options;
+  }
+
+  async run(command: readonly string[], inheritance: Inheritance): Promise<number> {
+    const { signal } = this.#options;
+    const listeners = [
+      ...[...stopSignals(), ...OTHER_FORWARDED].map((name) => [name, this.#forward] as const),
+      ...SUSPENDING.map((name) => [name, this.#suspendSoon] as const),
+      ["SIGCONT", () => clearTimeout(this.#suspension)] as const,
+      ["SIGCHLD", () => this.#wake()] as const,
+    ];
+    for (const [name, listener] of listeners) process.on(name, listener);
+    signal.addEventListener("abort", this.#onAbort);
     try {
-      process.kill(pid, name);
-    } catch {
-      // It has ended meanwhile, or runs as another user.
+      signal.throwIfAborted();
+      adoptOrphans();
+      this.#pid = spawnCommand(command, inheritance);
+      for (this.#poll(); this.#exitCode === null && !signal.aborted; this.#poll()) {
+        await this.#pause(RUNNING_POLL_MS);
+      }
+      await this.#terminate();
+      return this.#exitCode ?? 1;
+    } finally {
+      clearTimeout(this.#suspension);
+      this.#watchdog.dismiss();
+      signal.removeEventListener("abort", this.#onAbort);
+      for (const [name, listener] of listeners) process.off(name, listener);
     }
+  }
+
+  /** Returns early when a child exits or the lock is lost. */
+  async #pause(delayMs: number): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#wake = resolve;
+    const timer = setTimeout(resolve, delayMs);
+    await promise;
+    clearTimeout(timer);
+  }
+
+  /** Reaps the children that have exited, and reports the others to the watchdog. */
+  #poll(): void {
+    this.#exitCode ??= reap(this.#pid);
+    const adopted = ownChildren().filter(
+      (pid) => pid !== this.#pid && this.#tree.includesChild(pid) && reap(pid) === null,
+    );
+    this.#watchdog.guard(this.#exitCode === null ? [this.#pid, ...adopted] : adopted);
+  }
+
+  readonly #onAbort = (): void => {
+    // After a suspension the lease may have expired long ago.
+    const graceMs = this.#isFrozen ? 0 : (this.#options.graceMs ?? GRACE_MS_MAX);
+    this.#killAtMs = Math.min(this.#killAtMs, performance.now() + graceMs);
+    this.#wake();
+  };
+
+  /** A shell does not pass signals on, so those that request an exit go to the whole tree. */
+  readonly #forward = (name: NodeJS.Signals): void => {
+    this.#received.add(name);
+    const tree = this.#tree.list();
+    const isFromKeyboard = name === "SIGINT" || name === "SIGQUIT";
+    // The terminal has already signalled the whole process group.
+    if (isFromKeyboard && isInForeground()) return;
+    if (isFromKeyboard || name === "SIGTERM") signalAll(tree, name);
+    else if (this.#exitCode === null) signalAll([{ pid: this.#pid }], name);
+  };
+
+  readonly #suspendSoon = (name: NodeJS.Signals): void => {
+    clearTimeout(this.#suspension);
+    this.#suspension = setTimeout(() => void this.#suspend(name), SETTLE_MS);
+  };
+
+  /** A suspended `balsa` does not renew its lease, so the whole tree is suspended with it. */
+  async #suspend(name: NodeJS.Signals): Promise<void> {
+    const { signal } = this.#options;
+    if (signal.aborted) return;
+    this.#isFrozen = true;
+    signalAll(this.#tree.list(), "SIGSTOP");
+    // Again, for processes that were started during the first pass.
+    signalAll(this.#tree.list(), "SIGSTOP");
+    process.off(name, this.#suspendSoon);
+    process.kill(process.pid, name);
+    // Execution resumes here after SIGCONT. The overdue timers of the lease run during the pause.
+    process.on(name, this.#suspendSoon);
+    await sleep(SETTLE_MS);
+    if (signal.aborted) return;
+    this.#isFrozen = false;
+    signalAll(this.#tree.list(), "SIGCONT");
+  }
+
+  /** The processes that must exit before the lock is released. */
+  #remaining(): readonly Process[] {
+    this.#poll();
+    // One pass can miss a process that is started by another one that then exits.
+    const first = this.#tree.list();
+    const all = first.length > 0 ? first : this.#tree.list();
+    return this.#wasInterrupted() ? all : all.filter((one) => !isDetached(one));
+  }
+
+  #wasInterrupted(): boolean {
+    const wasSignalled = this.#received.size > 0 && this.#exitCode !== 0;
+    const wasStopped = stopSignals().some((name) => this.#received.has(name));
+    return this.#options.signal.aborted || wasSignalled || wasStopped;
+  }
+
+  async #terminate(): Promise<void> {
+    if (!this.#wasInterrupted() && this.#remaining().length > 0) await this.#pause(SETTLE_MS);
+    this.#killAtMs = Math.min(this.#killAtMs, performance.now() + GRACE_MS_MAX);
+    let remaining = this.#remaining();
+    // Many programs take a second SIGTERM as the order to skip their cleanup.
+    if (!this.#received.has("SIGTERM")) signalAll(remaining, "SIGTERM");
+    let killedAtMs: number | null = null;
+    for (; remaining.length > 0; remaining = this.#remaining()) {
+      const nowMs = performance.now();
+      if (nowMs >= this.#killAtMs) {
+        signalAll(remaining, "SIGKILL");
+        killedAtMs ??= nowMs;
+        if (nowMs - killedAtMs > KILL_TIMEOUT_MS) break;
+      }
+      await this.#pause(EXIT_POLL_MS);
+    }
+    this.#poll();
   }
 }

@@ -1,49 +1,112 @@
-/** What a command has started in turn, where the system lists it as Linux does. */
+/** Finds and signals a command and all its descendants. */
+import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 
 export interface Process {
   readonly pid: number;
   readonly parent: number;
-  /** Tells it from a later one with the same number. */
+  /** Distinguishes it from a later process with the same id. */
   readonly startedAt: string;
 }
 
-/** All that run; none where the system does not tell. */
+/** Null if the process is gone, or the system has no `/proc`. */
+function readProcFile(path: string): string | null {
+  try {
+    return readFileSync(`/proc/${path}`, "utf8");
+  } catch {
+    return null;
+  }
+}
+
+function readStat(pid: number) {
+  const stat = readProcFile(`${pid}/stat`);
+  if (stat === null) return null;
+  // The program's name precedes these fields, and may contain spaces and parentheses.
+  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  const [state, parent, group, session, , foregroundGroup] = fields;
+  return {
+    isZombie: state === "Z",
+    parent: Number(parent),
+    isInForeground: group === foregroundGroup,
+    session,
+    startedAt: fields[19] ?? "",
+    ignoresHangup: (BigInt(fields[30] ?? 0) & 1n) === 1n,
+  };
+}
+
+/** All processes except zombies. */
 function readProcesses(): readonly Process[] {
-  return unlessGone(() => readdirSync("/proc"), []).flatMap((name) => {
+  if (process.platform !== "linux") return readProcessesWithPs();
+  return readdirSync("/proc").flatMap((name) => {
     const pid = Number(name);
-    const stat = pid > 0 ? unlessGone(() => readFileSync(`/proc/${pid}/stat`, "utf8"), "") : "";
-    // Before them stands the name of the program, which may have spaces and brackets.
-    const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-    const [state = "", parent, startedAt] = [fields[0], fields[1], fields[19]];
-    const isRunning = startedAt !== undefined && state !== "Z";
-    return isRunning ? [{ pid, parent: Number(parent), startedAt }] : [];
+    const stat = pid > 0 ? readStat(pid) : null;
+    return stat === null || stat.isZombie ? [] : [{ pid, ...stat }];
   });
 }
 
-function unlessGone<Result>(read: () => Result, otherwise: Result): Result {
-  try {
-    return read();
-  } catch {
-    return otherwise;
+function readProcessesWithPs(): readonly Process[] {
+  const ps = spawnSync("/bin/ps", ["-A", "-o", "pid=,ppid=,stat=,lstart="], { encoding: "utf8" });
+  return [...(ps.stdout ?? "").matchAll(/^ *(\d+) +(\d+) +[^Z ]\S* +(.*)$/gm)]
+    .map(([, pid, parent, startedAt = ""]) => ({
+      pid: Number(pid),
+      parent: Number(parent),
+      startedAt,
+    }))
+    .filter(({ pid }) => pid !== ps.pid);
+}
+
+/** The children of this process, zombies included; none if the system does not list them. */
+export const ownChildren = (): readonly number[] =>
+  readProcFile(`self/task/${process.pid}/children`)?.match(/\d+/g)?.map(Number) ?? [];
+
+/** Whether Ctrl-C on the terminal signals the process group of this process. */
+export const isInForeground = (): boolean =>
+  readStat(process.pid)?.isInForeground ?? process.stdin.isTTY === true;
+
+/** Whether a process was started to outlive its caller: as a daemon, by `setsid` or by `nohup`. */
+export function isDetached({ pid }: Process): boolean {
+  const [own, other] = [readStat(process.pid), readStat(pid)];
+  if (own === null || other === null) return false;
+  return other.session !== own.session || (other.ignoresHangup && !own.ignoresHangup);
+}
+
+const identityOf = ({ pid, startedAt }: Process): string => `${pid} ${startedAt}`;
+
+/** The children that this process starts from now on, and their descendants. */
+export class ProcessTree {
+  /** Earlier children, such as the `tee` of `balsa lock … > >(tee log)`. */
+  readonly #unrelated = readProcesses().filter(({ parent }) => parent === process.pid);
+  /** Remembered because only Linux lets this process adopt them when their parent exits. */
+  #known: ReadonlySet<string> = new Set();
+
+  /** Whether a child of this process belongs to the tree. */
+  includesChild(pid: number): boolean {
+    return !this.#unrelated.some((other) => other.pid === pid);
+  }
+
+  /** Those that are running now. */
+  list(): readonly Process[] {
+    const all = readProcesses();
+    const found = new Set(
+      all.filter(
+        (one) =>
+          this.#known.has(identityOf(one)) ||
+          (one.parent === process.pid && this.includesChild(one.pid)),
+      ),
+    );
+    const childrenOf = Map.groupBy(all, ({ parent }) => parent);
+    for (const { pid } of found) for (const child of childrenOf.get(pid) ?? []) found.add(child);
+    this.#known = new Set([...found].map(identityOf));
+    return [...found];
   }
 }
 
-export function descendantsOf(pid: number): readonly Process[] {
-  const found: Process[] = [];
-  const all = readProcesses();
-  for (let parents = [pid]; parents.length > 0; ) {
-    const children = all.filter(({ parent }) => parents.includes(parent));
-    found.push(...children);
-    parents = children.map((child) => child.pid);
+export function signalAll(processes: readonly { pid: number }[], name: NodeJS.Signals): void {
+  for (const { pid } of processes) {
+    try {
+      process.kill(pid, name);
+    } catch {
+      // It has exited in the meantime, or runs as another user.
+    }
   }
-  return found;
-}
-
-/** Those that still run. */
-export function remainingOf(processes: readonly Process[]): readonly Process[] {
-  if (processes.length === 0) return [];
-  const isOne = ({ pid, startedAt }: Process) =>
-    processes.some((one) => one.pid === pid && one.startedAt === startedAt);
-  return readProcesses().filter(isOne);
 }

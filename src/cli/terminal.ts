@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { writeSync } from "node:fs";
 import { createInterface } from "node:readline/promises";
 import { addAbortSignal, Writable } from "node:stream";
+import { isatty } from "node:tty";
 import { styleText } from "node:util";
 import { EXIT } from "./exit-codes";
 
@@ -40,44 +41,44 @@ const ROWS_DEFAULT = 24;
 
 /** The terminal, or whatever stands in for it, that this process was given. */
 export function processTerminal(environment: NodeJS.ProcessEnv, signal: AbortSignal): Terminal {
-  const { stderr, stdin, stdout } = process;
   // Not before anything is said: a node, which says nothing here, is not to end so.
   const speakWith = (stream: NodeJS.WriteStream): NodeJS.WriteStream =>
     stream.listenerCount("error") > 0 ? stream : stream.on("error", endSpeechless);
-  const isInteractive = stdout.isTTY === true;
+  const isInteractive = isatty(1);
   const forbidsColour = (environment.NO_COLOR ?? "") !== "" || environment.TERM === "dumb";
+  // The streams are opened on first use: that makes pipes non-blocking for other programs too.
   return {
     isInteractive,
     hasColour: isInteractive && !forbidsColour,
     get columns() {
-      return stdout.columns || COLUMNS_DEFAULT;
+      return process.stdout.columns || COLUMNS_DEFAULT;
     },
     get rows() {
-      return stdout.rows || ROWS_DEFAULT;
+      return process.stdout.rows || ROWS_DEFAULT;
     },
     async write(said) {
-      if (!speakWith(stdout).write(said)) await once(stdout, "drain");
+      if (!speakWith(process.stdout).write(said)) await once(process.stdout, "drain");
     },
     tell: (line) => {
-      speakWith(stderr).write(`${line}\n`);
+      speakWith(process.stderr).write(`${line}\n`);
     },
     async readInput() {
       const chunks: Uint8Array[] = [];
-      for await (const chunk of addAbortSignal(signal, stdin)) chunks.push(chunk);
+      for await (const chunk of addAbortSignal(signal, process.stdin)) chunks.push(chunk);
       return new Uint8Array(Buffer.concat(chunks));
     },
     async askUnseen(question) {
-      if (!stdin.isTTY) return null;
-      speakWith(stderr).write(question);
+      if (!process.stdin.isTTY) return null;
+      speakWith(process.stderr).write(question);
       const output = new Writable({ write: (_, __, done) => done() });
-      const line = createInterface({ input: stdin, output, terminal: true });
+      const line = createInterface({ input: process.stdin, output, terminal: true });
       // While readline reads keys one by one, Ctrl-C is one of them and sends no signal by itself.
       line.on("SIGINT", () => process.kill(process.pid, "SIGINT"));
       try {
         return await line.question("", { signal });
       } finally {
         line.close();
-        stderr.write("\n");
+        process.stderr.write("\n");
       }
     },
   };

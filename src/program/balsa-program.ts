@@ -8,9 +8,10 @@ import { disableDnsCache } from "../actors/bun/dns";
 import { readCommandLine } from "../cli/arguments";
 import { runChild, stopSignals } from "../cli/child";
 import { ENDPOINTS_DEFAULT, runCommandLine } from "../cli/program";
+import type { Inheritance } from "../cli/spawn";
 import { processTerminal } from "../cli/terminal";
 import { API_DEFAULT, FLAGS, VARIABLES, withSingleNode } from "./config";
-import { describeIgnoredSettings } from "./env-files";
+import { describeIgnoredSettings, loadEnvFiles } from "./env-files";
 import { RECOVER_FLAGS } from "./flags";
 import { listenForStop } from "./stop-signals";
 
@@ -20,7 +21,8 @@ const EXIT_INTERRUPTED = 130;
 const PROBE_MS = 1_000;
 
 /** Does what `args`, without the program's name, ask for; answers the exit code. */
-export function runBalsa(args: readonly string[]): Promise<number> {
+export function runBalsa(args: readonly string[], inheritance: Inheritance): Promise<number> {
+  loadEnvFiles();
   disableDnsCache();
   // Ctrl-C ends what is under way, which then says what came of it; a second one does not wait.
   const interrupted = new AbortController();
@@ -67,7 +69,7 @@ export function runBalsa(args: readonly string[]): Promise<number> {
     },
     runCommand: (...given) => {
       for (const name of stopSignals()) process.off(name, interrupt);
-      return runChild(...given).finally(() => {
+      return runChild(...given, inheritance).finally(() => {
         for (const name of stopSignals()) process.on(name, interrupt);
       });
     },

@@ -8,6 +8,8 @@ const NODES = [1, 2, 3];
 /** How far a node's peer port is above its API's. */
 const PEER_PORTS_ABOVE = 1_000;
 const CERTIFICATE_DAYS = 365;
+/** The flags with which `balsa.sh` makes Bun ignore the settings of the current folder. */
+const ISOLATION_FLAG = /^--(no-env-file$|config=|tsconfig-override=)/;
 
 export interface DevPlace {
   /** The folder of all that they store. */
@@ -24,7 +26,9 @@ export interface DevPlace {
 export async function runDev({ data, firstPort, hasTls }: DevPlace): Promise<number> {
   // A compiled program starts itself; the sources are started by Bun.
   const isCompiled = import.meta.dir.startsWith("/$bunfs");
-  const balsa = [process.execPath, ...(isCompiled ? [] : [join(import.meta.dir, "../balsa.ts")])];
+  const isolation = process.execArgv.filter((flag) => ISOLATION_FLAG.test(flag));
+  const sources = [...isolation, join(import.meta.dir, "../balsa.ts")];
+  const balsa = [process.execPath, ...(isCompiled ? [] : sources)];
   const portOf = (id: number) => firstPort + id - 1;
   const cluster = NODES.map((id) => `${id}=127.0.0.1:${portOf(id) + PEER_PORTS_ABOVE}`).join();
   const taken = NODES.flatMap((id) => [portOf(id), portOf(id) + PEER_PORTS_ABOVE]).find(isTaken);

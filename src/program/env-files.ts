@@ -1,7 +1,8 @@
 /**
- * Finds settings that have no effect, because the runtime reads `.env` by itself and skips what it
- * does not understand without a message.
+ * Loads Balsa's settings from `.env` files, and finds those that have no effect because the
+ * runtime's parser silently skips what it does not understand.
  */
+import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Environment } from "./flags";
@@ -21,6 +22,28 @@ const filesFor = ({ NODE_ENV }: Environment): readonly string[] => [
   `.env.${NODE_ENV || "development"}`,
   ".env.local",
 ];
+
+/**
+ * Adds the `BALSA_*` variables of the current folder's `.env` files to `process.env`. All others
+ * belong to the project in that folder, so `balsa` starts with the runtime's loading turned off,
+ * and a short-lived second process parses the files.
+ */
+export function loadEnvFiles(): void {
+  if (!filesFor(process.env).some((name) => /BALSA_/i.test(`${readIfThere(name)}`))) return;
+  const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("BUN_"));
+  const print = "console.write(JSON.stringify(process.env))";
+  const { stdout } = spawnSync(process.execPath, ["--config=/dev/null", "--eval", print], {
+    // BUN_BE_BUN makes the compiled binary act as the plain runtime.
+    env: { ...Object.fromEntries(inherited), BUN_BE_BUN: "1" },
+    encoding: "utf8",
+    maxBuffer: Number.POSITIVE_INFINITY,
+  });
+  // Going on without the settings could address the wrong cluster.
+  if (!stdout) throw new Error("the .env files of this folder cannot be loaded");
+  for (const [name, value] of Object.entries(JSON.parse(stdout))) {
+    if (/^BALSA_/i.test(name)) process.env[name] ??= String(value);
+  }
+}
 
 /** Variables that Docker and Kubernetes set for a service that is named balsa. */
 const OF_A_SERVICE = /^BALSA_(SERVICE|PORT)(_|$)/;
