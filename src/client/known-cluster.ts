@@ -10,8 +10,8 @@ export class KnownCluster {
 
   /** Endpoints where the last request has met no node. */
   private readonly absent = new Set<string>();
-  /** The cluster that an endpoint named before its present one. */
-  private readonly namedBefore = new Map<string, string>();
+  /** Endpoints that have named the present cluster at some time. */
+  private readonly members = new Set<string>();
 
   /** Whether the client has moved on from the cluster `id`, as after a restore. */
   isReplaced(id: string | null): boolean {
@@ -34,16 +34,15 @@ export class KnownCluster {
   meet({ headers }: Response, endpoint: string): string | null {
     const named = headers.get("x-balsa-cluster");
     if (named === null) return null;
-    const before = this.named.get(endpoint);
-    if (before !== undefined && before !== named) this.namedBefore.set(endpoint, before);
     this.named.set(endpoint, named);
     this.absent.delete(endpoint);
     const known = this.id ?? named;
     if (named === known) {
       this.id = known;
+      this.members.add(endpoint);
       return null;
     }
-    const hasChanged = this.namedBefore.get(endpoint) === known;
+    const hasChanged = this.members.has(endpoint);
     const other = [...this.named].find(
       ([at, cluster]) => cluster !== named && !(hasChanged && this.absent.has(at)),
     );
@@ -55,6 +54,8 @@ export class KnownCluster {
     }
     this.replaced.add(known);
     this.id = named;
+    this.members.clear();
+    for (const [at, cluster] of this.named) if (cluster === named) this.members.add(at);
     return `${endpoint} belongs to cluster ${named} now, before it was cluster ${known}`;
   }
 }

@@ -1,6 +1,7 @@
 /** Loops that promise to continue survive when another cluster replaces theirs. */
 import { describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
+import { KnownCluster } from "../../src/client/known-cluster";
 import { apiOnMap } from "../api/asking";
 import { A, B, C, clientOf } from "./three-endpoints";
 
@@ -112,4 +113,16 @@ describe.each([
       expect(await network.settle(held)).toBe("restored");
     });
   });
+});
+
+test("a client follows two restores in a row to fewer endpoints", () => {
+  const cluster = new KnownCluster();
+  const meet = (endpoint, id) =>
+    cluster.meet(new Response(null, { headers: { "x-balsa-cluster": id } }), endpoint);
+  for (const endpoint of [A, B]) meet(endpoint, "old");
+  meet(B, "first");
+  expect(cluster.id).toBe("old");
+  cluster.noteAbsent(A);
+  meet(B, "second");
+  expect(cluster.id).toBe("second");
 });
