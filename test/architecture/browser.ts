@@ -27,6 +27,7 @@ const FOLDERS: Readonly<Record<string, readonly string[]>> = {
 /** The one file that knows how the API words its answers. */
 const ANSWERS = `${PAGE}answers`;
 const SCHEMAS = new Set([
+  "src/api/access-schemas",
   "src/api/schemas",
   "src/api/coordination-schemas",
   "src/api/history-schemas",

@@ -68,6 +68,13 @@ test.if(browserPath !== null)(
         // A read fails after five seconds, so several would be under way by then.
         await page.waitForResponse((response) => response.url().endsWith("/v1/leases"));
         expect(underWayMax).toBe(1);
+        await sees(page, ".panel-locks >> text=Cannot read the locks");
+        await sees(page, ".panel-leases >> text=Cannot read the leases");
+        expect(await page.getByText("Nobody holds a lock.").count()).toBe(0);
+        await show(page, "Keys");
+        await sees(page, "text=Cannot read the keys");
+        await leader.start();
+        await sees(page, ".key-list li");
       }),
     ),
   TEST_MS_MAX,

@@ -1,10 +1,12 @@
 /** The types of the API's answers, from the schemas that validate them. */
 import type { Static } from "@sinclair/typebox";
+import type * as access from "../../access-schemas";
 import type * as coordination from "../../coordination-schemas";
 import type * as history from "../../history-schemas";
 import type * as inspection from "../../inspection-schemas";
 import type * as schemas from "../../schemas";
 
+export type OwnAccess = Static<typeof access.OwnAccessAnswer>;
 export type Live = Static<typeof inspection.LiveAnswer>;
 export type LivePeer = Live["peers"][number];
 export type Inspection = Static<typeof inspection.InspectAnswer>;

@@ -4,8 +4,10 @@ import {
   clockTime,
   count,
   duration,
+  firstOf,
   rate,
   shortened,
+  visible,
 } from "../../../../src/api/dashboard/page/view/formats";
 
 test("durations keep two digits that matter, and change unit before they are long", () => {
@@ -50,4 +52,15 @@ test("a time of day has milliseconds, in the zone asked for", () => {
 
 test("a text is cut so that it has the length asked for", () => {
   expect([shortened("balsa", 5), shortened("balsam", 5)]).toEqual(["balsa", "bals…"]);
+});
+
+test("control characters and direction marks are escaped, and other text is not", () => {
+  expect(visible("a\n\u001b\u202e\u200bb")).toBe("a\\n\\u001b\\u202e\\u200bb");
+  expect(visible("größe/日本 👩‍💻")).toBe("größe/日本 👩‍💻");
+});
+
+test("a long list of names is cut and counted", () => {
+  expect(firstOf(["a", "b"])).toBe("a, b");
+  expect(firstOf(["a", "b", "c", "d"], 5_000)).toBe("a, b, c and 4,997 more");
+  expect(firstOf([], 2)).toBe("2 not shown");
 });

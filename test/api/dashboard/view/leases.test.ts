@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { locksIn } from "../../../../src/api/dashboard/page/view/leases";
+import { locksAmong, locksIn } from "../../../../src/api/dashboard/page/view/leases";
 
 test("locks are found by the keys of their leases, each once, and other keys are none", () => {
   const lease = (id: string, ...keys: readonly { key: string; key_encoding?: "base64" }[]) => ({
@@ -16,4 +16,9 @@ test("locks are found by the keys of their leases, each once, and other keys are
     ),
   ]);
   expect(found).toEqual(["a/b", "job"]);
+});
+
+test("a listed key is a lock only if its name ends with its own lease", () => {
+  const keys = [{ key: "job/4b6", lease: "1206" }, { key: "data/4b6" }, { key: "a/1", lease: "2" }];
+  expect(locksAmong(keys)).toEqual(["job"]);
 });

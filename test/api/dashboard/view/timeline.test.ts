@@ -75,3 +75,68 @@ test("ticks are round ages, few enough to be read", () => {
   expect(ages(120)).toEqual([90_000, 60_000, 30_000, 0]);
   expect(ages(600).length).toBeLessThanOrEqual(6);
 });
+
+const linkLost = (wallMs: number) =>
+  moved(2, wallMs, { machine: "link/1", from: "open", to: "backoff" });
+const successor = moved(2, 160, { to: "leader.serving", term: 2 });
+
+test("a node that was killed before the page opened is lost from when a peer lost its link", () => {
+  for (const state of ["leader.serving", "follower.leased"]) {
+    const turns = [to(50, state, 1), started(180), to(181, "follower.awaiting", 1)];
+    const others = [linkLost(40), linkLost(150), successor];
+    expect(brief(roleSpans(turns, [], shown, { others }))).toEqual([
+      `${state.split(".")[0]} 100-150`,
+      "lost 150-180",
+      "follower 181-200",
+    ]);
+  }
+});
+
+test("a link that broke while the node still ran does not mark its death", () => {
+  const alive = moved(1, 130, { machine: "link/2", from: "backoff", to: "open" });
+  const turns = [to(50, "leader.serving", 1), alive, started(180)];
+  const others = [linkLost(120), linkLost(150)];
+  expect(brief(roleSpans(turns, [], shown, { others }))).toEqual([
+    "leader 100-150",
+    "lost 150-180",
+  ]);
+});
+
+test("without a witness, the role is unknown between the last transition and the restart", () => {
+  const turns = [
+    to(110, "leader.serving", 1),
+    moved(1, 120, { machine: "compaction" }),
+    started(180),
+  ];
+  expect(brief(roleSpans(turns, [], shown))).toEqual(["leader 110-120", "unknown 120-180"]);
+});
+
+test("a leader that has not heard of its successor is not drawn as leading beside it", () => {
+  const turns = [to(50, "leader.serving", 1), to(180, "follower.leased", 2)];
+  const followed = moved(3, 160, { to: "follower.leased", term: 2 });
+  for (const witness of [successor, followed]) {
+    expect(brief(roleSpans(turns, [], shown, { others: [witness] }))).toEqual([
+      "leader 100-160",
+      "deposed 160-180",
+      "follower 180-200",
+    ]);
+  }
+});
+
+test("a role is drawn although the transition that began it is no longer kept", () => {
+  const retry = moved(1, 120, { machine: "link/2", from: "backoff", to: "backoff" });
+  expect(brief(roleSpans([retry], [], shown, { state: "leader.serving" }))).toEqual([
+    "leader 120-200",
+  ]);
+  expect(brief(roleSpans([retry, to(150, "candidate", 2)], [], shown))).toEqual([
+    "follower 120-150",
+    "candidate 150-200",
+  ]);
+});
+
+test("the end of a quarantine does not interrupt a role", () => {
+  const recovered = moved(1, 150, { machine: "recovery", from: "quarantined", to: "recovered" });
+  expect(brief(roleSpans([to(50, "follower.leased", 1), recovered], [], shown))).toEqual([
+    "follower 100-200",
+  ]);
+});

@@ -4,6 +4,7 @@ import {
   bytesOfBase64,
   editable,
   faultInJson,
+  previewOf,
 } from "../../../../src/api/dashboard/page/view/values";
 import { readAnswer } from "../../../../src/json-parts";
 
@@ -40,4 +41,20 @@ test("bytes are counted without being decoded", () => {
 test("a fault in JSON is told, a text without one has none", () => {
   expect(faultInJson('{"a":1}')).toBeNull();
   expect(faultInJson("{a}")).toBeString();
+});
+
+test("text that a text area would change or hide is edited as a JSON string", () => {
+  for (const value of ["a\r\nb", "\u0000", "\u001b[31m", "a\u202eb", "\u0085"]) {
+    const shown = editable({ value });
+    expect(shown?.form).toBe("json");
+    expect(shown?.text).toMatch(/^[ -~]+$/);
+    expect(shown && JSON.parse(bodyOf(shown))).toBe(value);
+  }
+  expect(editable({ value: "a\n\tb" })?.form).toBe("text");
+});
+
+test("a preview is escaped, and marks a value that it cuts", () => {
+  expect(previewOf({ value: "a\u202e\n" }, 20)).toBe('"a\\u202e\\n"');
+  expect(previewOf({ value: "x".repeat(1_000_000) }, 6)).toBe('"xxxx…');
+  expect(previewOf({ value: "xxxx" }, 6)).toBe('"xxxx"');
 });

@@ -3,15 +3,16 @@
  * gateway, reports of all. The page reconnects to a lost node only once another node reaches it.
  */
 import { batch, computed, effect, signal } from "@preact/signals";
-import type { Status, Why } from "../answers";
+import type { OwnAccess, Status, Why } from "../answers";
 import { betterHost, chooseGateway } from "../view/gateway";
 import { type NodeView, nodeView } from "../view/node-view";
+import { ALL_RIGHTS, type Rights, rightsOf } from "../view/rights";
 import { mergeTransitions } from "../view/transitions";
 import { nowMs } from "./clock";
 import type { SharedStreams } from "./live-streams";
 import { NodeFeed } from "./node-feed";
 import { type Answer, ask, newIdempotencyKey, type RequestOptions } from "./requests";
-import { keepToken } from "./session";
+import { keepToken, token } from "./session";
 
 /**
  * Two missed frames: the node is dead, frozen or unreachable from here. Together with a tick of the
@@ -46,6 +47,10 @@ export class ClusterFeed {
   readonly isSignedOut = signal(false);
   /** No node has answered the last poll. */
   readonly isUnanswered = signal(false);
+  /** The rights of the visitor; null until a node has reported them. */
+  readonly rights = signal<Rights | null>(null);
+  /** False for an account that the nodes refuse their diagnosis, load and transitions. */
+  readonly mayInspect = signal(true);
 
   readonly nodes = computed<readonly NodeView[]>(() =>
     (this.status.value?.nodes ?? []).map((told) => {
@@ -57,6 +62,18 @@ export class ClusterFeed {
         wasHeard: live !== null,
       });
     }),
+  );
+  /** The store's totals, from the connected node that has applied the most; null without one. */
+  readonly store = computed(() => {
+    const fresh = this.feeds.value.filter((feed) => this.isFresh(feed));
+    const stores = fresh.flatMap(({ live }) => live.value?.store ?? []);
+    return stores.toSorted((one, other) => other.revision - one.revision)[0] ?? null;
+  });
+  /** Changes whenever a key may have changed. The commit index serves where no stream is open. */
+  readonly storeVersion = computed(
+    () =>
+      this.store.value?.revision ??
+      -Math.max(0, ...this.nodes.value.map(({ log }) => log?.commitIndex ?? 0)),
   );
   readonly transitions = computed(() =>
     mergeTransitions(this.feeds.value.map((feed) => feed.transitions.value)),
@@ -108,6 +125,14 @@ export class ClusterFeed {
   signIn(text: string): void {
     keepToken(text);
     this.stop();
+    // The next account must not see what this one has read.
+    batch(() => {
+      this.feeds.value = this.feeds
+        .peek()
+        .map(({ id, origin }) => new NodeFeed(id, origin, this.streams));
+      this.why.value = null;
+      this.rights.value = null;
+    });
     this.start();
   }
 
@@ -143,11 +168,13 @@ export class ClusterFeed {
   private async askRound(): Promise<void> {
     const timeoutMs = POLL_TIMEOUT_MS;
     const origin = this.gateway.peek();
-    const [status, why] = await Promise.all([
+    const asker = token.peek();
+    const [status, why, access] = await Promise.all([
       ask<Status>(origin, "/cluster/status", { timeoutMs }),
       ask<Why>(origin, "/v1/why", { timeoutMs }),
+      ask<OwnAccess>(origin, "/v1/auth", { timeoutMs }),
     ]);
-    if (!this.isRunning) return;
+    if (!this.isRunning || token.peek() !== asker) return;
     this.isSignedOut.value = status.kind === "problem" && status.problem.code === "unauthenticated";
     // Until the visitor signs in.
     if (this.isSignedOut.peek()) return this.stop();
@@ -156,7 +183,8 @@ export class ClusterFeed {
       batch(() => {
         if (origin === "") this.homeId.value = status.node ?? this.homeId.peek();
         this.status.value = status.body;
-        if (why.kind === "ok") this.why.value = why.body;
+        this.updateDiagnosis(why);
+        this.updateRights(access);
         this.isUnanswered.value = false;
         this.updateFeeds(status.body);
       });
@@ -164,6 +192,20 @@ export class ClusterFeed {
     // A page that was hidden for a moment has two polls under way.
     clearTimeout(this.poll);
     this.poll = setTimeout(() => void this.askRound(), POLL_MS);
+  }
+
+  private updateDiagnosis(why: Answer<Why>): void {
+    if (why.kind === "unanswered") return;
+    this.mayInspect.value = why.kind === "ok" || why.problem.code !== "forbidden";
+    this.why.value = why.kind === "ok" ? why.body : null;
+  }
+
+  private updateRights(access: Answer<OwnAccess>): void {
+    // A release without accounts does not have the route.
+    const isOld = access.kind === "problem" && access.problem.status === 404;
+    if (access.kind !== "ok" && !isOld) return;
+    const rights = access.kind === "ok" ? rightsOf(access.body) : ALL_RIGHTS;
+    if (JSON.stringify(rights) !== JSON.stringify(this.rights.peek())) this.rights.value = rights;
   }
 
   /** Connects to new members, and drops the feeds of removed ones. */
@@ -194,6 +236,7 @@ export class ClusterFeed {
   }
 
   private reconnect(feed: NodeFeed): void {
+    if (!this.mayInspect.peek()) return;
     const waitMs = feed.live.peek() === null ? RETRY_UNHEARD_MS : RETRY_MS;
     const lastMs = Math.max(feed.triedAtMs, feed.lostAtMs);
     if (performance.now() - lastMs >= waitMs) void feed.connect();

@@ -10,7 +10,7 @@ import type { EditableValue } from "../view/values";
 import { startClock, wallMs } from "./clock";
 import { ClusterFeed } from "./cluster-feed";
 import { sharedStreams } from "./live-streams";
-import { authorization } from "./session";
+import { authorization, token } from "./session";
 
 /** What is typed for one key; kept while other keys and views are open. */
 export interface KeptDraft {
@@ -56,6 +56,8 @@ export class PageModel {
       const leader = this.leader.value;
       if (leader !== null) this.lastLeader.value = leader.id;
     });
+    // Drafts contain values that the next account may not be allowed to read.
+    token.subscribe(() => this.drafts.clear());
     effect(() => this.sampleLoad(wallMs.value));
   }
 

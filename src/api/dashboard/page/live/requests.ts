@@ -10,8 +10,14 @@ export interface RequestOptions {
   readonly timeoutMs?: number;
 }
 
+/** The result of one or more requests. */
+export type Result<Body> = { readonly kind: "ok"; readonly body: Body } | Failure;
+
 export type Answer<Body> =
   | { readonly kind: "ok"; readonly body: Body; readonly node: number | null }
+  | Failure;
+
+type Failure =
   | { readonly kind: "problem"; readonly problem: Problem }
   /** No answer: the outcome of a write is unknown. */
   | { readonly kind: "unanswered" };

@@ -2,14 +2,19 @@
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import type { KeyChange, WatchedRevision } from "../answers";
-import { count } from "../view/formats";
+import { count, keyTitle, shortened } from "../view/formats";
+import { readablePrefixes, readLimitOf } from "../view/rights";
 import { keyHash } from "../view/route";
 import { previewOf } from "../view/values";
 import { usePage } from "./page-context";
 import { Panel } from "./panel";
+import { SearchField } from "./search-field";
+import { useIsTabShown } from "./use-is-seen";
 
 const CHANGES_SHOWN = 100;
 const PREVIEW_LENGTH = 160;
+/** A busy store has thousands of changes a second; the table is drawn at most this often. */
+const DRAW_MS = 200;
 const RETRY_MS = 1_000;
 /**
  * So often in a row the panel asks for the changes that it has missed. Then it asks for new ones
@@ -22,28 +27,25 @@ type Told = Pick<WatchedRevision, "revision"> & Partial<WatchedRevision>;
 
 export function ChangesPanel() {
   const prefix = useSignal("");
-  const changes = useChanges(prefix.value);
+  const rights = usePage().cluster.rights.value;
+  const prefixes = rights === null ? [] : readablePrefixes(rights, prefix.value);
+  const query = prefixes.map((one) => `prefix=${encodeURIComponent(one)}`).join("&");
+  const { hasGap, isBroken, rows } = useChanges(query);
+  const limit = rights && readLimitOf(rights);
   return (
     <Panel
       id="changes"
       title="Changes"
       note="as they happen, the newest first"
-      tools={
-        <label>
-          <span class="unseen">Prefix</span>
-          <input
-            type="search"
-            placeholder="Keys by prefix"
-            value={prefix.value}
-            onInput={({ currentTarget }) => {
-              prefix.value = currentTarget.value;
-            }}
-          />
-        </label>
-      }
+      tools={<SearchField label="Prefix" placeholder="Keys by prefix" text={prefix} />}
     >
-      {changes.length === 0 ? (
-        <p class="empty">Nothing has changed since this view was opened.</p>
+      {isBroken && <p class="notice read-failure">The watch is interrupted. Reconnecting…</p>}
+      {hasGap && <p class="aside">Changes made during an interruption may be missing.</p>}
+      {limit !== null && <p class="aside">{limit}</p>}
+      {rows.length === 0 ? (
+        query !== "" &&
+        !isBroken &&
+        !hasGap && <p class="empty">Nothing has changed since this view was opened.</p>
       ) : (
         <table>
           <thead>
@@ -56,8 +58,8 @@ export function ChangesPanel() {
             </tr>
           </thead>
           <tbody>
-            {changes.map((change) => (
-              <ChangeRow key={`${change.mod_revision} ${change.key}`} change={change} />
+            {rows.map((row) => (
+              <ChangeRow key={`${row.revision} ${row.key}`} row={row} />
             ))}
           </tbody>
         </table>
@@ -66,61 +68,81 @@ export function ChangesPanel() {
   );
 }
 
-const ChangeRow = ({ change }: { change: KeyChange }) => (
+/** A change without its value, which may be large. */
+interface Row {
+  readonly revision: number;
+  readonly key: string;
+  readonly title: string;
+  readonly isBinaryKey: boolean;
+  readonly preview: string;
+}
+
+const rowOf = (change: KeyChange): Row => ({
+  revision: change.mod_revision,
+  key: change.key,
+  title: shortened(keyTitle(change), PREVIEW_LENGTH),
+  isBinaryKey: change.key_encoding !== undefined,
+  preview: change.type === "delete" ? "deleted" : previewOf(change, PREVIEW_LENGTH),
+});
+
+const ChangeRow = ({ row: { isBinaryKey, key, preview, revision, title } }: { row: Row }) => (
   <tr>
-    <td class="number">{count(change.mod_revision)}</td>
-    <td class="mono">
-      {change.key_encoding === undefined ? (
-        <a href={keyHash(change.key)}>{change.key}</a>
-      ) : (
-        `base64:${change.key}`
-      )}
-    </td>
-    <td class="mono entry-value">
-      {change.type === "delete" ? "deleted" : previewOf(change, PREVIEW_LENGTH)}
-    </td>
+    <td class="number">{count(revision)}</td>
+    <td class="mono">{isBinaryKey ? title : <a href={keyHash(key)}>{title}</a>}</td>
+    <td class="mono entry-value">{preview}</td>
   </tr>
 );
 
-/** The latest changes of keys with `prefix`; the stream goes on at another node if one dies. */
-function useChanges(prefix: string): readonly KeyChange[] {
+interface Changes {
+  readonly rows: readonly Row[];
+  /** The stream has ended, and no new one has delivered anything yet. */
+  readonly isBroken: boolean;
+  /** A stream could not resume where the previous one had ended. */
+  readonly hasGap: boolean;
+}
+
+const NO_CHANGES: Changes = { rows: [], isBroken: false, hasGap: false };
+
+/** The latest changes of the prefixes in `query`. If a node dies, the watch resumes on another. */
+function useChanges(query: string): Changes {
   const { cluster } = usePage();
-  const changes = useSignal<readonly KeyChange[]>([]);
+  const drawn = useSignal(NO_CHANGES);
   const attempt = useSignal(0);
-  const isShown = useSignal(!document.hidden);
-  const { current: heard } = useRef({ prefix, revision: 0, failures: 0 });
+  const isShown = useIsTabShown();
+  const { current: heard } = useRef({ query, revision: 0, failures: 0, changes: NO_CHANGES });
   const origin = cluster.gateway.value;
   useEffect(() => {
-    const look = () => {
-      isShown.value = !document.hidden;
-    };
-    document.addEventListener("visibilitychange", look);
-    return () => document.removeEventListener("visibilitychange", look);
+    const timer = setInterval(() => (drawn.value = heard.changes), DRAW_MS);
+    return () => clearInterval(timer);
   }, []);
   useEffect(() => {
-    if (!isShown.value) return;
-    if (heard.prefix !== prefix) {
-      Object.assign(heard, { prefix, revision: 0, failures: 0 });
-      changes.value = [];
+    if (heard.query !== query) {
+      Object.assign(heard, { query, revision: 0, failures: 0, changes: NO_CHANGES });
     }
+    if (!isShown || query === "") return;
     const from = heard.revision > 0 ? `&from=${heard.revision + 1}` : "";
-    const url = `${origin || location.origin}/v1/watch?prefix=${encodeURIComponent(prefix)}${from}`;
+    const url = `${origin || location.origin}/v1/watch?${query}${from}`;
     let retry: ReturnType<typeof setTimeout> | undefined;
     const stop = cluster.streams.listen<Told>(url, (told) => {
       if (told === null) {
         if (++heard.failures > RESUME_TRIES_MAX) heard.revision = 0;
+        heard.changes = { ...heard.changes, isBroken: true };
         retry = setTimeout(() => (attempt.value += 1), RETRY_MS);
         return;
       }
+      const { hasGap, isBroken, rows } = heard.changes;
+      const added = (told.events ?? []).slice(-CHANGES_SHOWN).map(rowOf).reverse();
+      heard.changes = {
+        rows: [...added, ...rows].slice(0, CHANGES_SHOWN),
+        isBroken: false,
+        hasGap: hasGap || (isBroken && heard.revision === 0),
+      };
       Object.assign(heard, { revision: told.revision, failures: 0 });
-      const { events } = told;
-      if (events === undefined) return;
-      changes.value = [...events.toReversed(), ...changes.peek()].slice(0, CHANGES_SHOWN);
     });
     return () => {
       clearTimeout(retry);
       stop();
     };
-  }, [origin, prefix, attempt.value, isShown.value]);
-  return changes.value;
+  }, [origin, query, attempt.value, isShown]);
+  return drawn.value;
 }

@@ -30,16 +30,20 @@ export function ChartPanel() {
   const name = machine?.machine ?? chosen.value;
   const drawn = useChart(machine?.chart ?? name.split("/", 1)[0] ?? name);
   const last = feed?.transitions.value.findLast((one) => one.machine === name) ?? null;
+  const state = machines.length > 0 ? stands(machine) : "unknown";
   return (
     <Panel
       id="chart"
       title="Statecharts"
-      note={`${name} on node ${node?.id ?? "?"}: ${stands(machine)}`}
+      note={`${name} on node ${node?.id ?? "?"}: ${state}`}
       tools={<NodeChoice />}
     >
       {machines.length > 0 && <MachineList machines={machines} />}
       {node?.presence === "lost" && (
-        <p class="aside">Node {node.id} does not answer. These are its last known states.</p>
+        <p class="aside">
+          Node {node.id} does not answer.
+          {machines.length > 0 && " These are its last known states."}
+        </p>
       )}
       {drawn === null ? (
         <p class="empty chart-empty">Drawing the chart…</p>

@@ -6,6 +6,7 @@ import { type Answer, ask } from "../live/requests";
 import { bytes, count, rate } from "../view/formats";
 import { type Bow, bowBetween, type Flow, type FlowKind, type Place, ringOf } from "../view/links";
 import { type NodeView, roleTitle } from "../view/node-view";
+import { mayOperate } from "../view/rights";
 import { Confirmation } from "./confirmation";
 import { Outcome } from "./outcome";
 import { usePage } from "./page-context";
@@ -19,6 +20,7 @@ export function ClusterPanel() {
     ? "no node answers"
     : quorum && `${quorum.reachable} of ${quorum.voters} voters reachable, ${quorum.needed} needed`;
   const node = shownNode.value;
+  const rights = cluster.rights.value;
   return (
     <Panel id="cluster" title="Cluster" note={note}>
       <ClusterFigure />
@@ -27,7 +29,13 @@ export function ClusterPanel() {
           <p class="node-standing">
             <b>Node {node.id}</b> {standing(node)}
           </p>
-          <NodeActions node={node} />
+          {rights === null || mayOperate(rights) ? (
+            <NodeActions node={node} />
+          ) : (
+            <p class="aside">
+              This account is not allowed to take snapshots or transfer leadership.
+            </p>
+          )}
         </>
       )}
     </Panel>
@@ -90,6 +98,8 @@ function ClusterFigure() {
 /** The links in both directions between each two nodes, as the sender reports them. */
 function useLinks(places: readonly Place[]): readonly Link[] {
   const { cluster } = usePage();
+  const isUp = (id: number) =>
+    cluster.nodes.value.some((node) => node.id === id && node.presence !== "lost");
   return places.flatMap((from) => {
     const feed = cluster.feedOf(from.id);
     const isFresh = feed !== null && cluster.isFresh(feed);
@@ -98,7 +108,7 @@ function useLinks(places: readonly Place[]): readonly Link[] {
       .filter(({ id }) => id !== from.id)
       .map((to) => {
         const peer = peers?.find(({ id }) => id === to.id);
-        const isOpen = peer === undefined ? isFresh || feed === null : peer.link === "open";
+        const isOpen = peer === undefined ? isUp(from.id) && isUp(to.id) : peer.link === "open";
         const fault = isOpen && peer?.healthy !== false ? null : (peer?.reason ?? "no answer");
         const flow = feed?.flows.value.find((one) => one.to === to.id) ?? null;
         return { from, to, flow, fault };

@@ -2,7 +2,7 @@
 import { type Signal, useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import type { KeyValue, Problem } from "../answers";
-import { count } from "../view/formats";
+import { count, shortened, visible } from "../view/formats";
 import { keyHash } from "../view/route";
 import { editable, faultInJson, previewOf } from "../view/values";
 import { Choice } from "./choice";
@@ -10,8 +10,10 @@ import { Confirmation } from "./confirmation";
 import { KeyHistory } from "./key-history";
 import { Outcome } from "./outcome";
 import { usePage } from "./page-context";
+import { ReadStatus } from "./read-status";
 import { type KeyDraft, useKeyDraft } from "./use-key-draft";
 
+const TITLE_LENGTH = 200;
 const FORMS = [
   { value: "text", title: "Text" },
   { value: "json", title: "JSON" },
@@ -20,15 +22,13 @@ const FORMS = [
 interface KeyEditorParts {
   /** Null for a new one. */
   readonly edited: string | null;
-  /** The store's own: a later one may have changed the key. */
-  readonly revision: number;
   /** Goes on with another key; with a new one if it is empty. */
   readonly onOpen: (key: string) => void;
   readonly outcome: Signal<string | Problem | null>;
 }
 
-export function KeyEditor({ edited, onOpen, outcome, revision }: KeyEditorParts) {
-  const draft = useKeyDraft(edited, revision, outcome);
+export function KeyEditor({ edited, onOpen, outcome }: KeyEditorParts) {
+  const draft = useKeyDraft(edited, outcome);
   const isDeleting = useSignal(false);
   const { held, name } = draft;
   const save = async () => {
@@ -64,8 +64,7 @@ export function KeyEditor({ edited, onOpen, outcome, revision }: KeyEditorParts)
           isDeleting.value = true;
         }}
       />
-      {draft.isOverrun && <Overrun draft={draft} />}
-      {held && <KeyFacts held={held} />}
+      <KeyState draft={draft} isNew={edited === null} />
       <Outcome of={outcome} />
       {edited !== null && (
         <KeyHistory
@@ -78,7 +77,7 @@ export function KeyEditor({ edited, onOpen, outcome, revision }: KeyEditorParts)
       )}
       {isDeleting.value && (
         <Confirmation
-          title={`Delete ${name.value}?`}
+          title={`Delete ${shortened(visible(name.value), TITLE_LENGTH)}?`}
           says="This deletes the key and its value from all nodes."
           deed="Delete"
           isGrave
@@ -105,7 +104,7 @@ function NameField({ isNew, name }: { name: Signal<string>; isNew: boolean }) {
         ref={input}
         type="text"
         class="mono"
-        value={name.value}
+        value={isNew ? name.value : visible(name.value)}
         readOnly={!isNew}
         placeholder="config/prod/mail"
         autocomplete="off"
@@ -150,7 +149,8 @@ interface KeyButtonsParts {
   readonly onDelete: () => void;
 }
 
-function KeyButtons({ draft: { held, isReady, value }, isNew, onDelete }: KeyButtonsParts) {
+function KeyButtons({ draft, isNew, onDelete }: KeyButtonsParts) {
+  const { held, isAllowed, isReady, value } = draft;
   const fault = faultOf(value.value);
   return (
     <div class="key-buttons">
@@ -163,7 +163,7 @@ function KeyButtons({ draft: { held, isReady, value }, isNew, onDelete }: KeyBut
         }}
       />
       {!isNew && (
-        <button type="button" onClick={onDelete}>
+        <button type="button" disabled={!isAllowed || held === null} onClick={onDelete}>
           Delete
         </button>
       )}
@@ -175,11 +175,30 @@ function KeyButtons({ draft: { held, isReady, value }, isNew, onDelete }: KeyBut
   );
 }
 
-const Overrun = ({ draft: { held, keep, take } }: { draft: KeyDraft }) => (
+/** Everything about the key besides its value. */
+function KeyState({ draft, isNew }: { draft: KeyDraft; isNew: boolean }) {
+  const { failure, held, isAllowed, isOverrun, name } = draft;
+  return (
+    <>
+      {!isNew && <ReadStatus subject="this key" reading={{ body: held, failure }} />}
+      {!isAllowed && failure === null && name.value !== "" && (
+        <p class="aside">This account is not allowed to change this key.</p>
+      )}
+      {isOverrun && <Overrun draft={draft} />}
+      {held === null && !isOverrun && <p class="aside">This key does not exist.</p>}
+      {held && <KeyFacts held={held} />}
+    </>
+  );
+}
+
+const Overrun = ({ draft: { held, keep, lease, take } }: { draft: KeyDraft }) => (
   <p class="notice">
     {held
       ? `This key has been changed since you opened it (revision ${count(held.mod_revision)}).`
       : "This key has been deleted since you opened it."}
+    {lease !== undefined &&
+      held?.lease === undefined &&
+      ` It no longer has lease ${lease}: if you set it again, it never expires.`}
     <button type="button" class="quiet" onClick={take}>
       Show theirs
     </button>
@@ -193,5 +212,6 @@ const KeyFacts = ({ held }: { held: KeyValue }) => (
   <p class="aside">
     Set {held.version === 1 ? "once" : `${count(held.version)} times`}, last at revision{" "}
     {count(held.mod_revision)}; created at revision {count(held.create_revision)}.
+    {held.lease !== undefined && ` Expires with lease ${held.lease}, also after an edit.`}
   </p>
 );

@@ -1,10 +1,11 @@
 /** What a key held before: its changes, newest first. */
 import { useSignal } from "@preact/signals";
-import { useEffect } from "preact/hooks";
-import type { HistoryPage, KeyChange, KeyValue } from "../answers";
+import type { KeyChange, KeyValue } from "../answers";
+import { listChanges } from "../live/listings";
 import { count } from "../view/formats";
 import { previewOf } from "../view/values";
 import { usePage } from "./page-context";
+import { useRead } from "./use-read";
 
 const CHANGES_A_PAGE = 20;
 const PREVIEW_LENGTH = 160;
@@ -19,28 +20,22 @@ interface KeyHistoryParts {
 
 export function KeyHistory({ held, of: key, onTake }: KeyHistoryParts) {
   const { cluster } = usePage();
-  const page = useSignal<HistoryPage | null>(null);
   const pages = useSignal(1);
   // Read again only when the key has changed, because a page may have megabytes of values.
-  const changedAt = held === undefined ? null : (held?.mod_revision ?? 0);
-  useEffect(() => {
-    if (changedAt === null) return;
-    const limit = CHANGES_A_PAGE * pages.value;
-    const path = `/v1/history?key=${encodeURIComponent(key)}&limit=${limit}`;
-    void cluster.ask<HistoryPage>(path).then((answer) => {
-      if (answer.kind === "ok") page.value = answer.body;
-    });
-  }, [changedAt, pages.value]);
-  if (page.value === null || page.value.items.length === 0) return null;
+  const query = held === undefined ? null : `${pages.value} ${held?.mod_revision}`;
+  const { body: listed } = useRead(query, 0, () =>
+    listChanges(cluster, key, CHANGES_A_PAGE * pages.value),
+  );
+  if (listed === undefined || listed.items.length === 0) return null;
   return (
     <section class="key-history" aria-labelledby="key-history-title">
       <h3 id="key-history-title">History</h3>
       <ol>
-        {page.value.items.map((change) => (
+        {listed.items.map((change) => (
           <ChangeLine key={change.mod_revision} change={change} onTake={onTake} />
         ))}
       </ol>
-      {page.value.next_before !== null && (
+      {listed.isCut && (
         <button type="button" class="quiet" onClick={() => (pages.value += 1)}>
           Show more
         </button>

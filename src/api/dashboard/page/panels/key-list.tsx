@@ -1,7 +1,7 @@
 /** The keys as a tree of folders, or those that a search finds; each with its value. */
 import { useSignal } from "@preact/signals";
 import { useMemo, useRef } from "preact/hooks";
-import { count } from "../view/formats";
+import { count, visible } from "../view/formats";
 import {
   type FolderRow,
   foldersOf,
@@ -12,8 +12,10 @@ import {
 } from "../view/key-tree";
 import { keyHash } from "../view/route";
 import { previewOf } from "../view/values";
+import { usePage } from "./page-context";
 import { useIsSeen } from "./use-is-seen";
-import { useKey } from "./use-key-draft";
+import { readKey } from "./use-key-draft";
+import { useRead } from "./use-read";
 
 const ROWS_A_PAGE = 200;
 /** All folders of a store with at most so many keys are open at first. */
@@ -50,7 +52,7 @@ export function KeyList({ edited, isCut, names, onOpen, search }: KeyListParts) 
     toggled.value = toggled.value.symmetricDifference(new Set([folder]));
   };
   if (rows.length === 0) {
-    return <p class="empty">{search === "" ? "There are no keys yet." : "No key matches."}</p>;
+    return search === "" ? null : <p class="empty">No key matches.</p>;
   }
   return (
     <>
@@ -89,8 +91,8 @@ const indentOf = (depth: number) => ({ "--depth": Math.min(depth, DEPTH_SHOWN_MA
 /** Shows the last part of a key; a screen reader reads the whole key. */
 const Title = ({ row: { parent, title } }: { row: FolderRow | KeyRow }) => (
   <span class="key-title mono">
-    <span class="unseen">{parent}</span>
-    {title}
+    <span class="unseen">{visible(parent)}</span>
+    {visible(title)}
   </span>
 );
 
@@ -105,7 +107,7 @@ const FolderLine = ({ hasMore, onToggle, row }: FolderLineParts) => (
     <button
       type="button"
       class="key-line key-folder"
-      title={row.parent + row.title}
+      title={visible(row.parent + row.title)}
       aria-expanded={row.isOpen}
       onClick={() => onToggle(row.parent + row.title)}
     >
@@ -127,19 +129,34 @@ function KeyLine({ isEdited, onOpen, row }: KeyLineParts) {
   const place = useRef<HTMLLIElement>(null);
   const isSeen = useIsSeen(place);
   const { key, mod_revision: revision } = row.item;
-  const held = useKey(isSeen ? key : null, revision);
+  const preview = usePreview(isSeen ? key : null, revision);
   return (
     <li ref={place} style={indentOf(row.depth)}>
       <a
         class="key-line"
         href={keyHash(key)}
-        title={key}
+        title={visible(key)}
         aria-current={isEdited ? "true" : undefined}
         onClick={onOpen}
       >
         <Title row={row} />
-        <span class="key-preview mono">{held && previewOf(held, PREVIEW_LENGTH)}</span>
+        <span class="key-preview mono">{preview}</span>
       </a>
     </li>
   );
+}
+
+/**
+ * The start of a key's value as of `revision` or later. The read is stale because that needs no
+ * majority: a screen of rows that wait for a leader would use up the browser's connections.
+ */
+function usePreview(key: string | null, revision: number): string | undefined {
+  const { cluster } = usePage();
+  return useRead<string>(key, revision, async () => {
+    const answer = await readKey(cluster, key ?? "", "stale");
+    if (answer.kind !== "ok") return answer;
+    const { held, revision: readAt } = answer.body;
+    if (readAt < revision) return { kind: "unanswered" };
+    return { kind: "ok", body: held === null ? "" : previewOf(held, PREVIEW_LENGTH) };
+  }).body;
 }

@@ -1,27 +1,21 @@
 /** The keys of the store: found, read, set and deleted. */
 import { useSignal } from "@preact/signals";
-import { useMemo } from "preact/hooks";
+import { useMemo, useRef } from "preact/hooks";
 import type { Problem } from "../answers";
+import { LISTED_MAX } from "../live/listings";
 import { count } from "../view/formats";
+import { readLimitOf } from "../view/rights";
 import { keyHash } from "../view/route";
 import { KeyEditor } from "./key-editor";
 import { KeyList } from "./key-list";
 import { usePage } from "./page-context";
 import { Panel } from "./panel";
-import { KEYS_MAX, useKeyNames } from "./use-key-names";
+import { ReadStatus } from "./read-status";
+import { SearchField } from "./search-field";
+import { useKeyNames } from "./use-key-names";
 
 export function KeysPanel() {
   const { cluster, route } = usePage();
-  const search = useSignal("");
-  const lives = cluster.feeds.value.flatMap(({ live }) => live.value ?? []);
-  const revision = Math.max(0, ...lives.map(({ store }) => store.revision));
-  const keys = Math.max(0, ...lives.map(({ store }) => store.keys));
-  const isWhole = keys <= KEYS_MAX;
-  const listed = useKeyNames(isWhole ? "" : search.value, revision);
-  const names = useMemo(
-    () => listed?.filter(({ key_encoding }) => key_encoding === undefined),
-    [listed],
-  );
   /** Outlives the editor of a new key, which becomes that of the key. */
   const outcome = useSignal<string | Problem | null>(null);
   const { key } = route.value;
@@ -32,43 +26,16 @@ export function KeysPanel() {
     dismiss();
     location.hash = keyHash(wanted);
   };
+  const store = cluster.store.value;
+  const total = store?.keys === 1 ? "1 key" : `${count(store?.keys ?? null)} keys`;
+  const note = store && `${total} in the store, revision ${count(store.revision)}`;
   return (
-    <Panel id="keys" title="Keys" note={`${count(keys)} keys, revision ${count(revision)}`}>
+    <Panel id="keys" title="Keys" note={note}>
       <div class="keys" data-editing={String(key !== null)}>
-        <div class="key-side">
-          <div class="key-find">
-            <label>
-              <span class="unseen">Search</span>
-              <input
-                type="search"
-                placeholder={isWhole ? "Search keys" : "Search keys by prefix"}
-                value={search.value}
-                onInput={({ currentTarget }) => {
-                  search.value = currentTarget.value;
-                }}
-              />
-            </label>
-            <button type="button" onClick={() => open("")}>
-              New key
-            </button>
-          </div>
-          {names === undefined ? (
-            <p class="empty">Reading the keys…</p>
-          ) : (
-            <KeyList
-              isCut={!isWhole}
-              names={names}
-              search={search.value}
-              edited={key}
-              onOpen={dismiss}
-            />
-          )}
-          <LeftOut bytesCount={(listed?.length ?? 0) - (names?.length ?? 0)} isWhole={isWhole} />
-        </div>
+        <KeyBrowser edited={key} onNew={() => open("")} onOpen={dismiss} />
         <KeyEditor
           key={key ? `key ${key}` : "new"}
           edited={key || null}
-          revision={revision}
           onOpen={open}
           outcome={outcome}
         />
@@ -77,17 +44,73 @@ export function KeysPanel() {
   );
 }
 
-/** Says which keys the list lacks: those that are no text, and those of a large store. */
-const LeftOut = ({ bytesCount, isWhole }: { bytesCount: number; isWhole: boolean }) => (
+interface KeyBrowserParts {
+  readonly edited: string | null;
+  readonly onNew: () => void;
+  readonly onOpen: () => void;
+}
+
+/** The list of keys. If it cannot hold all of them, a search lists a prefix instead. */
+function KeyBrowser({ edited, onNew, onOpen }: KeyBrowserParts) {
+  const rights = usePage().cluster.rights.value;
+  const search = useSignal("");
+  const isLarge = useRef(false);
+  const all = useKeyNames(isLarge.current && search.value !== "" ? null : "");
+  isLarge.current = all.body?.isCut ?? false;
+  const isByPrefix = isLarge.current && search.value !== "";
+  const found = useKeyNames(isByPrefix ? search.value : null);
+  const reading = isByPrefix ? found : all;
+  const listed = reading.body;
+  const names = useMemo(
+    () => listed?.items.filter(({ key_encoding }) => key_encoding === undefined),
+    [listed],
+  );
+  const limit = rights && readLimitOf(rights);
+  return (
+    <div class="key-side">
+      <div class="key-find">
+        <SearchField
+          label="Search"
+          placeholder={isLarge.current ? "Search keys by prefix" : "Search keys"}
+          text={search}
+        />
+        <button type="button" onClick={onNew}>
+          New key
+        </button>
+      </div>
+      <ReadStatus subject="the keys" reading={reading} />
+      {names !== undefined && (
+        <KeyList
+          isCut={listed?.isCut ?? false}
+          names={names}
+          search={search.value}
+          edited={edited}
+          onOpen={onOpen}
+        />
+      )}
+      {listed?.items.length === 0 && limit === null && search.value === "" && (
+        <p class="empty">There are no keys yet.</p>
+      )}
+      {limit !== null && <p class="aside">{limit}</p>}
+      <LeftOut
+        bytesCount={(listed?.items.length ?? 0) - (names?.length ?? 0)}
+        isCut={listed?.isCut ?? false}
+      />
+    </div>
+  );
+}
+
+/** Says which keys the list lacks: binary keys, and those of a large store. */
+const LeftOut = ({ bytesCount, isCut }: { bytesCount: number; isCut: boolean }) => (
   <>
     {bytesCount > 0 && (
       <p class="aside">
-        {count(bytesCount)} {bytesCount === 1 ? "key is" : "keys are"} no text, and not shown.
+        {count(bytesCount)} binary {bytesCount === 1 ? "key is" : "keys are"} not shown.
       </p>
     )}
-    {!isWhole && (
+    {isCut && (
       <p class="aside">
-        At most {count(KEYS_MAX)} keys are listed. Search for a prefix to see others.
+        Only the first {count(LISTED_MAX)} keys are listed. Search for a prefix to see others.
       </p>
     )}
   </>

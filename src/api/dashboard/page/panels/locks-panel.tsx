@@ -1,52 +1,119 @@
-/** Leases with the time they have left, and locks with who holds them and who waits. */
+/** Leases with the time they have left, and locks with their holders and waiters. */
 import { useSignal } from "@preact/signals";
-import { useEffect, useRef } from "preact/hooks";
-import type { Lease, LeasePage, LockQueue } from "../answers";
+import { useMemo } from "preact/hooks";
+import type { Lease, LockQueue } from "../answers";
 import { nowMs } from "../live/clock";
-import { count, duration } from "../view/formats";
-import { locksIn } from "../view/leases";
+import type { ClusterFeed } from "../live/cluster-feed";
+import { LISTED_MAX, type Listing, listLeases } from "../live/listings";
+import type { Result } from "../live/requests";
+import { count, duration, firstOf, keyTitle, shortened, visible } from "../view/formats";
+import { locksAmong, locksIn } from "../view/leases";
+import { mayOperate, mayRead, readLimitOf } from "../view/rights";
 import { previewOf } from "../view/values";
 import { usePage } from "./page-context";
 import { Panel } from "./panel";
+import { ReadStatus } from "./read-status";
+import { SearchField } from "./search-field";
+import { useKeyNames } from "./use-key-names";
+import { type Reading, useRead } from "./use-read";
 
 const REFRESH_MS = 1_000;
 const LOCKS_SHOWN = 20;
+const LEASES_SHOWN = 100;
 const PREVIEW_LENGTH = 60;
 
-interface Coordination {
-  readonly leases: readonly Lease[];
-  readonly isCut: boolean;
-  readonly locks: readonly LockQueue[];
-}
-
 export function LocksPanels() {
-  const found = useCoordination();
+  const { cluster } = usePage();
+  const rights = cluster.rights.value;
+  const turn = Math.floor(nowMs.value / REFRESH_MS);
+  const mayList = rights !== null && mayOperate(rights);
+  const leases = useRead(mayList ? "leases" : null, turn, () => listLeases(cluster));
+  // Leases are the cheaper way to find locks, but each names only its first keys.
+  const hasAllKeys = ({ key_count: total, keys }: Lease) => keys.length === total;
+  const areLeasesEnough = mayList && !leases.body?.isCut && leases.body?.items.every(hasAllKeys);
+  const needsKeys = areLeasesEnough === false;
+  const keys = useKeyNames(needsKeys ? "" : null);
+  const source = needsKeys ? keys : leases;
+  const names = useMemo(() => {
+    if (rights === null || source.body === undefined) return undefined;
+    const found = new Set([
+      ...locksIn(mayList ? (leases.body?.items ?? []) : []),
+      ...locksAmong(needsKeys ? (keys.body?.items ?? []) : []),
+    ]);
+    const items = [...found].filter((name) => mayRead(rights, `${name}/`)).toSorted();
+    return { items, isCut: source.body.isCut };
+  }, [leases.body, keys.body, needsKeys, rights]);
+  const failure = (mayList ? leases.failure : null) ?? source.failure;
   return (
     <>
-      <Panel id="locks" title="Locks" note="and elections">
-        {found === null ? (
-          <p class="empty">Reading the locks…</p>
-        ) : found.locks.length === 0 ? (
-          <p class="empty">Nobody holds a lock.</p>
-        ) : (
-          <Locks locks={found.locks} />
-        )}
-      </Panel>
-      <Panel id="leases" title="Leases" note={found?.isCut ? "the first 100" : undefined}>
-        {found === null ? (
-          <p class="empty">Reading the leases…</p>
-        ) : found.leases.length === 0 ? (
-          <p class="empty">There are no leases.</p>
-        ) : (
-          <Leases leases={found.leases} />
-        )}
-      </Panel>
+      <LocksPanel names={{ body: names, failure }} turn={turn} />
+      {rights === null || mayList ? (
+        <LeasesPanel leases={leases} />
+      ) : (
+        <Panel id="leases" title="Leases">
+          <p class="empty">This account is not allowed to list leases.</p>
+        </Panel>
+      )}
     </>
   );
 }
 
+const shownOf = (shown: number, total: number): string | undefined =>
+  total > shown ? `the first ${count(shown)} of ${count(total)}` : undefined;
+
+function LocksPanel({ names, turn }: { names: Reading<Listing<string>>; turn: number }) {
+  const { cluster } = usePage();
+  const search = useSignal("");
+  const { items = [], isCut = false } = names.body ?? {};
+  const matches = items.filter((name) => name.includes(search.value));
+  // A lock that the incomplete list lacks can still be read by its exact name.
+  const wanted = isCut && search.value !== "" && matches.length === 0 ? [search.value] : matches;
+  const shown = wanted.slice(0, LOCKS_SHOWN);
+  const query = names.body === undefined || names.failure !== null ? null : JSON.stringify(shown);
+  const queues = useRead(query, turn, () => readQueues(cluster, shown));
+  const failure = names.failure ?? queues.failure;
+  const rights = cluster.rights.value;
+  const limit = rights && readLimitOf(rights);
+  const isComplete = !isCut && limit === null && search.value === "";
+  return (
+    <Panel
+      id="locks"
+      title="Locks"
+      note={["and elections", shownOf(LOCKS_SHOWN, matches.length) ?? []].flat().join(", ")}
+      tools={<SearchField label="Lock name" placeholder="Search locks" text={search} />}
+    >
+      <ReadStatus subject="the locks" reading={{ body: queues.body, failure }} />
+      {queues.body !== undefined && queues.body.length > 0 && <Locks locks={queues.body} />}
+      {queues.body?.length === 0 && failure === null && (
+        <p class="empty">{isComplete ? "Nobody holds a lock." : "No lock was found."}</p>
+      )}
+      {isCut && (
+        <p class="aside">
+          Only the first {count(LISTED_MAX)} keys and leases were searched. Type the full name of a
+          lock that is missing.
+        </p>
+      )}
+      {limit !== null && <p class="aside">{limit}</p>}
+    </Panel>
+  );
+}
+
+/** The queues of those locks that are held. */
+async function readQueues(
+  cluster: ClusterFeed,
+  names: readonly string[],
+): Promise<Result<readonly LockQueue[]>> {
+  const queues: LockQueue[] = [];
+  for (const name of names) {
+    const queue = await cluster.ask<LockQueue>(`/v1/locks/${encodeURIComponent(name)}`);
+    if (queue.kind !== "ok") return queue;
+    if (queue.body.holder !== null) queues.push(queue.body);
+  }
+  return { kind: "ok", body: queues };
+}
+
 const Locks = ({ locks }: { locks: readonly LockQueue[] }) => (
-  <table>
+  <table class="locks">
     <thead>
       <tr>
         <th scope="col">Name</th>
@@ -60,43 +127,17 @@ const Locks = ({ locks }: { locks: readonly LockQueue[] }) => (
     <tbody>
       {locks.map(({ holder, name, waiting }) => (
         <tr key={name}>
-          <td class="mono">{name}</td>
-          <td class="mono">{holder && nameOf(holder)}</td>
-          <td class="number">{count(holder?.token ?? null)}</td>
-          <td class="mono entry-value">{waiting.map(nameOf).join(", ")}</td>
-        </tr>
-      ))}
-    </tbody>
-  </table>
-);
-
-/** What it says of itself; else its key. */
-const nameOf = (place: NonNullable<LockQueue["holder"]>): string =>
-  place.value === "" ? place.key : previewOf(place, PREVIEW_LENGTH);
-
-const Leases = ({ leases }: { leases: readonly Lease[] }) => (
-  <table>
-    <thead>
-      <tr>
-        <th scope="col">Lease</th>
-        <th scope="col" class="number">
-          Time left
-        </th>
-        <th scope="col" class="number">
-          Of
-        </th>
-        <th scope="col">Keys</th>
-      </tr>
-    </thead>
-    <tbody>
-      {leases.map(({ expires_in_ms: leftMs, key_count: keyCount, keys, lease, ttl_ms: ttlMs }) => (
-        <tr key={lease}>
-          <td>{lease}</td>
-          <td class="number">{duration(leftMs)}</td>
-          <td class="number">{duration(ttlMs)}</td>
-          <td class="mono entry-value">
-            {keys.map(({ key }) => key).join(", ")}
-            {keyCount > keys.length && ` and ${count(keyCount - keys.length)} more`}
+          <td class="mono" title={visible(name)}>
+            {shortened(visible(name), PREVIEW_LENGTH)}
+          </td>
+          <td class="mono" data-label="held by">
+            {holder && nameOf(holder)}
+          </td>
+          <td class="number" data-label="token">
+            {count(holder?.token ?? null)}
+          </td>
+          <td class="mono entry-value" data-label="waiting">
+            {firstOf(waiting.map(nameOf))}
           </td>
         </tr>
       ))}
@@ -104,32 +145,66 @@ const Leases = ({ leases }: { leases: readonly Lease[] }) => (
   </table>
 );
 
-/**
- * Read once a second while the view is open, but never twice at once: without a leader each answer
- * takes seconds, and a browser opens only six connections to a node.
- */
-function useCoordination(): Coordination | null {
-  const { cluster } = usePage();
-  const found = useSignal<Coordination | null>(null);
-  const turn = Math.floor(nowMs.value / REFRESH_MS);
-  const isReading = useRef(false);
-  useEffect(() => {
-    const read = async () => {
-      const answer = await cluster.ask<LeasePage>("/v1/leases");
-      if (answer.kind !== "ok") return;
-      const { items: leases, next_after: next } = answer.body;
-      const names = locksIn(leases).slice(0, LOCKS_SHOWN);
-      const queues = await Promise.all(
-        names.map((name) => cluster.ask<LockQueue>(`/v1/locks/${encodeURIComponent(name)}`)),
-      );
-      const locks = queues.flatMap((queue) => (queue.kind === "ok" ? queue.body : []));
-      found.value = { leases, isCut: next !== null, locks };
-    };
-    if (isReading.current) return;
-    isReading.current = true;
-    void read().finally(() => {
-      isReading.current = false;
-    });
-  }, [turn]);
-  return found.value;
+/** The value of a holder or waiter; its lease if the value is empty. */
+const nameOf = (place: NonNullable<LockQueue["holder"]>): string =>
+  place.value === "" ? `lease ${place.lease}` : previewOf(place, PREVIEW_LENGTH);
+
+function LeasesPanel({ leases }: { leases: Reading<Listing<Lease>> }) {
+  const search = useSignal("");
+  const text = search.value;
+  const matches = (leases.body?.items ?? []).filter(
+    ({ keys, lease }) => lease.includes(text) || keys.some(({ key }) => key.includes(text)),
+  );
+  return (
+    <Panel
+      id="leases"
+      title="Leases"
+      note={shownOf(LEASES_SHOWN, matches.length)}
+      tools={<SearchField label="Lease or key" placeholder="Search leases" text={search} />}
+    >
+      <ReadStatus subject="the leases" reading={leases} />
+      {matches.length > 0 && <Leases leases={matches.slice(0, LEASES_SHOWN)} />}
+      {matches.length === 0 && leases.body !== undefined && leases.failure === null && (
+        <p class="empty">{text === "" ? "There are no leases." : "No lease matches."}</p>
+      )}
+      {leases.body?.isCut && (
+        <p class="aside">Only the first {count(LISTED_MAX)} leases were read.</p>
+      )}
+    </Panel>
+  );
 }
+
+const Leases = ({ leases }: { leases: readonly Lease[] }) => (
+  // biome-ignore lint/a11y/noNoninteractiveTabindex: Justification: it scrolls.
+  <section class="scroll leases-scroll" tabIndex={0} aria-label="List of leases">
+    <table>
+      <thead>
+        <tr>
+          <th scope="col">Lease</th>
+          <th scope="col" class="number">
+            Time left
+          </th>
+          <th scope="col" class="number">
+            TTL
+          </th>
+          <th scope="col">Keys</th>
+        </tr>
+      </thead>
+      <tbody>
+        {leases.map(({ expires_in_ms: leftMs, key_count: total, keys, lease, ttl_ms: ttlMs }) => (
+          <tr key={lease}>
+            <td class="mono">{lease}</td>
+            <td class="number">{duration(leftMs)}</td>
+            <td class="number">{duration(ttlMs)}</td>
+            <td class="mono entry-value">
+              {firstOf(
+                keys.map((key) => shortened(keyTitle(key), PREVIEW_LENGTH)),
+                total,
+              )}
+            </td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  </section>
+);

@@ -4,9 +4,10 @@ import { useEffect, useRef } from "preact/hooks";
 import type { LogItem, LogPage } from "../answers";
 import { nowMs } from "../live/clock";
 import { ask } from "../live/requests";
-import { count } from "../view/formats";
+import { count, shortened, visible } from "../view/formats";
 import { effectNote, entriesBehind, type LogBar, logBar, logScale, type Reach } from "../view/log";
 import type { NodeView } from "../view/node-view";
+import { mayOperate, mayRead } from "../view/rights";
 import { previewOf } from "../view/values";
 import { Choice } from "./choice";
 import { usePage } from "./page-context";
@@ -60,7 +61,7 @@ export function LogPanel() {
           </div>
           <Legend />
         </div>
-        {shown !== null && <LogEntries key={shown.id} id={shown.id} />}
+        {shown !== null && <NodeEntries node={shown} />}
       </div>
     </Panel>
   );
@@ -123,6 +124,18 @@ const Legend = () => (
   </ul>
 );
 
+/** The entries of a node, or the reason why they cannot be shown. */
+function NodeEntries({ node: { id, presence } }: { node: NodeView }) {
+  const rights = usePage().cluster.rights.value;
+  if (rights === null) return null;
+  if (!mayOperate(rights) || !mayRead(rights, "")) {
+    return <p class="empty">This account is not allowed to read log entries.</p>;
+  }
+  if (presence !== "live") return <p class="empty">The page is not connected to node {id}.</p>;
+  return <LogEntries key={id} id={id} />;
+}
+
+const COMMAND_LENGTH = 120;
 const ENTRIES_A_PAGE = 50;
 const VALUE_LENGTH = 60;
 /** How often the entries are read again. */
@@ -201,7 +214,7 @@ function Entry({ item }: { item: LogItem }) {
       <td class="number">{count(index)}</td>
       <td class="number">{term}</td>
       <td class="mono">
-        {command}
+        {shortened(visible(command), COMMAND_LENGTH)}
         {note !== null && <span class="entry-note">{note}</span>}
       </td>
       <td class="mono entry-value">{isOurs ? "" : previewOf(item, VALUE_LENGTH)}</td>

@@ -20,6 +20,7 @@ import { TimelinePanel } from "./timeline-panel";
 export function Page() {
   const { cluster, route } = usePage();
   const { view } = route.value;
+  const mayInspect = cluster.mayInspect.value;
   if (cluster.isSignedOut.value) {
     return (
       <>
@@ -40,12 +41,12 @@ export function Page() {
         <Notices />
         {view === "cluster" && (
           <>
-            <WhyLine />
+            {mayInspect ? <WhyLine /> : <NoInspection />}
             <div class="row cluster-row">
               <ClusterPanel />
-              <LoadPanel />
+              {mayInspect && <LoadPanel />}
             </div>
-            <TimelinePanel />
+            {mayInspect && <TimelinePanel />}
             <LogPanel />
           </>
         )}
@@ -56,7 +57,8 @@ export function Page() {
             <ChangesPanel />
           </>
         )}
-        {view === "statecharts" && (
+        {view === "statecharts" && !mayInspect && <NoInspection />}
+        {view === "statecharts" && mayInspect && (
           <>
             <ChartPanel />
             <TimelinePanel />
@@ -67,6 +69,13 @@ export function Page() {
   );
 }
 
+const NoInspection = () => (
+  <p class="notice">
+    This account is not allowed to see the diagnosis, load, timeline and statecharts, because it may
+    write keys that it may not read.
+  </p>
+);
+
 const CLUSTER_ID_LENGTH = 9;
 
 /** The top of the page: its cluster, the views, and the theme. */
@@ -74,9 +83,11 @@ function Masthead() {
   const { cluster, leader, route } = usePage();
   const status = cluster.status.value;
   const head = leader.value;
+  const isKnown = status !== null && !cluster.isSignedOut.value && !cluster.isUnanswered.value;
   useEffect(() => {
-    document.title = head === null ? "No leader · Balsa" : `Node ${head.id} leads · Balsa`;
-  }, [head?.id]);
+    const state = head === null ? "No leader" : `Node ${head.id} leads`;
+    document.title = isKnown ? `${state} · Balsa` : "Balsa";
+  }, [head?.id, isKnown]);
   return (
     <header class="masthead">
       <div class="masthead-in">
@@ -150,7 +161,10 @@ function Notices() {
   const { homeId, isUnanswered, gatewayId, newMembers } = cluster;
   const home = homeId.value;
   const speaks = gatewayId.value;
-  const isElsewhere = home !== null && speaks !== null && speaks !== home;
+  const isHomeUp = cluster.nodes.value.some(
+    ({ id, presence }) => id === home && presence === "told",
+  );
+  const isElsewhere = home !== null && speaks !== null && speaks !== home && !isHomeUp;
   const joined = newMembers.value.map(({ id }) => id);
   const { condition, says } = headline(cluster.why.value, !isUnanswered.value);
   return (

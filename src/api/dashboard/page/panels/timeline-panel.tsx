@@ -74,7 +74,10 @@ function useLanes(wanted: readonly Transition[], shown: Interval): readonly Lane
     const feed = cluster.feedOf(id);
     return {
       id,
-      spans: roleSpans(feed?.transitions.value ?? [], feed?.silences.value ?? [], shown),
+      spans: roleSpans(feed?.transitions.value ?? [], feed?.silences.value ?? [], shown, {
+        others: cluster.transitions.value.filter(({ node }) => node !== id),
+        state: feed?.live.value?.state ?? null,
+      }),
       transitions: within(
         wanted.filter(({ node }) => node === id),
         shown,
@@ -126,8 +129,8 @@ const LABEL_WIDTH = 66;
 const AXIS_HEIGHT = 22;
 const BAND = { top: 6, height: 18 };
 const MARKS_TOP = 34;
-/** Below this a band has no room for a word. **Units**: CSS pixels. */
-const WORD_WIDTH = 84;
+/** The space that the label of a band needs. **Units**: CSS pixels. */
+const labelWidth = (label: string): number => 16 + 6.5 * label.length;
 
 /** A lane for each node: its role as a band, every transition as a mark. */
 function TimelineFigure({ lanes, onPoint, pointedAt, shown }: TimelineFigureParts) {
@@ -195,7 +198,7 @@ function Band({ left, right, span }: { span: RoleSpan; left: number; right: numb
   return (
     <g class="band" data-role={role}>
       <rect x={left} y={BAND.top} width={width} height={BAND.height} rx={Math.min(4, width / 2)} />
-      {width >= WORD_WIDTH && (
+      {width >= labelWidth(word) && (
         <text x={left + 8} y={BAND.top + 13}>
           {word}
         </text>

@@ -1,4 +1,5 @@
 /** Whether an element is on the screen, so that hidden ones need no requests. */
+import { useSignal } from "@preact/signals";
 import type { RefObject } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
@@ -14,4 +15,17 @@ export function useIsSeen(place: RefObject<Element | null>): boolean {
     return () => observer.disconnect();
   }, [place]);
   return isSeen;
+}
+
+/** Whether the browser shows this tab. */
+export function useIsTabShown(): boolean {
+  const isShown = useSignal(!document.hidden);
+  useEffect(() => {
+    const update = () => {
+      isShown.value = !document.hidden;
+    };
+    document.addEventListener("visibilitychange", update);
+    return () => document.removeEventListener("visibilitychange", update);
+  }, []);
+  return isShown.value;
 }

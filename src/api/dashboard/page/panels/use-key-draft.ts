@@ -1,17 +1,26 @@
 /** A key as it is being edited: what it was read as, what is typed, and how it is sent. */
-import { type Signal, signal, useSignal } from "@preact/signals";
+import { type Signal, signal } from "@preact/signals";
 import { useEffect, useMemo, useRef } from "preact/hooks";
 import type { KeyPage, KeyValue, Problem } from "../answers";
+import type { ClusterFeed } from "../live/cluster-feed";
 import type { KeptDraft } from "../live/page-model";
-import type { Answer } from "../live/requests";
-import { count } from "../view/formats";
+import type { Answer, Result } from "../live/requests";
+import { count, visible } from "../view/formats";
+import { mayChange, mayRead } from "../view/rights";
 import { bodyOf, type EditableValue, editable } from "../view/values";
 import { usePage } from "./page-context";
+import { type Reading, useRead } from "./use-read";
 
 /** A draft, and what can be done with it. */
 export interface KeyDraft extends Omit<KeptDraft, "base"> {
   /** What the key holds now; null for one that is absent, undefined before it is read. */
   readonly held: KeyValue | null | undefined;
+  /** Why the key cannot be read; null if it can. */
+  readonly failure: string | null;
+  /** The lease that the key had when it was read, and that a save keeps. */
+  readonly lease: string | undefined;
+  /** The account has the rights to set and delete the key. */
+  readonly isAllowed: boolean;
   /** Somebody else has deleted it, or set it to something else, since it was read. */
   readonly isOverrun: boolean;
   /** Can be sent. */
@@ -38,23 +47,22 @@ const same = (one: EditableValue, other: EditableValue | null): boolean =>
 const conditionOf = (base: KeyValue | null): Readonly<Record<string, string>> =>
   base === null ? { "If-None-Match": "*" } : { "If-Match": `"${base.mod_revision}"` };
 
-/** `key` is null for a new one; a later `revision` of the store may have changed it. */
+/** A set without a lease would detach the key from its lease, and the key would never expire. */
+const leaseQueryOf = (base: KeyValue | null): string =>
+  base?.lease === undefined ? "" : `?lease=${base.lease}`;
+
+/** `key` is null for a new one. */
 export function useKeyDraft(
   key: string | null,
-  revision: number,
   outcome: Signal<string | Problem | null>,
 ): KeyDraft {
   const { cluster, drafts } = usePage();
-  const { base, name, value } = useMemo(() => keptDraft(drafts, key ?? ""), [key]);
-  const held = useKey(key, revision);
-  const take = () => {
-    base.value = held ?? null;
-    value.value = (held && editable(held)) ?? NOTHING;
-  };
-  useEffect(() => {
-    const isUntouched = base.value === null || same(value.value, editable(base.value));
-    if (held && isUntouched) take();
-  }, [held]);
+  const kept = useMemo(() => keptDraft(drafts, key ?? ""), [key]);
+  const { base, name, value } = kept;
+  const { body: held, failure } = useKey(key);
+  const { isOverrun, savedAt, take } = useFollowing(kept, held);
+  const rights = cluster.rights.value;
+  const isAllowed = rights === null || mayChange(rights, name.value);
   /** Tells a refusal; answers what there is to tell of a success. */
   const told = <Body>(answer: Answer<Body>, tell: (body: Body) => string): string | null => {
     if (answer.kind === "ok") return tell(answer.body);
@@ -65,23 +73,23 @@ export function useKeyDraft(
     name,
     value,
     held,
-    isOverrun:
-      held !== undefined &&
-      base.value !== null &&
-      held?.mod_revision !== base.value.mod_revision &&
-      !(held && same(value.value, editable(held))),
-    isReady: key === null ? name.value !== "" : base.value !== null || held === null,
+    failure,
+    lease: base.value?.lease,
+    isAllowed,
+    isOverrun,
+    isReady: isAllowed && (key === null ? name.value !== "" : base.value !== null || held === null),
     take,
     keep: () => {
       base.value = held ?? null;
     },
     save: async () => {
-      const answer = await cluster.write<{ revision: number }>(pathOf(name.value), {
+      const path = pathOf(name.value) + leaseQueryOf(base.value);
+      const answer = await cluster.write<{ revision: number }>(path, {
         method: "PUT",
         headers: { "Content-Type": "application/json", ...conditionOf(base.value) },
         body: bodyOf(value.value),
       });
-      if (answer.kind === "ok") base.value = null;
+      if (answer.kind === "ok") savedAt(answer.body.revision);
       if (answer.kind === "ok" && key === null) drafts.delete("");
       return told(
         answer,
@@ -91,7 +99,32 @@ export function useKeyDraft(
     remove: async () => {
       const answer = await cluster.write(pathOf(name.value), { method: "DELETE" });
       if (answer.kind === "ok") drafts.delete(name.value);
-      return told(answer, () => `Deleted ${name.value}.`);
+      return told(answer, () => `Deleted ${visible(name.value)}.`);
+    },
+  };
+}
+
+/** Lets a draft follow the stored value for as long as that discards nothing that was typed. */
+function useFollowing({ base, value }: KeptDraft, held: KeyValue | null | undefined) {
+  const stored = useMemo(() => (held ? editable(held) : null), [held]);
+  const savedRevision = useRef(0);
+  const take = () => {
+    base.value = held ?? null;
+    value.value = stored ?? NOTHING;
+  };
+  useEffect(() => {
+    // A read from before the last save may arrive after it.
+    if (!held || held.mod_revision < savedRevision.current) return;
+    const before = base.value && (editable(base.value) ?? NOTHING);
+    if (before === null || same(value.value, before) || same(value.value, stored)) take();
+  }, [held, base.value === null]);
+  const isChanged = base.value !== null && held?.mod_revision !== base.value.mod_revision;
+  return {
+    take,
+    isOverrun: held !== undefined && isChanged && !same(value.value, stored),
+    savedAt: (revision: number) => {
+      savedRevision.current = revision;
+      base.value = null;
     },
   };
 }
@@ -102,28 +135,37 @@ function keptDraft(drafts: Map<string, KeptDraft>, key: string): KeptDraft {
   return kept;
 }
 
-/** What the key holds, as in `KeyDraft`; read again at each new `revision`. */
-export function useKey(key: string | null, revision: number): KeyValue | null | undefined {
+/** What the key holds, null if it is absent; read again whenever the store changes. */
+function useKey(key: string | null): Reading<KeyValue | null> {
   const { cluster } = usePage();
-  const held = useSignal<KeyValue | null | undefined>(undefined);
-  const { current: last } = useRef({ revision: -1 });
-  useEffect(() => {
-    if (key === null) return;
-    // A list of one: a key that has just gone is an empty list, and no failure in the console.
-    const path = `/v1/kv?prefix=${encodeURIComponent(key)}&limit=1`;
-    void cluster.ask<KeyPage>(path).then((answer) => {
-      // Answers may overtake each other.
-      if (answer.kind !== "ok" || answer.body.revision < last.revision) return;
-      last.revision = answer.body.revision;
-      const [found] = answer.body.items;
-      if (found?.key !== key) {
-        held.value = null;
-        return;
-      }
-      // What is being typed is not overwritten by the very same value read again.
-      if (found.mod_revision === held.peek()?.mod_revision) return;
-      held.value = { ...found, value: found.value };
-    });
-  }, [key, revision]);
-  return held.value;
+  const rights = cluster.rights.value;
+  const isRefused = key !== null && rights !== null && !mayRead(rights, key);
+  const query = rights === null || isRefused ? null : key;
+  const last = useRef<KeyValue | null>(null);
+  const reading = useRead<KeyValue | null>(query, cluster.storeVersion.value, async () => {
+    const answer = await readKey(cluster, key ?? "", "linearizable");
+    if (answer.kind !== "ok") return answer;
+    // An unchanged key stays the same object, so that nothing is derived from it again.
+    const { held } = answer.body;
+    if (held?.mod_revision !== last.current?.mod_revision) last.current = held;
+    return { kind: "ok", body: last.current };
+  });
+  return isRefused
+    ? { body: undefined, failure: "this account is not allowed to read it" }
+    : reading;
+}
+
+/** Reads a key as a list of one, so that an absent key causes no error in the console. */
+export async function readKey(
+  cluster: ClusterFeed,
+  key: string,
+  consistency: "linearizable" | "stale",
+): Promise<Result<{ readonly held: KeyValue | null; readonly revision: number }>> {
+  const path = `/v1/kv?prefix=${encodeURIComponent(key)}&limit=1&consistency=${consistency}`;
+  const answer = await cluster.ask<KeyPage>(path);
+  if (answer.kind !== "ok") return answer;
+  const [found] = answer.body.items;
+  const isFound = found?.key === key && found.key_encoding === undefined;
+  const held = isFound ? { ...found, value: found.value } : null;
+  return { kind: "ok", body: { held, revision: answer.body.revision } };
 }

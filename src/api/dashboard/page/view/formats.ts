@@ -55,3 +55,30 @@ export const clockTime = (wallMs: number, timeZone?: string): string =>
 /** At most `length` characters, an ellipsis included. */
 export const shortened = (text: string, length: number): string =>
   text.length <= length ? text : `${text.slice(0, length - 1)}…`;
+
+/** Control characters, line breaks, invisible spaces and marks that change the text direction. */
+const INVISIBLE = /[\p{Cc}\p{Zl}\p{Zp}\u200b\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]/gu;
+const ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
+
+/** Escapes the characters that a browser would hide or obey, as JSON does. */
+export const visible = (text: string): string =>
+  text.replaceAll(
+    INVISIBLE,
+    (found) => ESCAPES[found] ?? `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+
+/** A key as the page shows it. */
+export const keyTitle = (item: { readonly key: string; readonly key_encoding?: "base64" }) =>
+  item.key_encoding === undefined ? visible(item.key) : `base64:${item.key}`;
+
+const NAMES_SHOWN = 3;
+
+/** `a, b, c and 12 more`, of `total` names. */
+export function firstOf(names: readonly string[], total = names.length): string {
+  const shown = names.slice(0, NAMES_SHOWN);
+  const more = total - shown.length;
+  if (more <= 0) return shown.join(", ");
+  return shown.length === 0
+    ? `${count(more)} not shown`
+    : `${shown.join(", ")} and ${count(more)} more`;
+}

@@ -1,13 +1,19 @@
-/** Finds locks among leases: the key of a lock ends with the number of its lease, in hex. */
+/** Finds locks among leased keys: the key of a lock ends with the number of its lease, in hex. */
 import type { Lease } from "../answers";
+import type { KeyItem } from "./key-tree";
+
+type LeasedKey = Pick<KeyItem, "key" | "key_encoding" | "lease">;
 
 /** The names of the locks that have a holder or a waiter, each once. */
-export function locksIn(leases: readonly Lease[]): readonly string[] {
-  const names = leases.flatMap(({ keys, lease }) => {
+export function locksAmong(keys: readonly LeasedKey[]): readonly string[] {
+  const names = keys.flatMap(({ key, key_encoding: encoding, lease }) => {
+    if (lease === undefined || encoding !== undefined) return [];
     const end = `/${BigInt(lease).toString(16)}`;
-    return keys.flatMap(({ key, key_encoding: encoding }) =>
-      encoding === undefined && key.endsWith(end) ? key.slice(0, -end.length) : [],
-    );
+    return key.length > end.length && key.endsWith(end) ? key.slice(0, -end.length) : [];
   });
   return [...new Set(names)].toSorted();
 }
+
+/** The same, from the keys that a list of leases names. */
+export const locksIn = (leases: readonly Lease[]): readonly string[] =>
+  locksAmong(leases.flatMap(({ keys, lease }) => keys.map((key) => ({ ...key, lease }))));

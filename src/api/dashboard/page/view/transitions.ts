@@ -55,35 +55,98 @@ export interface Silence {
 }
 
 export interface RoleSpan extends Interval {
-  /** `lost` where the node did not answer. */
-  readonly role: Role | "lost";
+  /**
+   * `lost` while the node was down or did not answer; `deposed` while it had not yet heard of its
+   * successor; `unknown` before a restart if nothing shows when the node died.
+   */
+  readonly role: Role | "lost" | "deposed";
   /** As of its beginning. */
   readonly term: number;
 }
 
+/** What is known of a node besides its own transitions. */
+export interface Evidence {
+  /** The transitions of the other nodes, the oldest first. */
+  readonly others?: readonly Transition[];
+  /** The current state of its Raft chart. */
+  readonly state?: string | null;
+}
+
 /**
- * The roles of one node within `shown`. A killed node reports no end of its last role, so that ends
- * with the silence before its next start, if this page was open then. So does the reign of a leader
- * that was frozen: it hears of its successor only when it goes on.
+ * The roles of one node within `shown`. A killed node records no end of its last role, and a frozen
+ * leader hears of its successor late. Such a role ends when this page or another node noticed.
  */
 export function roleSpans(
   transitions: readonly Transition[],
   silences: readonly Silence[],
   shown: Interval,
+  { others = [], state = null }: Evidence = {},
 ): readonly RoleSpan[] {
-  const turns = transitions.filter(({ machine }) => machine === "raft" || machine === "recovery");
+  const turns = turnsOf(transitions, state);
   const spans = turns.flatMap((turn, at): RoleSpan[] => {
     const next = turns[at + 1];
     const toMs = next?.wall_ms ?? shown.toMs;
     if (turn.machine !== "raft" || turn.to === null) return [];
     const span = { fromMs: turn.wall_ms, toMs, role: roleOf(turn.to), term: turn.term };
-    const isCut =
-      next === undefined ||
-      span.role === "leader" ||
-      (next.machine === "recovery" && next.event === "started");
-    return isCut ? cutBySilence(span, silences) : [span];
+    const hasCrashed = next?.machine === "recovery" && next.from === null;
+    const maySilenceEnd = next === undefined || hasCrashed || span.role === "leader";
+    const lastAlive = hasCrashed ? transitions[transitions.indexOf(next) - 1] : undefined;
+    const lostMs = Math.min(
+      maySilenceEnd ? silenceStartMs(span, silences) : toMs,
+      lastAlive === undefined ? toMs : linkLossMs(lastAlive, toMs, others),
+    );
+    const deposedMs = span.role === "leader" ? successionMs(span, others) : toMs;
+    const endMs = Math.min(lostMs, deposedMs);
+    if (endMs < toMs) return split(span, endMs, lostMs < toMs || hasCrashed ? "lost" : "deposed");
+    return lastAlive === undefined ? [span] : split(span, lastAlive.wall_ms, "unknown");
   });
   return joined(spans).flatMap((span) => clip(span, shown));
+}
+
+/**
+ * The transitions that begin or end a role. Retries of a broken link can push the last of them out
+ * of what the page keeps, so the role at the oldest kept transition is inferred.
+ */
+function turnsOf(transitions: readonly Transition[], state: string | null): readonly Transition[] {
+  const turns = transitions.filter(
+    ({ from, machine, to }) =>
+      machine === "raft" || (machine === "recovery" && (from === null || to === null)),
+  );
+  const [oldest] = transitions;
+  const [first] = turns;
+  if (oldest === undefined || oldest === first || first?.machine === "recovery") return turns;
+  return [{ ...oldest, machine: "raft", to: first === undefined ? state : first.from }, ...turns];
+}
+
+const split = (span: RoleSpan, atMs: number, role: RoleSpan["role"]): RoleSpan[] => [
+  { ...span, toMs: atMs },
+  { ...span, fromMs: atMs, role },
+];
+
+/** When the silence began that lasted to the end of `span`; that end if there is none. */
+const silenceStartMs = (span: Interval, silences: readonly Silence[]): number =>
+  silences.findLast(
+    ({ fromMs, toMs }) =>
+      fromMs >= span.fromMs && fromMs < span.toMs && (toMs === null || toMs >= span.toMs),
+  )?.fromMs ?? span.toMs;
+
+/** When a peer first lost its link to a node after that node's last transition; else `toMs`. */
+const linkLossMs = (last: Transition, toMs: number, others: readonly Transition[]): number =>
+  within(others, { fromMs: last.wall_ms, toMs }).find(
+    ({ from, machine, to }) => machine === `link/${last.node}` && isOpen(from) && !isOpen(to),
+  )?.wall_ms ?? toMs;
+
+const isOpen = (state: string | null): boolean => state?.split(".", 1)[0] === "open";
+
+/** When another node first was, or followed, the leader of a later term; else the span's end. */
+function successionMs({ fromMs, term, toMs }: RoleSpan, others: readonly Transition[]): number {
+  const first = others.find(
+    (one) =>
+      one.machine === "raft" &&
+      one.term > term &&
+      (roleOf(one.to) === "leader" || one.to === "follower.leased"),
+  );
+  return first === undefined ? toMs : Math.min(toMs, Math.max(fromMs, first.wall_ms));
 }
 
 /** Joins adjacent spans of the same role and term. */
@@ -97,17 +160,6 @@ function joined(spans: readonly RoleSpan[]): readonly RoleSpan[] {
     else whole.push(span);
   }
   return whole;
-}
-
-/** Divides a span at the silence that ends it. */
-function cutBySilence(span: RoleSpan, silences: readonly Silence[]): RoleSpan[] {
-  const silence = silences.findLast(
-    ({ fromMs, toMs }) =>
-      fromMs >= span.fromMs && fromMs < span.toMs && (toMs === null || toMs >= span.toMs),
-  );
-  if (silence === undefined) return [span];
-  const lost = { ...span, fromMs: silence.fromMs, role: "lost" as const };
-  return [{ ...span, toMs: silence.fromMs }, lost];
 }
 
 function clip<Span extends Interval>(span: Span, shown: Interval): readonly Span[] {

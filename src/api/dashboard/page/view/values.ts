@@ -1,7 +1,7 @@
 /** Converts values between the API and the editor. */
 import { JsonText } from "../../../../json-parts";
 import type { KeyPage, KeyValue } from "../answers";
-import { bytes, shortened } from "./formats";
+import { bytes, shortened, visible } from "./formats";
 
 /** How the editor's text becomes a value. */
 export type ValueForm = "text" | "json";
@@ -34,13 +34,19 @@ function indented(json: string): string {
   return text;
 }
 
+/** A text area turns CR into LF and hides control characters, so such text is edited as JSON. */
+function isPlainText(text: string): boolean {
+  const rest = text.replaceAll(/[\n\t]/g, "");
+  return visible(rest) === rest;
+}
+
 /** The text of a value in the editor; null for bytes, which cannot be edited. */
 export function editable({ encoding, value }: Pick<KeyValue, "encoding" | "value">) {
   if (encoding === "base64") return null;
   const shown: EditableValue =
-    typeof value === "string"
+    typeof value === "string" && isPlainText(value)
       ? { form: "text", text: value }
-      : { form: "json", text: indented(jsonOf(value)) };
+      : { form: "json", text: indented(visible(jsonOf(value).replaceAll(/[\n\r\t]/g, " "))) };
   return shown;
 }
 
@@ -57,7 +63,11 @@ export const previewOf = (
 ): string =>
   encoding === "base64"
     ? `${bytes(bytesOfBase64(String(value)))} of binary data`
-    : shortened(jsonOf(value), length);
+    : shortened(visible(startOf(value, length)), length);
+
+/** The start of a value as JSON: longer than `length` if the whole is. */
+const startOf = (value: unknown, length: number): string =>
+  jsonOf(typeof value === "string" ? value.slice(0, length) : value).slice(0, length + 1);
 
 /** The syntax error in a JSON text; null if it is valid. */
 export function faultInJson(text: string): string | null {

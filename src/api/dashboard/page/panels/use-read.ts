@@ -1,0 +1,56 @@
+/** Keeps the result of a read up to date, and reports why it fails. */
+import { useSignal } from "@preact/signals";
+import { useEffect, useRef } from "preact/hooks";
+import type { Result } from "../live/requests";
+import { useIsTabShown } from "./use-is-seen";
+
+const RETRY_MS = 1_000;
+/** After a read, the next one waits this many times as long as it took, up to `REST_MS_MAX`. */
+const REST_FACTOR = 5;
+const REST_MS_MAX = 5_000;
+
+export interface Reading<Body> {
+  /** The result of the last successful read; undefined before the first. */
+  readonly body: Body | undefined;
+  /** Why the last read failed; null if it succeeded. */
+  readonly failure: string | null;
+}
+
+/**
+ * Calls `read` at once when `query` changes, and after a rest when `version` changes or the read
+ * has failed. A null `query` pauses it. Only one read runs at a time: without a leader each takes
+ * seconds, and a browser opens only six connections to a node.
+ */
+export function useRead<Body>(
+  query: string | null,
+  version: number,
+  read: () => Promise<Result<Body>>,
+): Reading<Body> {
+  const reading = useSignal<Reading<Body>>({ body: undefined, failure: null });
+  const isShown = useIsTabShown();
+  const finished = useSignal(0);
+  const { current: last } = useRef({ query, version: Number.NaN, dueMs: 0, isRunning: false });
+  useEffect(() => {
+    const isNew = last.query !== query;
+    if (query === null || !isShown || last.isRunning) return;
+    if (!isNew && last.version === version) return;
+    const run = async () => {
+      Object.assign(last, { query, version, isRunning: true });
+      const startMs = performance.now();
+      const result = await read();
+      const restMs = Math.min(REST_MS_MAX, REST_FACTOR * (performance.now() - startMs));
+      last.isRunning = false;
+      last.dueMs = performance.now() + (result.kind === "ok" ? restMs : RETRY_MS);
+      if (result.kind === "ok") reading.value = { body: result.body, failure: null };
+      else {
+        last.version = Number.NaN;
+        const failure = result.kind === "problem" ? result.problem.detail : "no node answers";
+        reading.value = { body: reading.peek().body, failure };
+      }
+      finished.value += 1;
+    };
+    const timer = setTimeout(run, isNew ? 0 : last.dueMs - performance.now());
+    return () => clearTimeout(timer);
+  }, [query, version, isShown, finished.value]);
+  return reading.value;
+}

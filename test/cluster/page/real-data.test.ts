@@ -1,0 +1,178 @@
+/** The dashboard with leased keys, unusual text, many leases, limited accounts and a past crash. */
+import { expect, test } from "bun:test";
+import type { Page } from "playwright-core";
+import { createClient } from "../../../src/client";
+import { EVENT_MS_MAX, TEST_MS_MAX } from "../../patience";
+import { askAs, enableAccounts } from "../harness/accounts";
+import { barriersOf, browserPath, lookAt, withBrowser } from "../harness/browser";
+import { withCluster } from "../harness/cluster";
+import { eventually } from "../harness/deadline";
+import type { NodeProcess } from "../harness/node-process";
+import { rolesOf, sees, seesAll, show, urlOf } from "./visit";
+
+const clientOf = (node: NodeProcess) => createClient({ endpoints: [`127.0.0.1:${node.apiPort}`] });
+
+function testWithNode(title: string, run: (node: NodeProcess, page: Page) => Promise<void>) {
+  test.if(browserPath !== null)(
+    title,
+    () =>
+      withCluster({ size: 1 }, (cluster) =>
+        withBrowser(async (browser) => {
+          const node = await cluster.leader();
+          await run(node, (await lookAt(browser, urlOf(node), { width: 375 })).page);
+        }),
+      ),
+    TEST_MS_MAX,
+  );
+}
+
+const openKey = (page: Page, node: NodeProcess, key: string) =>
+  page.goto(`${urlOf(node)}#keys/${encodeURIComponent(key)}`);
+
+async function edit(page: Page, before: string, after: string) {
+  const value = page.getByLabel("Value", { exact: true });
+  const set = page.getByRole("button", { name: "Set", exact: true });
+  await eventually("the stored value", EVENT_MS_MAX, async () =>
+    (await value.inputValue()) === before && (await set.isEnabled()) ? true : null,
+  );
+  await value.fill(after);
+  await set.click();
+  await page.locator('.outcome[data-ok="true"]').getByLabel("Dismiss").click();
+}
+
+async function signIn(page: Page, token: string) {
+  await page.getByLabel("Token, or name:password").fill(token);
+  await page.getByRole("button", { name: "Sign in" }).click();
+}
+
+const overflowOf = (page: Page) =>
+  page.evaluate("document.documentElement.scrollWidth - innerWidth");
+
+testWithNode(
+  "an edit keeps the lease of a key, and warns once the lease is gone",
+  async (node, page) => {
+    const client = clientOf(node);
+    const { lease } = await client.leases.grant(600_000);
+    await client.set("sessions/a", "one", { lease });
+    await openKey(page, node, "sessions/a");
+    await sees(page, `text=Expires with lease ${lease}`);
+    await edit(page, "one", "two");
+    await edit(page, "two", "three");
+    expect(await client.get("sessions/a")).toMatchObject({ value: "three", lease });
+    await sees(page, "text=Set 3 times");
+    await client.leases.revoke(lease);
+    await sees(page, "text=if you set it again, it never expires");
+  },
+);
+
+testWithNode("control characters are shown escaped and survive an edit", async (node, page) => {
+  const client = clientOf(node);
+  await client.set("a\nb\u202e", "one\r\ntwo");
+  await openKey(page, node, "a\nb\u202e");
+  await edit(page, '"one\\r\\ntwo"', '"one\\r\\nthree"');
+  expect(await page.getByLabel("Key", { exact: true }).inputValue()).toBe("a\\nb\\u202e");
+  expect((await client.get("a\nb\u202e"))?.value).toBe("one\r\nthree");
+});
+
+testWithNode(
+  "locks are found beyond the first page of leases, and long text fits a phone",
+  async (node, page) => {
+    const client = clientOf(node);
+    await Promise.all(Array.from({ length: 120 }, () => client.leases.grant(600_000)));
+    const long = "x".repeat(500);
+    for (const name of [long, ...Array.from({ length: 24 }, (_, at) => `y/${at}`)]) {
+      const init = { method: "POST", body: JSON.stringify({ ttl: "10m", value: long }) };
+      await askAs(node, "", `/v1/locks/${encodeURIComponent(name)}`, init);
+    }
+    await show(page, "Coordination");
+    await seesAll(page, ".panel-locks tbody tr", 20);
+    await sees(page, ".panel-locks >> text=the first 20 of 25");
+    await sees(page, ".panel-leases >> text=the first 100 of 145");
+    await client.set(long, long);
+    await sees(page, ".panel-changes tbody tr");
+    expect(await overflowOf(page)).toBe(0);
+    expect(await barriersOf(page)).toEqual([]);
+    await page.getByLabel("Lock name").fill("y/9");
+    await seesAll(page, ".panel-locks tbody tr", 1);
+    await page.getByLabel("Lease or key").fill("y/9");
+    await seesAll(page, ".panel-leases tbody tr", 1);
+    await openKey(page, node, long);
+    await page.getByRole("button", { name: "Delete" }).click();
+    await page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
+    await sees(page, '.outcome[data-ok="true"]');
+    expect(await overflowOf(page)).toBe(0);
+  },
+);
+
+testWithNode(
+  "an account sees its own keys, locks and changes, and what it may not see",
+  async (node, page) => {
+    for (const key of ["app/mail", "docs/read-only", "other/a"])
+      await clientOf(node).set(key, "text");
+    const body = JSON.stringify({ ttl: "10m", value: "host-1" });
+    await askAs(node, "", "/v1/locks/app%2Fjob", { method: "POST", body });
+    const { add, token } = await enableAccounts(node);
+    const set = (key: string) =>
+      askAs(node, token, "/set", { method: "POST", body: JSON.stringify({ key, value: 1 }) });
+    await signIn(page, await add({ name: "dev", read: ["app/", "docs/"], write: ["app/"] }));
+    await sees(page, "text=not allowed to read log entries");
+    await show(page, "Keys");
+    await sees(page, 'a[title="app/mail"]');
+    await sees(page, "text=not allowed to read keys outside app/, docs/");
+    await openKey(page, node, "docs/read-only");
+    await sees(page, "text=not allowed to change this key");
+    await openKey(page, node, "other/a");
+    await sees(page, "text=not allowed to read it");
+    await openKey(page, node, "app/mail");
+    await edit(page, "text", "edited");
+    await show(page, "Coordination");
+    await sees(page, ".panel-locks >> text=host-1");
+    await sees(page, "text=not allowed to list leases");
+    await set("docs/new");
+    await sees(page, ".panel-changes >> text=docs/new");
+
+    // The nodes refuse their live streams to an account that may write keys it may not read.
+    await page.getByRole("button", { name: "Sign out" }).click();
+    await signIn(page, await add({ name: "logger", read: ["docs/"], write: ["logs/"] }));
+    await show(page, "Cluster");
+    await sees(page, "text=not allowed to see the diagnosis");
+    await sees(page, '.node[data-role="leader"]');
+    await openKey(page, node, "app/mail");
+    await sees(page, "text=not allowed to read it");
+    expect(await page.getByLabel("Value", { exact: true }).inputValue()).toBe("");
+    await sees(page, 'a[title="docs/new"]');
+    await set("docs/newer");
+    await sees(page, 'a[title="docs/newer"]');
+  },
+);
+
+test.if(browserPath !== null)(
+  "a leader that was killed before the page opened is not drawn beside its successor",
+  () =>
+    withCluster({}, (cluster) =>
+      withBrowser(async (browser) => {
+        const { leader, one } = await rolesOf(cluster);
+        await leader.kill();
+        await clientOf(one).set("elected", true, { timeoutMs: EVENT_MS_MAX });
+        await leader.start();
+        const { page } = await lookAt(browser, urlOf(one));
+        await seesAll(page, '.node[data-presence="live"]', 3);
+        await sees(page, '.band[data-role="lost"]');
+        const leaders = page.locator('.band[data-role="leader"] rect');
+        await leaders.nth(1).waitFor({ state: "attached" });
+        const bands = await leaders.evaluateAll((all) =>
+          all.map((band) => ({
+            left: Number(band.getAttribute("x")),
+            width: Number(band.getAttribute("width")),
+          })),
+        );
+        bands.sort((a, b) => a.left - b.left);
+        // A band is drawn at least 1.5 pixels wide.
+        const overlaps = bands
+          .slice(1)
+          .map(({ left }, at) => (bands[at]?.left ?? 0) + (bands[at]?.width ?? 0) - left);
+        expect(Math.max(...overlaps)).toBeLessThanOrEqual(1.5);
+      }),
+    ),
+  TEST_MS_MAX,
+);
