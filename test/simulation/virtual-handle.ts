@@ -83,6 +83,7 @@ export class VirtualHandle {
     const handle = () => node.running?.actor.handle;
     const submit = this.#submit.bind(this);
     const methods: Partial<NodeHandle> = {
+      electionTimeoutMs: run.cluster.recipe.timing.electionTimeoutMs,
       get access() {
         return handle()?.access ?? NO_ACCESS;
       },
