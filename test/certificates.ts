@@ -1,5 +1,5 @@
 /** Certificates of test authorities, made when they are asked for. */
-import { type Credentials, trusting } from "../src/certificates";
+import type { Credentials } from "../src/certificates";
 import { issue, makeAuthority } from "../src/cli/certs/x509";
 
 const DAY_MS = 24 * 3_600_000;
@@ -29,5 +29,5 @@ export interface Wanted {
 export function credentialsOf(wanted: Wanted = {}): Credentials & { readonly ca: string } {
   const { authority = ours, hosts = [], name = "", ...more } = wanted;
   const made = issue({ name, hosts, isServer: true, ...validity, ...more }, authority);
-  return { cert: made.certificate, key: made.key, ...trusting(ours.certificate) };
+  return { cert: made.certificate, key: made.key, ca: ours.certificate };
 }

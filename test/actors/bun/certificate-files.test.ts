@@ -40,6 +40,7 @@ function station(first: Credentials) {
 const DAY_MS = 24 * 3_600_000;
 const inDays = (days: number) => new Date(Date.now() + days * DAY_MS);
 const lasting = (days: number) => credentialsOf({ notAfter: inDays(days) });
+const loaded = (files: Credentials) => ({ ...files, allowPartialTrustChain: true });
 const KEPT = "warn keeps the old certificate for the peer port: the new files are unusable";
 
 describe("certificate files", () => {
@@ -51,11 +52,11 @@ describe("certificate files", () => {
     files.compare();
     write({ cert: renewed.cert });
     files.compare();
-    expect([files.credentials, renewals, log]).toEqual([old, 0, []]);
+    expect([files.credentials, renewals, log]).toEqual([loaded(old), 0, []]);
     write({ key: renewed.key });
     files.compare();
     files.compare();
-    expect([files.credentials, renewals]).toEqual([renewed, 1]);
+    expect([files.credentials, renewals]).toEqual([loaded(renewed), 1]);
     expect(log).toEqual(["info uses a new certificate for the peer port "]);
   });
 
@@ -78,7 +79,7 @@ describe("certificate files", () => {
     const { files, log, write } = station(old);
     write(changed);
     for (let times = 0; times < 4; times++) files.compare();
-    expect(files.credentials).toEqual(old);
+    expect(files.credentials).toEqual(loaded(old));
     expect(log).toHaveLength(1);
     expect(log[0]).toStartWith(`${KEPT} ${reason}`);
     // Later, too, as the next start will find the same files.
@@ -121,7 +122,7 @@ describe("certificate files", () => {
     write(lasting(60));
     files.compare();
     files.compare();
-    expect([files.credentials, log]).toEqual([old, [`${KEPT} no`]]);
+    expect([files.credentials, log]).toEqual([loaded(old), [`${KEPT} no`]]);
   });
 
   test("that end soon are warned of once a day", () => {
