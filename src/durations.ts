@@ -1,14 +1,48 @@
-/** Durations as people write them: `150ms`, `5s`, `2m`. */
+/**
+ * The one syntax of durations, in flags, variables and requests: `150ms`, `1.5s`, `1h30m`, `90d`.
+ * It includes every form that Balsa prints, such as `1.5 s`, `2 min` and `7 days`.
+ */
 
-/** What a duration looks like, for schemas and messages. */
-export const DURATION_PATTERN = "^(0|[1-9][0-9]{0,8})(ms|s|m)$";
+const UNITS: readonly (readonly [ms: number, names: string])[] = [
+  [1, "ms"],
+  [1_000, "s sec second seconds"],
+  [60_000, "m min minute minutes"],
+  [3_600_000, "h hour hours"],
+  [86_400_000, "d day days"],
+];
+const MS_PER_UNIT = new Map(
+  UNITS.flatMap(([ms, names]) => names.split(" ").map((name) => [name, ms] as const)),
+);
+
+/** Longest first, so that `min` is not read as `m`. */
+const UNIT = [...MS_PER_UNIT.keys()].sort((a, b) => b.length - a.length).join("|");
+/** The dashboard prints a no-break space before the unit. */
+const SPACE = "[ \\u00a0]?";
+const TERM = `([0-9]{1,13}(?:\\.[0-9]{1,9})?)${SPACE}(${UNIT})`;
+
+/** What a duration looks like, for schemas. */
+export const DURATION_PATTERN = `^${TERM}(?:${SPACE}${TERM}){0,4}$`;
+
+/** About 1,900 years: added to the current time, it is still a valid date. */
+const DURATION_MS_MAX = 60_000_000_000_000;
 
 const duration = new RegExp(DURATION_PATTERN);
-const MS_PER_UNIT: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000 };
+const terms = new RegExp(TERM, "g");
 
-/** The duration in ms, or null where `text` is not one. */
+/** The duration in ms, rounded up to a whole number; null if `text` is not a duration. */
 export function parseDurationMs(text: string): number | null {
-  const [, count, unit] = duration.exec(text) ?? [];
-  if (count === undefined || unit === undefined) return null;
-  return Number(count) * (MS_PER_UNIT[unit] ?? Number.NaN);
+  if (!duration.test(text)) return null;
+  let totalMs = 0;
+  for (const [, count, unit = ""] of text.matchAll(terms)) {
+    totalMs += Number(count) * (MS_PER_UNIT.get(unit) ?? Number.NaN);
+  }
+  // In floating point, 1.1 * 1000 is slightly more than 1100.
+  if (!Number.isInteger(totalMs)) totalMs = Math.ceil(Number(totalMs.toPrecision(15)));
+  return totalMs <= DURATION_MS_MAX ? totalMs : null;
+}
+
+/** Completes a sentence about `text`, which is not a valid duration. */
+export function describeBadDuration(text: string): string {
+  const hint = /^[1-9][0-9]{0,8}$/.test(text) ? `; add a unit, as in ${text}s` : "";
+  return `is not a duration such as 500ms, 5s, 2m, 1h30m, 90d${hint}`;
 }

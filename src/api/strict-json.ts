@@ -4,6 +4,7 @@
  */
 
 import { invalidRequest, refused } from "../errors";
+import { describeJsonError, describePosition, findRepeatedName } from "../json-errors";
 import { endOfString } from "../json-parts";
 import { JSON_DEPTH_MAX, TXN_BYTES_MAX } from "../request-limits";
 
@@ -35,7 +36,8 @@ export function parseStrictJson(sent: string): StrictJson {
   const { depth, memberEdges, members, text } = layoutOf(sent);
   assertDepth(depth);
   if (membersOf(parsed) !== members) {
-    throw invalidRequest("an object in the JSON has two members of the same name");
+    const position = describePosition(sent, findRepeatedName(sent) ?? 0);
+    throw invalidRequest(`an object in the JSON has two members of the same name (${position})`);
   }
   return { parsed, text, memberEdges };
 }
@@ -74,7 +76,7 @@ function parse(text: string): JsonTree {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw invalidRequest(`the body is not JSON: ${error instanceof Error ? error.message : ""}`);
+    throw invalidRequest(`the body is not JSON: ${describeJsonError(text) ?? error}`);
   }
 }
 
@@ -137,11 +139,11 @@ const DOUBLE_DIGITS = 17;
 function endOfWord(text: string, start: number): number {
   WORD.lastIndex = start;
   const [word = ""] = WORD.exec(text) ?? [];
-  if (word.length > SHORT || /[0-9][eE]/.test(word)) assertFitsDouble(word);
+  if (word.length > SHORT || /[0-9][eE]/.test(word)) assertFitsDouble(word, text, start);
   return start + word.length - 1;
 }
 
-function assertFitsDouble(token: string): void {
+function assertFitsDouble(token: string, text: string, start: number): void {
   const value = Number(token);
   const { digits, exponent } = decimalOf(token);
   const fits =
@@ -150,7 +152,8 @@ function assertFitsDouble(token: string): void {
       : digits === decimalOf(String(value)).digits;
   if (fits) return;
   const quoted = token.length > 40 ? `${token.slice(0, 40)}…` : token;
-  throw invalidRequest(`most programs cannot read the number ${quoted} exactly; send a string`);
+  const detail = `most programs cannot read the number ${quoted} exactly; send a string`;
+  throw invalidRequest(`${detail} (${describePosition(text, start)})`);
 }
 
 /** The number as `digits · 10^exponent`, without zeros at either end of the digits. */

@@ -3,7 +3,7 @@ import { isUtf8 } from "node:buffer";
 import { readFileSync } from "node:fs";
 import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { parseEndpoint } from "../client/index";
-import { parseDurationMs } from "../durations";
+import { describeBadDuration, parseDurationMs } from "../durations";
 import { UsageError } from "./exit-codes";
 
 /** `host:port`s by commas. */
@@ -27,19 +27,13 @@ function endpointsIn(text: string, refusal: (detail: string) => Error): readonly
 /** **Units**: ms. */
 export function readDuration(text: string): number {
   const durationMs = parseDurationMs(text);
-  if (durationMs === null || durationMs === 0) {
-    throw new InvalidArgumentError("it is not a duration such as 500ms, 5s, 2m");
-  }
-  return durationMs;
+  if (durationMs !== null && durationMs > 0) return durationMs;
+  const detail = `it ${describeBadDuration(text)}`;
+  throw new InvalidArgumentError(durationMs === 0 ? `${detail}; it must be above 0` : detail);
 }
 
-/** How long a token is valid: hours and days, too. **Units**: ms. */
-export function readTerm(text: string): number {
-  const [, count = "", unit] = /^([1-9][0-9]{0,4})([hd])$/.exec(text) ?? [];
-  if (unit !== undefined) return Number(count) * (unit === "d" ? 24 : 1) * 3_600_000;
-  if ((parseDurationMs(text) ?? 0) > 0) return readDuration(text);
-  throw new InvalidArgumentError("it is not a duration such as 30m, 12h, 90d");
-}
+/** How long a token is valid. **Units**: ms. */
+export const readTerm = readDuration;
 
 /** The same, but it may be 0. */
 export const readWait = (text: string): number =>

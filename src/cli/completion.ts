@@ -10,9 +10,9 @@ const SAFE = /^[\w./@+,-]+$/;
 const FILES = ":0\n";
 const NO_FILES = ":4\n";
 
-const TAKE_KEY = ["get", "set", "delete", "list", "history", "watch", "watch --prefix"];
+const TAKE_KEY = /^(set|put|history|(get|delete|del|rm|list|ls|watch)( --prefix)?)$/;
 const TAKE_FILE = ["txn", "backup", "restore"];
-const TAKE_LEASE = /^(lease (keep|revoke)|set .+ --lease)$/;
+const TAKE_LEASE = /^(lease (keep|revoke|show)|set .+ --lease)$/;
 const TAKE_NODE = /^(transfer|members (promote|move|remove)|dev (kill|start))$/;
 
 /**
@@ -26,7 +26,7 @@ export async function completeFrom(
   const typed = words.at(-1) ?? "";
   const command = words.slice(0, -1).join(" ");
   if (!typed.startsWith("-") && TAKE_FILE.includes(command)) return FILES;
-  const isKey = TAKE_KEY.includes(command);
+  const isKey = TAKE_KEY.test(command);
   const isLease = TAKE_LEASE.test(command);
   if (typed.startsWith("-") || !(isKey || isLease || TAKE_NODE.test(command))) return null;
   const options = { timeoutMs: TIMEOUT_MS };

@@ -1,5 +1,6 @@
 /** What a command works with. */
 import type { Client } from "../client/index";
+import { escapeControls } from "../control-characters";
 import type { ChildOptions } from "./child";
 import type { Paint, Terminal } from "./terminal";
 import { toJson } from "./values";
@@ -45,7 +46,7 @@ export async function say(
 /** Tells an outage of `what` once, however often the client tries to go on, and so its end. */
 export function outageTeller({ paint, terminal }: Context, what: string) {
   let isLost = false;
-  const note = (text: string) => terminal.tell(paint("dim", `balsa: ${text}`));
+  const note = (text: string) => terminal.tell(paint("dim", `balsa: ${escapeControls(text)}`));
   return {
     onLost: (reason: string) => {
       if (!isLost) note(`${reason}; ${what} goes on when a node answers`);

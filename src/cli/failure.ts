@@ -1,7 +1,9 @@
 /** What is said of a command that did not do what it was asked, and the exit code for it. */
 import { CommanderError } from "@commander-js/extra-typings";
 import { type ClientError, isClientError } from "../client/index";
+import { escapeControls } from "../control-characters";
 import { EXIT, type ExitCode, exitCodeOf, UsageError } from "./exit-codes";
+import { withOptionHint } from "./habits";
 import type { Terminal } from "./terminal";
 
 /** Tells `error`, on standard error. What is asked for in JSON fails in JSON. */
@@ -13,13 +15,15 @@ export function tellFailure(error: unknown, isJson: boolean, terminal: Terminal)
     return EXIT.usage;
   }
   if (isClientError(error)) {
-    terminal.tell(isJson ? JSON.stringify(fieldsOf(error)) : `balsa: ${inWords(error)}`);
+    terminal.tell(
+      isJson ? JSON.stringify(fieldsOf(error)) : `balsa: ${escapeControls(inWords(error))}`,
+    );
     return exitCodeOf(error);
   }
   const detail = error instanceof Error ? error.message : String(error);
   const isUsage = error instanceof UsageError || error instanceof RangeError;
   const code = isUsage ? "usage" : "failed";
-  terminal.tell(isJson ? JSON.stringify({ code, detail }) : `balsa: ${detail}`);
+  terminal.tell(isJson ? JSON.stringify({ code, detail }) : `balsa: ${escapeControls(detail)}`);
   return isUsage ? EXIT.usage : EXIT.failed;
 }
 
@@ -30,8 +34,7 @@ function sentenceOf({ code, message }: CommanderError): string {
 
 /** An error of the library, in the style of all others: "--timeout 5: it is not a duration". */
 export const inPlainWords = (text: string): string =>
-  text
-    .replace(/^error: /, "")
+  withOptionHint(text.replace(/^error: /, ""))
     .replace(/^option '(--[\w-]+)[^']*' argument '(.*)' is invalid\. /s, "$1 $2: ")
     .replace(/^command-argument value '(.*)' is invalid for argument '(.*?)'\. /s, "$2 $1: ")
     .replace(/Allowed choices are (.*)\./, "it is none of $1");

@@ -1,8 +1,9 @@
 /** The command line, whole: the tree of commands, what all of them take, and how one ends. */
 import tab from "@bomb.sh/tab/commander";
-import { Command } from "@commander-js/extra-typings";
+import { Command, type CommandUnknownOpts } from "@commander-js/extra-typings";
 import type { Command as PlainCommand } from "commander";
 import { type Client, type ClientOptions, createClient, isClientError } from "../client/index";
+import { escapeControlsInLines } from "../control-characters";
 import { readAnswer } from "../json-parts";
 import { certificateIn, ownFirst, privateKeyIn, readPem } from "../pem";
 import { assertArgumentsWhole, parseEndpoints, readDuration, readEndpoints } from "./arguments";
@@ -21,10 +22,12 @@ import { addDev, addNodeCommands, type NodeProgram } from "./commands/node";
 import { addStatus, addWhy } from "./commands/status";
 import { addWatch } from "./commands/watch";
 import { completeFrom } from "./completion";
-import type { Context, Work } from "./context";
+import type { Context, Run, Work } from "./context";
 import { EXIT, UsageError } from "./exit-codes";
 import { inPlainWords, tellFailure } from "./failure";
-import { paintFor, type Terminal } from "./terminal";
+import { resolveHabits } from "./habits";
+import { joinDashedPrefixes, withoutPreset } from "./prefix-option";
+import { paintFor, type Terminal, withControlsEscaped } from "./terminal";
 
 /** The nodes of `balsa dev`. */
 export const ENDPOINTS_DEFAULT = "127.0.0.1:8081,127.0.0.1:8082,127.0.0.1:8083";
@@ -60,8 +63,9 @@ export interface Surroundings {
 /** Does what `typed`, without the program's name, asks for; answers the exit code. */
 export async function runCommandLine(
   typed: readonly string[],
-  surroundings: Surroundings,
+  given: Surroundings,
 ): Promise<number> {
+  const surroundings = { ...given, terminal: withControlsEscaped(given.terminal) };
   const args = withHelpLast(typed);
   const { node, terminal } = surroundings;
   // A line that is not understood may not have been read to its end.
@@ -75,20 +79,7 @@ export async function runCommandLine(
       : await surroundings.findNodes?.();
     exitCode = (await work(contextOf(options, surroundings, found))) ?? EXIT.ok;
   };
-  addKeyCommands(program, run);
-  addList(program, run);
-  addHistoryCommands(program, run);
-  addWatch(program, run);
-  addLease(program, run);
-  addLockCommands(program, run);
-  addStatus(program, run);
-  addWhy(program, run);
-  addInspect(program, run);
-  addLog(program, run);
-  addMembers(program, run);
-  addAuth(program, run);
-  addClusterCommands(program, run);
-  addBackup(program, run);
+  addClientCommands(program, run);
   addNodeCommands(program, node, {
     args,
     run: async (nodeArgs) => {
@@ -108,8 +99,9 @@ export async function runCommandLine(
       const offered = await completeFrom(client, args.slice(2));
       if (offered !== null) return (await terminal.write(offered)) ?? EXIT.ok;
     }
+    const resolved = joinDashedPrefixes(resolveHabits(args, program));
     const print = args[0] === "completion" ? printCompletion(terminal) : null;
-    await program.parseAsync(args, { from: "user" }).finally(print?.restore);
+    await program.parseAsync(resolved, { from: "user" }).finally(print?.restore);
     return exitCode;
   } catch (error) {
     const failed = tellFailure(error, isJson(), terminal);
@@ -121,6 +113,24 @@ export async function runCommandLine(
     }
     return failed;
   }
+}
+
+/** The commands that send requests to a cluster. */
+function addClientCommands(program: CommandUnknownOpts, run: Run): void {
+  addKeyCommands(program, run);
+  addList(program, run);
+  addHistoryCommands(program, run);
+  addWatch(program, run);
+  addLease(program, run);
+  addLockCommands(program, run);
+  addStatus(program, run);
+  addWhy(program, run);
+  addInspect(program, run);
+  addLog(program, run);
+  addMembers(program, run);
+  addAuth(program, run);
+  addClusterCommands(program, run);
+  addBackup(program, run);
 }
 
 /** `help members add` as `members add --help`: the library's `help` takes one command only. */
@@ -167,12 +177,12 @@ const baseProgram = ({ terminal, version }: Surroundings, isJson: () => boolean)
     .option("--cert <file>", "your own certificate (default: BALSA_CERT)")
     .option("--key <file>", "and its private key (default: BALSA_KEY)")
     .option("--json", "print answers and errors as JSON")
-    .configureHelp({ showGlobalOptions: true })
+    .configureHelp({ showGlobalOptions: true, styleOptionDescription: withoutPreset })
     .configureOutput({
       writeOut: (text) => void terminal.write(text),
       // Asked for in JSON, the error is told as a whole in the end.
       writeErr: (text) => (isJson() ? undefined : terminal.tell(text.trimEnd())),
-      outputError: (text, write) => write(`balsa: ${inPlainWords(text)}`),
+      outputError: (text, write) => write(`balsa: ${escapeControlsInLines(inPlainWords(text))}`),
       getOutHelpWidth: () => terminal.columns,
       getErrHelpWidth: () => terminal.columns,
       getOutHasColors: () => terminal.hasColour,

@@ -1,6 +1,7 @@
 /** Rows under headings, aligned; on a terminal cut to its width, elsewhere whole. */
+
+import { escapeControls } from "../control-characters";
 import type { Paint, Terminal } from "./terminal";
-import { escapeControls } from "./wording";
 
 export interface Column<Row> {
   readonly heading: string;

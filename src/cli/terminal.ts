@@ -5,6 +5,7 @@ import { createInterface } from "node:readline/promises";
 import { addAbortSignal, Writable } from "node:stream";
 import { isatty } from "node:tty";
 import { styleText } from "node:util";
+import { escapeControlsInLines } from "../control-characters";
 import { EXIT } from "./exit-codes";
 
 export interface Terminal {
@@ -34,6 +35,38 @@ export const paintFor = ({ hasColour }: Terminal): Paint =>
   hasColour
     ? (format, text) => styleText(format, text, { validateStream: false })
     : (_, text) => text;
+
+const ESCAPE = "\u001b";
+/** What `balsa` itself sends: bold, dim and colours, and the redrawing of `status --watch`. */
+const OWN_SEQUENCE = new RegExp(`(${ESCAPE}\\[(?:(?:[012]|22|3[1-79])m|[HJK]|2J))`);
+
+/**
+ * Escapes every control character that `balsa` does not use itself, on standard error and on an
+ * interactive standard output. Commands escape keys, values and messages completely; this guards
+ * all other text, such as JSON and names.
+ */
+export function withControlsEscaped(terminal: Terminal): Terminal {
+  const escaped = (text: string) =>
+    text
+      .split(OWN_SEQUENCE)
+      .map((part, index) => (index % 2 === 0 ? escapeControlsInLines(part) : part))
+      .join("");
+  return {
+    isInteractive: terminal.isInteractive,
+    hasColour: terminal.hasColour,
+    get columns() {
+      return terminal.columns;
+    },
+    get rows() {
+      return terminal.rows;
+    },
+    write: (said) =>
+      terminal.write(terminal.isInteractive && typeof said === "string" ? escaped(said) : said),
+    tell: (line) => terminal.tell(escaped(line)),
+    readInput: () => terminal.readInput(),
+    askUnseen: (question) => terminal.askUnseen(escapeControlsInLines(question)),
+  };
+}
 
 /** What a pipe has instead of a width. */
 const COLUMNS_DEFAULT = 80;

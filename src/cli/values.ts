@@ -1,5 +1,8 @@
 /** Values on the command line: as they are read, shown and told in JSON. */
+import { isUtf8 } from "node:buffer";
 import { JsonText, type NewValue, type StoredValue } from "../client/index";
+import { escapeControls, escapeControlsInLines } from "../control-characters";
+import { describeJsonError } from "../json-errors";
 import { UsageError } from "./exit-codes";
 
 export const VALUE_KINDS = ["text", "json", "bytes"] as const;
@@ -37,7 +40,7 @@ export function readJson(bytes: Uint8Array, name: string): JsonText {
     JSON.parse(json);
     return new JsonText(json);
   } catch (error) {
-    throw new UsageError(`${name} is not JSON: ${error instanceof Error ? error.message : error}`);
+    throw new UsageError(`${name} is not JSON: ${describeJsonError(json) ?? error}`);
   }
 }
 
@@ -45,9 +48,20 @@ export function readJson(bytes: Uint8Array, name: string): JsonText {
 export const rawValue = (value: StoredValue): string | Uint8Array =>
   typeof value === "string" || value instanceof Uint8Array ? value : toJson(value);
 
+/** A value by itself on a terminal: controls are escaped, and so are bytes that are not UTF-8. */
+export function printableValue(value: StoredValue): string {
+  const raw = rawValue(value);
+  if (typeof raw === "string") return escapeControlsInLines(raw);
+  if (isUtf8(raw)) return escapeControlsInLines(utf8.decode(raw));
+  const hex = (byte: string) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`;
+  return Buffer.from(raw)
+    .toString("latin1")
+    .replace(/[^ -~]/g, hex);
+}
+
 /** A value in a row: text in quotes, so that "1" and 1 are two. */
 export const shownValue = (value: StoredValue): string =>
-  value instanceof Uint8Array ? `<${value.byteLength} bytes>` : toJson(value);
+  value instanceof Uint8Array ? `<${value.byteLength} bytes>` : escapeControls(toJson(value));
 
 /** An answer in JSON, as the API tells it: bytes as base64, with `encoding` beside them. */
 export function toJson(answer: unknown): string {

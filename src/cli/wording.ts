@@ -1,6 +1,8 @@
 /** Text as people read it on a terminal. */
 import type { Terminal } from "./terminal";
 
+export { escapeControls } from "../control-characters";
+
 const S = 1_000;
 const MIN = 60 * S;
 const HOUR = 60 * MIN;
@@ -34,17 +36,6 @@ export function hanging(head: string, text: string, terminal: Terminal): string 
   const lines = Bun.wrapAnsi(text, columns).split("\n");
   return `${head}${lines.join(`\n${" ".repeat(indent)}`)}\n`;
 }
-
-/** Control characters, line ends and what turns the direction of writing. */
-const CONTROLS = /[\p{Cc}\p{Zl}\p{Zp}\u202a-\u202e\u2066-\u2069]/gu;
-
-/** What a key or a value holds must not steer the terminal, nor break a row. */
-export const escapeControls = (text: string): string =>
-  text.replace(CONTROLS, (character) => {
-    const short = JSON.stringify(character).slice(1, -1);
-    if (short !== character) return short;
-    return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
-  });
 
 /** A key that is no text is marked, as in the log. */
 export const shownKey = (of: { readonly key: string; readonly key_encoding?: "base64" }): string =>

@@ -1,5 +1,6 @@
 /** Log lines that a person can read and a program can split: time, level, node, words, facts. */
 import type { LogFacts, Logger, LogLevel } from "../actors/logger";
+import { escapeControls } from "../control-characters";
 import type { NodeId } from "../types";
 
 const severity: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 };
@@ -20,7 +21,8 @@ export interface LogLinesOptions {
 export function logLines({ level, node, wallMs, write }: LogLinesOptions): Logger {
   const lineOf = (messageLevel: LogLevel, message: string, facts: LogFacts): string => {
     const time = new Date(wallMs()).toISOString();
-    return `${time} ${messageLevel.padEnd(5)} node=${node} ${message}${formatFacts(facts)}\n`;
+    const text = escapeControls(message + formatFacts(facts));
+    return `${time} ${messageLevel.padEnd(5)} node=${node} ${text}\n`;
   };
   let lost = 0;
   return (messageLevel, message, facts = {}) => {

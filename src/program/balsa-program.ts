@@ -19,6 +19,8 @@ import { listenForStop } from "./stop-signals";
 const EXIT_INTERRUPTED = 130;
 /** How long an endpoint may take to show a certificate. **Units**: ms. */
 const PROBE_MS = 1_000;
+/** A timer with a longer delay fires at once. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Does what `args`, without the program's name, ask for; answers the exit code. */
 export function runBalsa(args: readonly string[], inheritance: Inheritance): Promise<number> {
@@ -75,7 +77,9 @@ export function runBalsa(args: readonly string[], inheritance: Inheritance): Pro
     },
     wallMs: () => Date.now(),
     pause: (delayMs) =>
-      setTimeout(delayMs, undefined, { signal: interrupted.signal }).catch(() => {}),
+      setTimeout(Math.min(delayMs, TIMER_MS_MAX), undefined, { signal: interrupted.signal }).catch(
+        () => {},
+      ),
   });
 }
 

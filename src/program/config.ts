@@ -240,5 +240,5 @@ const HELP: string = [
     describeFlag,
   ),
   "",
-  "Several addresses, host names or origins are separated by commas. Durations: 150ms, 5s, 2m.",
+  "Several addresses, host names or origins are separated by commas. Durations: 150ms, 5s, 1h30m.",
 ].join("\n");

@@ -1,5 +1,6 @@
 /** The end of a process that could not start, or must not go on: one line, and an exit code. */
 import { AssertionError } from "../assert";
+import { escapeControls } from "../control-characters";
 import { FatalError, StartupError } from "../errors";
 import { logStreamTo } from "./log-stream";
 
@@ -64,6 +65,6 @@ function describeUnknown(thrown: unknown): string {
 
 /** `text` within a line, cut where it is long. */
 function quote(text: string): string {
-  const line = text.replace(/[\p{Cc}\u2028\u2029]+\s*/gu, " ");
+  const line = escapeControls(text.replace(/[\p{Cc}\u2028\u2029]+\s*/gu, " "));
   return line.length > MESSAGE_LENGTH_MAX ? `${line.slice(0, MESSAGE_LENGTH_MAX)}…` : line;
 }

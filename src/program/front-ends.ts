@@ -15,6 +15,7 @@ import {
 } from "../addresses";
 import { createApi } from "../api/app";
 import { type ApiSecurity, listenApi } from "../api/listen";
+import { escapeControls } from "../control-characters";
 import { admit } from "../etcd/admission";
 import { Gateway } from "../etcd/gateway";
 import { type EtcdPort, listenEtcd } from "../etcd/listen";
@@ -145,7 +146,7 @@ function auditTo(file: string, node: NodeId): Audit {
   }
   return (record) => {
     const time = new Date(bunClock.wallMs()).toISOString();
-    stream.write(`${JSON.stringify({ time, node, ...record })}\n`);
+    stream.write(`${escapeControls(JSON.stringify({ time, node, ...record }))}\n`);
   };
 }
 

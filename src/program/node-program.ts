@@ -16,6 +16,7 @@ import type { LogFacts, Logger } from "../actors/logger";
 import { NodeActor } from "../actors/node.actor";
 import type { StreamNetwork } from "../actors/stream";
 import type { CertificateTerm } from "../certificates";
+import { escapeControls } from "../control-characters";
 import { StartupError } from "../errors";
 import { logLines } from "../observe/log-lines";
 import { Observatory } from "../observe/observatory";
@@ -246,7 +247,7 @@ export async function runNodeProgram(args: readonly string[]): Promise<number> {
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});
   const given = { folder: process.cwd(), environment: process.env, known: VARIABLES, args };
   for (const line of describeIgnoredSettings(given)) {
-    standardError.write(`balsa: warning: ${line}\n`);
+    standardError.write(`balsa: warning: ${escapeControls(line)}\n`);
   }
   try {
     const invocation = readInvocation(args, process.env);

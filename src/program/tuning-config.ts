@@ -1,5 +1,5 @@
 /** The flags of times and sizes: how long a node waits, when it compacts, how much it keeps. */
-import { parseDurationMs } from "../durations";
+import { describeBadDuration, parseDurationMs } from "../durations";
 import { badFlag, type Flag, flag } from "./flags";
 
 export interface TuningConfig {
@@ -86,7 +86,6 @@ function readHistory(given: Given) {
 function readDuration(given: Given, name: string): number {
   const text = textOf(given, name);
   const durationMs = parseDurationMs(text);
-  if (durationMs === null)
-    throw badFlag(`--${name} ${text} is not a duration such as 150ms, 5s, 2m`);
+  if (durationMs === null) throw badFlag(`--${name} ${text} ${describeBadDuration(text)}`);
   return durationMs;
 }

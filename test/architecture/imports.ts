@@ -37,6 +37,8 @@ const ROOM_OF_FILE: Readonly<Record<string, string>> = {
   durations: "leaves",
   hangup: "leaves",
   "json-parts": "leaves",
+  "json-errors": "leaves",
+  "control-characters": "leaves",
   sockets: "leaves",
 };
 

@@ -5,6 +5,7 @@ import { type FileHandle, open as openFile, rename, rm } from "node:fs/promises"
 import { dirname } from "node:path";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import type { Backup } from "../../client/index";
+import { escapeControls } from "../../control-characters";
 import { readPositive } from "../arguments";
 import { type Context, type Run, say } from "../context";
 import { withExamples } from "../examples";
@@ -68,6 +69,9 @@ const open = ({ client, signal, timeoutMs }: Context): Promise<Backup> =>
 
 async function stream(context: Context): Promise<undefined> {
   const { terminal } = context;
+  if (terminal.isInteractive) {
+    throw new UsageError("a backup is binary: name a file, or redirect standard output");
+  }
   const { stream } = await open(context);
   for await (const piece of stream) await terminal.write(piece);
 }
@@ -113,7 +117,11 @@ async function save(context: Context, file: string): Promise<undefined> {
   }
   const { revision } = backup;
   const answer = { file, bytes, revision };
-  return say(context, answer, () => `${file}: ${sized(bytes)} at revision ${revision}\n`);
+  return say(
+    context,
+    answer,
+    () => `${escapeControls(file)}: ${sized(bytes)} at revision ${revision}\n`,
+  );
 }
 
 async function copy({ stream }: Backup, handle: FileHandle): Promise<number> {

@@ -2,6 +2,7 @@
 import { readFile } from "node:fs/promises";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import type { HistoryPage, KeyChange, TxnAnswer } from "../../client/index";
+import { escapeControls } from "../../control-characters";
 import { readPositive } from "../arguments";
 import { type Context, type Run, say } from "../context";
 import { withExamples } from "../examples";
@@ -48,7 +49,9 @@ async function contentOf(file: string): Promise<Uint8Array> {
 
 function inWords({ results, revision, succeeded }: TxnAnswer): string {
   const decided = succeeded ? "did then" : "did else, because a condition does not hold";
-  const lines = results?.map(toJson) ?? ["the results are too large, or no longer kept"];
+  const lines = results?.map(toJson).map(escapeControls) ?? [
+    "the results are too large, or no longer kept",
+  ];
   return [`${decided}; revision ${revision}`, ...lines, ""].join("\n");
 }
 

@@ -7,6 +7,7 @@ import {
   isClientError,
   type Transition,
 } from "../../client/index";
+import { escapeControls } from "../../control-characters";
 import { readPositive } from "../arguments";
 import { type Context, type Run, say } from "../context";
 import { withExamples } from "../examples";
@@ -114,7 +115,7 @@ async function pastOf(
     return { client, items: items.slice(-count), nextFrom, sinceMs };
   } catch (error) {
     if (!isClientError(error) || error.code === "invalid_request") throw error;
-    terminal.tell(`balsa: ${error.message}`);
+    terminal.tell(`balsa: ${escapeControls(error.message)}`);
     return { client, items: [], nextFrom: null, sinceMs };
   }
 }
@@ -133,7 +134,8 @@ async function followOn(
 ): Promise<void> {
   const { paint, signal, terminal } = context;
   const [endpoint = ""] = client.endpoints;
-  const note = (what: string) => terminal.tell(paint("dim", `balsa: ${endpoint} ${what}`));
+  const note = (what: string) =>
+    terminal.tell(paint("dim", `balsa: ${endpoint} ${escapeControls(what)}`));
   const options = { ...wanted, ...(nextFrom !== null && { from: nextFrom }), signal };
   let isLost = nextFrom === null;
   for await (const followed of client.inspection.follow(options)) {
@@ -189,7 +191,8 @@ async function tellStates(context: Context, clients: readonly Client[]): Promise
   const answers: InspectAnswer[] = [];
   for (const look of looks) {
     if (look.status === "fulfilled") answers.push(look.value);
-    else if (isClientError(look.reason)) terminal.tell(`balsa: ${look.reason.message}`);
+    else if (isClientError(look.reason))
+      terminal.tell(`balsa: ${escapeControls(look.reason.message)}`);
     else throw look.reason;
   }
   await say(context, { nodes: answers }, () => {
@@ -216,7 +219,7 @@ function transitionLine(
   ];
   const state = to === null ? paint("dim", "gone") : paintState(paint, machine, to);
   const inTerm = machine === "raft" ? ` in term ${term}` : "";
-  return hanging(`${head.join("  ")}  `, `${state}${inTerm}: ${reason}`, terminal);
+  return hanging(`${head.join("  ")}  `, `${state}${inTerm}: ${escapeControls(reason)}`, terminal);
 }
 
 /** Nodes are told apart at a glance. */

@@ -1,12 +1,21 @@
 /** get, set, delete: one key. */
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
-import { isClientError, type KeyValue, type NewValue } from "../../client/index";
+import { isClientError, JsonText, type KeyValue, type NewValue } from "../../client/index";
 import { readExitCode, readPositive, readRevision } from "../arguments";
 import { type Context, type Run, say } from "../context";
 import { withExamples } from "../examples";
-import { EXIT, type ExitCode } from "../exit-codes";
+import { EXIT, type ExitCode, UsageError } from "../exit-codes";
 import { tellFailure } from "../failure";
-import { rawValue, readValue, toJson, VALUE_KINDS, type ValueKind } from "../values";
+import { keyOrPrefix, prefixOption } from "../prefix-option";
+import {
+  printableValue,
+  rawValue,
+  readValue,
+  toJson,
+  VALUE_KINDS,
+  type ValueKind,
+} from "../values";
+import { listKeys } from "./list";
 
 /** Adds them to `program`. */
 export function addKeyCommands(program: CommandUnknownOpts, run: Run): void {
@@ -18,12 +27,19 @@ export function addKeyCommands(program: CommandUnknownOpts, run: Run): void {
 function addGet(program: CommandUnknownOpts, run: Run): void {
   const get = program
     .command("get")
-    .description("print a key's value, exactly as it was stored")
-    .argument("<key>")
+    .description("print a key's value; into a pipe or file, exactly as it was stored")
+    .argument("[key]")
+    .addOption(prefixOption("list the keys with this prefix, as list does"))
+    .option("--keys-only", "with --prefix: print keys without values")
+    .option("--limit <count>", "with --prefix: at most this many keys", readPositive)
     .option("--stale", "read one node's copy without asking the leader; its age goes to stderr")
     .option("--revision <revision>", "the value at this revision", readPositive)
-    .action((key, { revision, stale }) =>
+    .action((arg, { prefix, ...options }) =>
       run(async (context) => {
+        const { isPrefix, text: key } = keyOrPrefix(arg, prefix);
+        if (isPrefix) return listKeys(context, key, options);
+        const { keysOnly, limit, revision, stale } = options;
+        if (keysOnly || limit) throw new UsageError("--keys-only and --limit need --prefix");
         const { client, signal, terminal } = context;
         const asked = { signal, ...(revision !== undefined && { revision }) };
         if (stale !== true) return tellFound(context, key, await client.get(key, asked));
@@ -40,10 +56,10 @@ function addGet(program: CommandUnknownOpts, run: Run): void {
 async function tellFound(context: Context, key: string, found: KeyValue | null) {
   const { isJson, terminal } = context;
   if (found === null) return tellAbsent(context, key);
-  await terminal.write(isJson ? `${toJson(found)}\n` : rawValue(found.value));
+  if (isJson) await terminal.write(`${toJson(found)}\n`);
   // A prompt belongs on a line of its own; a file gets the value and nothing else.
-  const endsLine = !isJson && terminal.isInteractive && !(found.value instanceof Uint8Array);
-  if (endsLine) await terminal.write("\n");
+  else if (terminal.isInteractive) await terminal.write(`${printableValue(found.value)}\n`);
+  else await terminal.write(rawValue(found.value));
   return EXIT.ok;
 }
 
@@ -134,13 +150,16 @@ async function valueGiven(
 function addDelete(program: CommandUnknownOpts, run: Run): void {
   const command = program
     .command("delete")
-    .description("delete a key")
-    .argument("<key>")
+    .description("delete a key, or all keys with a prefix")
+    .argument("[key]")
+    .addOption(prefixOption("delete all keys with this prefix").conflicts("ifRevision"))
     .addOption(ifRevision())
     .addOption(idempotencyKey())
     .addOption(conflictCode())
-    .action((key, { conflictCode: conflict, ...options }) =>
+    .action((arg, { conflictCode: conflict, prefix, ...options }) =>
       run(async (context) => {
+        const { isPrefix, text: key } = keyOrPrefix(arg, prefix);
+        if (isPrefix) return deletePrefix(context, key, options.idempotencyKey);
         const { client, isJson, signal } = context;
         const write = client.delete(key, { ...conditions(options), signal });
         const answer = await written(context, write, conflict);
@@ -151,5 +170,20 @@ function addDelete(program: CommandUnknownOpts, run: Run): void {
         return deleted ? EXIT.ok : EXIT.notFound;
       }),
     );
-  withExamples(command, ["balsa delete name", "balsa delete name --if-revision 7"]);
+  withExamples(command, [
+    "balsa delete name",
+    "balsa delete name --if-revision 7",
+    "balsa delete --prefix jobs/",
+  ]);
+}
+
+async function deletePrefix(context: Context, prefix: string, idempotencyKey: string | undefined) {
+  // An unset shell variable must not delete everything.
+  if (prefix === "") throw new UsageError("the prefix is empty, which would delete every key");
+  const { client, signal } = context;
+  const txn = new JsonText(`{"then":[{"delete_prefix":${JSON.stringify(prefix)}}]}`);
+  const answer = await client.txn(txn, { idempotencyKey, signal });
+  const count = answer.results?.[0]?.deleted;
+  const keys = count === 1 ? "1 key" : `${count ?? "the"} keys`;
+  return say(context, answer, () => `deleted ${keys} at revision ${answer.revision}\n`);
 }

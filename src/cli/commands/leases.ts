@@ -1,17 +1,18 @@
 /** lease: keys that are set with one end with it. */
-import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { isClientError, type LeaseStatus } from "../../client/index";
+import { escapeControls } from "../../control-characters";
 import { readDuration } from "../arguments";
 import { type Context, type Run, say } from "../context";
 import { withExamples } from "../examples";
 import { type Column, renderTable } from "../table";
-import { ago, escapeControls, shownKey } from "../wording";
+import { ago, shownKey } from "../wording";
 
 /** Adds it to `program`. */
 export function addLease(program: CommandUnknownOpts, run: Run): void {
   const lease = program
     .command("lease")
-    .description("list leases; subcommands grant, keep and revoke them")
+    .description("list leases; subcommands grant, show, keep and revoke them")
     .action(() => run(list));
   withExamples(lease, [
     "id=$(balsa lease grant 30s)",
@@ -33,7 +34,20 @@ export function addLease(program: CommandUnknownOpts, run: Run): void {
     .command("keep")
     .description("renew a lease until Ctrl-C; its keys stay until its time is over")
     .argument("<lease>", "its number")
-    .action((id) => run((context) => keep(context, id)));
+    .option("--once", "renew it once and exit")
+    .action((id, { once }) => run((context) => (once ? renewOnce : keep)(context, id)));
+  lease
+    .command("show")
+    .description("show a lease's TTL, the time it has left, and its keys")
+    .argument("<lease>", "its number")
+    // etcdctl needs this option to show the keys.
+    .addOption(new Option("--keys").hideHelp())
+    .action((id) =>
+      run(async (context) => {
+        const status = await context.client.leases.get(id, { signal: context.signal });
+        return say(context, status, () => renderTable([status], COLUMNS, context));
+      }),
+    );
   lease
     .command("revoke")
     .description("end a lease, and delete its keys")
@@ -45,6 +59,11 @@ export function addLease(program: CommandUnknownOpts, run: Run): void {
         return say(context, answer, () => `ended with ${answer.deleted} keys\n`);
       }),
     );
+}
+
+async function renewOnce(context: Context, id: string): Promise<undefined> {
+  const answer = await context.client.leases.renew(id, { signal: context.signal });
+  return say(context, answer, () => `renewed for ${ago(answer.ttl_ms)}\n`);
 }
 
 /** Timers take no more than 24 days. */

@@ -1,12 +1,14 @@
 /** list: keys in order, page by page, so that a store of any size can be listed. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import type { ListedKey, ListOptions } from "../../client/index";
+import { escapeControls } from "../../control-characters";
 import { readPositive } from "../arguments";
 import type { Context, Run } from "../context";
 import { withExamples } from "../examples";
+import { keyOrPrefix, prefixOption } from "../prefix-option";
 import { type Column, renderTable } from "../table";
 import { shownValue, toJson } from "../values";
-import { escapeControls, shownKey } from "../wording";
+import { shownKey } from "../wording";
 
 /** Adds it to `program`. */
 export function addList(program: CommandUnknownOpts, run: Run): void {
@@ -18,17 +20,11 @@ export function addList(program: CommandUnknownOpts, run: Run): void {
     .option("--stale", "read one node's copy without asking the leader")
     .option("--revision <revision>", "the keys at this revision", readPositive)
     .option("--limit <count>", "at most this many keys (default: all)", readPositive)
-    .action((prefix, { keysOnly, limit, revision, stale }) =>
-      run(async (context) => {
-        const asked = {
-          ...(prefix !== undefined && { prefix }),
-          ...(keysOnly === true && { keysOnly }),
-          ...(stale === true && { consistency: "stale" as const }),
-          ...(revision !== undefined && { revision }),
-          signal: context.signal,
-        };
-        const pages = pagesOf(context, asked, limit ?? Number.POSITIVE_INFINITY);
-        return context.isJson ? tellJson(context, pages) : tellRows(context, pages, asked);
+    .addOption(prefixOption("only keys with this prefix"))
+    .action((arg, { prefix: option, ...options }) =>
+      run((context) => {
+        const isAll = arg === undefined && option === undefined;
+        return listKeys(context, isAll ? undefined : keyOrPrefix(arg, option).text, options);
       }),
     );
   withExamples(list, [
@@ -36,6 +32,30 @@ export function addList(program: CommandUnknownOpts, run: Run): void {
     "balsa list img/ --keys-only",
     "balsa list --json | jq .items",
   ]);
+}
+
+interface ListFlags {
+  readonly keysOnly?: true;
+  readonly limit?: number;
+  readonly revision?: number;
+  readonly stale?: true;
+}
+
+/** Prints the keys with `prefix`, for `list` and `get --prefix`. */
+export function listKeys(
+  context: Context,
+  prefix: string | undefined,
+  { keysOnly, limit, revision, stale }: ListFlags,
+): Promise<undefined> {
+  const asked = {
+    ...(prefix !== undefined && { prefix }),
+    ...(keysOnly === true && { keysOnly }),
+    ...(stale === true && { consistency: "stale" as const }),
+    ...(revision !== undefined && { revision }),
+    signal: context.signal,
+  };
+  const pages = pagesOf(context, asked, limit ?? Number.POSITIVE_INFINITY);
+  return context.isJson ? tellJson(context, pages) : tellRows(context, pages, asked);
 }
 
 /** The most that a node puts on a page. */

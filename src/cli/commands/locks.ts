@@ -2,6 +2,7 @@
 import { hostname } from "node:os";
 import { type Command, type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { isClientError, type Leader, type Work } from "../../client/index";
+import { escapeControls } from "../../control-characters";
 import { LEASE_TTL_MS_MIN, LOCK_TTL_MS_DEFAULT } from "../../request-limits";
 import { readDuration, readExitCode, readWait } from "../arguments";
 import { type Context, outageTeller, type Run } from "../context";
@@ -9,7 +10,7 @@ import { withExamples } from "../examples";
 import { EXIT } from "../exit-codes";
 import { tellFailure } from "../failure";
 import { shownValue, toJson } from "../values";
-import { escapeControls, shownKey } from "../wording";
+import { shownKey } from "../wording";
 
 /**
  * The share of the TTL between `SIGTERM` and `SIGKILL`. The client reports a lease as lost a tenth

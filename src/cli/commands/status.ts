@@ -1,6 +1,7 @@
 /** status, why: the role, progress and health of every node, and the reasons. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { isClientError, type StatusAnswer, type WhyAnswer } from "../../client/index";
+import { escapeControls } from "../../control-characters";
 import { readDuration } from "../arguments";
 import { type Context, type Run, say } from "../context";
 import { withExamples } from "../examples";
@@ -68,7 +69,9 @@ async function lookAgain(context: Context): Promise<string> {
     return isJson ? `${JSON.stringify(status)}\n` : `${renderStatus(status, context)}\n`;
   } catch (error) {
     if (!isClientError(error)) throw error;
-    return isJson ? `${JSON.stringify(fieldsOf(error))}\n` : `${paint("red", error.message)}\n`;
+    return isJson
+      ? `${JSON.stringify(fieldsOf(error))}\n`
+      : `${paint("red", escapeControls(error.message))}\n`;
   }
 }
 
@@ -159,12 +162,17 @@ export function addWhy(program: CommandUnknownOpts, run: Run): void {
 function renderWhy(answer: WhyAnswer, { paint, terminal }: Context): string {
   const { facts, last_election, node, ok, summary } = answer;
   const colour = ok ? "green" : "red";
-  const head = hanging(`Node ${node}: `, paint(["bold", colour], summary), terminal);
+  const head = hanging(
+    `Node ${node}: `,
+    paint(["bold", colour], escapeControls(summary)),
+    terminal,
+  );
   const width = Math.max(0, ...facts.map(({ about }) => about.length));
   const told = facts.map((fact) => {
     const sign = fact.ok ? paint("green", "+") : paint("red", "!");
-    return hanging(`  ${sign} ${fact.about.padEnd(width)}  `, fact.says, terminal);
+    return hanging(`  ${sign} ${fact.about.padEnd(width)}  `, escapeControls(fact.says), terminal);
   });
-  const election = last_election && hanging("\nLast election: ", last_election.says, terminal);
+  const election =
+    last_election && hanging("\nLast election: ", escapeControls(last_election.says), terminal);
   return `${head}\n${told.join("")}${election ?? ""}`;
 }

@@ -1,12 +1,14 @@
 /** watch: changes of keys as they happen. */
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import type { WatchedChange, WatchedRevision } from "../../client/index";
+import { escapeControls } from "../../control-characters";
 import { readPositive } from "../arguments";
 import { type Context, outageTeller, type Run } from "../context";
 import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
+import { keysAndPrefixes, prefixOption } from "../prefix-option";
 import { shownValue, toJson } from "../values";
-import { escapeControls, shownKey } from "../wording";
+import { shownKey } from "../wording";
 
 /** Adds it to `program`. */
 export function addWatch(program: CommandUnknownOpts, run: Run): void {
@@ -14,11 +16,12 @@ export function addWatch(program: CommandUnknownOpts, run: Run): void {
     .command("watch")
     .description("follow the changes of keys until Ctrl-C")
     .argument("[key...]", "keys to watch")
-    .option("--prefix <prefix>", "all keys that begin so; may be given several times", gather)
+    .addOption(prefixOption("all keys with this prefix; may be repeated"))
     .option("--from <revision>", "begin with this revision, if it is kept", readPositive)
     .addOption(new Option("--initial", "first tell the keys as they are").conflicts("from"))
-    .action((key, { from, initial, prefix = [] }) =>
+    .action((args, { from, initial, prefix: option }) =>
       run(async (context) => {
+        const { keys: key, prefixes: prefix } = keysAndPrefixes(args, option);
         if (key.length + prefix.length === 0) throw new UsageError("name a key, or a --prefix");
         const { client, signal } = context;
         const { onHeard, onLost } = outageTeller(context, "the watch");
@@ -38,11 +41,6 @@ export function addWatch(program: CommandUnknownOpts, run: Run): void {
     "balsa watch name --json | jq .events[0].value",
   ]);
 }
-
-const gather = (text: string, before: readonly string[] = []): readonly string[] => [
-  ...before,
-  text,
-];
 
 /** In JSON a line for each revision, else for each change. */
 async function tell({ isJson, paint, terminal }: Context, told: WatchedRevision): Promise<void> {

@@ -2,7 +2,9 @@
  * Messages as etcd's JSON gateway spells them: bytes in base64, 64-bit numbers as texts, and no
  * zero values. Source: protobuf.dev, "ProtoJSON".
  */
+
 import { assert } from "../../assert";
+import { describeJsonError } from "../../json-errors";
 import {
   type Draft,
   fieldsOf,
@@ -189,6 +191,8 @@ export function fromJson<N extends MessageName>(name: N, text: string): Message<
     return readFields(name, { ...json }) as Message<N>;
   } catch (error) {
     if (error instanceof MalformedMessage) throw error;
+    const syntax = error instanceof SyntaxError ? describeJsonError(text) : null;
+    if (syntax !== null) throw new MalformedMessage(`the body is not JSON: ${syntax}`);
     throw new MalformedMessage(error instanceof Error ? error.message : String(error));
   }
 }
