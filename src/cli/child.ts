@@ -39,8 +39,8 @@ export interface ChildOptions {
   readonly variables: Readonly<Record<string, string>>;
   /** When it is aborted, the command and all its descendants get `SIGTERM`. */
   readonly signal: AbortSignal;
-  /** How long after the abort they get `SIGKILL`; at most 5 s. */
-  readonly graceMs?: number;
+  /** How long the lock remains exclusive. After an abort, `SIGKILL` follows within half of it. */
+  readonly remainingMs?: () => number;
 }
 
 /**
@@ -82,8 +82,6 @@ class Supervisor {
   /** The signals that `balsa` has received while the command ran. */
   readonly #received = new Set<NodeJS.Signals>();
   #suspension: NodeJS.Timeout | undefined;
-  /** From a suspension until it is known whether the lock has survived it. */
-  #isFrozen = false;
   #wake = () => {};
 
   constructor(options: ChildOptions) {
@@ -136,8 +134,7 @@ class Supervisor {
   }
 
   readonly #onAbort = (): void => {
-    // After a suspension the lease may have expired long ago.
-    const graceMs = this.#isFrozen ? 0 : (this.#options.graceMs ?? GRACE_MS_MAX);
+    const graceMs = (this.#options.remainingMs?.() ?? Number.POSITIVE_INFINITY) / 2;
     this.#killAtMs = Math.min(this.#killAtMs, performance.now() + graceMs);
     this.#wake();
   };
@@ -162,7 +159,6 @@ class Supervisor {
   async #suspend(name: NodeJS.Signals): Promise<void> {
     const { signal } = this.#options;
     if (signal.aborted) return;
-    this.#isFrozen = true;
     signalAll(this.#tree.list(), "SIGSTOP");
     // Again, for processes that were started during the first pass.
     signalAll(this.#tree.list(), "SIGSTOP");
@@ -171,9 +167,7 @@ class Supervisor {
     // Execution resumes here after SIGCONT. The overdue timers of the lease run during the pause.
     process.on(name, this.#suspendSoon);
     await sleep(SETTLE_MS);
-    if (signal.aborted) return;
-    this.#isFrozen = false;
-    signalAll(this.#tree.list(), "SIGCONT");
+    if (!signal.aborted) signalAll(this.#tree.list(), "SIGCONT");
   }
 
   /** The processes that must exit before the lock is released. */

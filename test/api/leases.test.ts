@@ -90,7 +90,7 @@ describe("a lease", () => {
   test("of a time that is none is refused with an example of one", async () => {
     const { ask } = asking();
     for (const path of ["/v1/leases", "/v1/locks/a", "/v1/elections/a"]) {
-      const answer = await ask("POST", path, { body: '{"ttl":"1d"}' });
+      const answer = await ask("POST", path, { body: '{"ttl":"1y"}' });
       expect(answer.json()).toMatchObject({ detail: expect.stringContaining("such as 500ms") });
     }
   });
@@ -167,4 +167,10 @@ describe("a lock", () => {
     expect(await leader()).toBeNull();
     await reader.cancel();
   });
+});
+
+test("durations in bodies and queries use the common syntax", async () => {
+  const { ask } = asking();
+  const answer = await ask("POST", "/v1/leases?timeout=1.5+s", { body: '{"ttl":"1h 5m"}' });
+  expect(answer.json()).toMatchObject({ ttl_ms: 3_900_000 });
 });

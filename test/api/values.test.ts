@@ -216,14 +216,14 @@ describe("a value's size", () => {
 
 describe("a body that cannot be kept as it is", () => {
   const refused: readonly (readonly [what: string, body: string | number[], detail: string])[] = [
-    ["nothing", "", "the body is not JSON: JSON Parse error: Unexpected EOF"],
-    ["half an object", '{"a"', "the body is not JSON: JSON Parse error"],
-    ["two values", "1 2", "the body is not JSON: JSON Parse error"],
+    ["nothing", "", "the body is not JSON: line 1, column 1: expected a value"],
+    ["half an object", '{"a"', "the body is not JSON: line 1, column 5"],
+    ["two values", "1 2", "the body is not JSON: line 1, column 3"],
     ["not UTF-8", [0x22, 0xff, 0x22], "the JSON is not well-formed UTF-8; bytes go as"],
-    ["a byte order mark too many", "\ufeff\ufeff1", "Unrecognized token 'U+FEFF'"],
-    ["a zero-width space", "[1,\u200b2]", "Unrecognized token 'U+200B'"],
-    ["a Hangul filler", "[\u3164]", "Unrecognized token 'U+3164'"],
-    ["an empty Braille cell", "\u2800", "Unrecognized token 'U+2800'"],
+    ["a byte order mark too many", "\ufeff\ufeff1", "but found U+FEFF"],
+    ["a zero-width space", "[1,\u200b2]", "but found U+200B"],
+    ["a Hangul filler", "[\u3164]", "but found U+3164"],
+    ["an empty Braille cell", "\u2800", "but found U+2800"],
     ["infinity", "[1e400]", "most programs cannot read the number 1e400 exactly; send a string"],
     ["a long integer", "9007199254740993", "cannot read the number 9007199254740993 exactly"],
     ["half a pair", '{"\\ud800":1}', "a string in the JSON has half a surrogate pair"],

@@ -91,7 +91,10 @@ describe("POST /set reads JSON whatever the content type", () => {
     ['{"key":"k"}', "body value: expected required property"],
     ['{"value":1}', "body key: expected required property"],
     ['{"key":"k","value":1,"ttl":5}', "body ttl: unexpected property"],
-    ['{"key":"k","key":"l","value":1}', "an object in the JSON has two members of the same name"],
+    [
+      '{"key":"k","key":"l","value":1}',
+      "an object in the JSON has two members of the same name (line 1, column 12)",
+    ],
     ["[]", "body: expected object"],
     ["null", "body: expected object"],
     ['"k"', "body: expected object"],
@@ -160,7 +163,7 @@ describe("a timeout", () => {
     await ask("DELETE", "/v1/kv/k");
     expect(node.proposed[0]?.timeoutMs).toBe(5_000);
   });
-  for (const timeout of ["0ms", "60001ms", "61s", "2", "-1s", "1.5s", "1h", "", "s", "01s"]) {
+  for (const timeout of ["0ms", "60001ms", "61s", "2", "-1s", "1,5s", "1h", "", "s", "01s"]) {
     test(`of ${timeout} is refused`, async () => {
       const { ask, node } = apiOnMap();
       const detail = "timeout must be from 1ms to 60s, such as 500ms or 2s";

@@ -12,7 +12,7 @@ async function withKeys(...keys) {
 
 test("aliases run the command with the same meaning", async () => {
   const run = await withKeys("a/1", "a/2", "b", "put");
-  expect((await run("--timeout 1h GET put")).out).toBe("v");
+  expect((await run("--timeout 1.5min GET put")).out).toBe("v");
   expect((await run("keys a/*")).out).toBe("a/1\na/2\n");
   expect((await run("del b")).code).toBe(0);
   expect((await run("rm put")).code).toBe(0);

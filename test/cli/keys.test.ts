@@ -42,7 +42,7 @@ describe("get and set", () => {
     const input = new Uint8Array(bytes);
     expect((await typist.type(["set", "b", "-", "--as", "bytes"], { input })).code).toBe(0);
     expect(new Uint8Array((await typist.type(["get", "b"])).bytes)).toEqual(bytes);
-    expect((await typist.type(["get", "b"], { columns: 80 })).bytes.byteLength).toBe(256);
+    expect((await typist.type(["get", "b"], { columns: 80 })).out).toMatch(/^\\x00[ -~]+\\xff\n$/);
     expect((await typist.json(["get", "b"])).out).toEqual({
       key: "b",
       value: Buffer.from(bytes).toString("base64"),

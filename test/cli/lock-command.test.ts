@@ -14,7 +14,7 @@ function supervise(command) {
     import { runChild } from ${JSON.stringify(CHILD)};
     const lost = new AbortController();
     Bun.stdin.text().then(() => lost.abort());
-    const options = { signal: lost.signal, variables: {}, graceMs: 500 };
+    const options = { signal: lost.signal, variables: {}, remainingMs: () => 1_000 };
     process.exit(await runChild(${JSON.stringify(command)}, options));`;
   const streams = { stdin: "pipe", stdout: "pipe", stderr: "pipe" };
   return Bun.spawn([process.execPath, "-e", program], streams);

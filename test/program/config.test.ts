@@ -277,7 +277,7 @@ describe("a bad flag is refused with how to mend it", () => {
     [[...id, "--snapshot-entries", "1e3"], "--snapshot-entries 1e3 is not an integer"],
     [[...id, "--log-level", "loud"], "--log-level loud is none of debug, info, warn, error"],
     [[...id, "--election-timeout", "500"], "--election-timeout 500 is not a duration"],
-    [[...id, "--election-timeout", "0.5s"], "--election-timeout 0.5s is not a duration"],
+    [[...id, "--election-timeout", "0,5s"], "--election-timeout 0,5s is not a duration"],
     [[...id, "--election-timeout", "29ms"], "--election-timeout must be from 30ms to 10m"],
     [[...id, "--election-timeout", "601s"], "--election-timeout must be from 30ms to 10m"],
     [

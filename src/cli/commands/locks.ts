@@ -3,7 +3,6 @@ import { hostname } from "node:os";
 import { type Command, type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { isClientError, type Leader, type Work } from "../../client/index";
 import { escapeControls } from "../../control-characters";
-import { LEASE_TTL_MS_MIN, LOCK_TTL_MS_DEFAULT } from "../../request-limits";
 import { readDuration, readExitCode, readWait } from "../arguments";
 import { type Context, outageTeller, type Run } from "../context";
 import { withExamples } from "../examples";
@@ -11,12 +10,6 @@ import { EXIT } from "../exit-codes";
 import { tellFailure } from "../failure";
 import { shownValue, toJson } from "../values";
 import { shownKey } from "../wording";
-
-/**
- * The share of the TTL between `SIGTERM` and `SIGKILL`. The client reports a lease as lost a tenth
- * of its TTL before it can expire; the other half of that is the margin for the kill.
- */
-const GRACE_SHARE = 0.05;
 
 /** Adds them to `program`. */
 export function addLockCommands(program: CommandUnknownOpts, run: Run): void {
@@ -77,10 +70,9 @@ async function hold(context: Context, holding: Holding): Promise<number> {
   const { client, isJson, runCommand, signal, terminal } = context;
   const { command, conflictCode, kind, name, ttl, wait } = holding;
   const { value = `${hostname()} ${process.pid}` } = holding;
-  const graceMs = Math.max(LEASE_TTL_MS_MIN, ttl ?? LOCK_TTL_MS_DEFAULT) * GRACE_SHARE;
-  const work: Work<number> = (token, lost, key) => {
+  const work: Work<number> = (token, lost, key, lease) => {
     const variables = { BALSA_LOCK_KEY: key, BALSA_LOCK_TOKEN: `${token}` };
-    return runCommand(command, { signal: lost, variables, graceMs });
+    return runCommand(command, { signal: lost, variables, remainingMs: () => lease.remainingMs() });
   };
   const options = {
     signal,
