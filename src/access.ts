@@ -166,6 +166,8 @@ export function mayPropose(rights: Rights, command: JudgedCommand): boolean {
       return hasClusterRight(rights, "operate");
     case "access":
       return hasClusterRight(rights, "administer");
+    case "finishRestore":
+      return false;
   }
 }
 

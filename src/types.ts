@@ -20,7 +20,7 @@ export type LogIndex = Branded<number, "LogIndex">;
 export type Revision = Branded<number, "Revision">;
 /** 128 random bits in hex, drawn once by each data directory. */
 export type DiskId = Branded<string, "DiskId">;
-/** 128 bits in hex: SHA-256 of the cluster token and the sorted founding members. */
+/** 128 bits in hex: SHA-256 of the cluster token and the sorted founders; see `cluster-id.ts`. */
 export type ClusterId = Branded<string, "ClusterId">;
 /** How often this data directory has been started, from 1. */
 export type Incarnation = Branded<number, "Incarnation">;
@@ -31,7 +31,8 @@ export type Incarnation = Branded<number, "Incarnation">;
 export type StartId = Branded<number, "StartId">;
 
 /**
- * A lease's number: the index of the entry that granted it, unless a client chose one, of 64 bits.
+ * A lease's number: the index of the entry that granted it (plus the revision, in a restored
+ * cluster), unless a client chose one, of 64 bits.
  * A `bigint` exactly where a double can't hold it, so that `===` compares leases. 0 is none.
  */
 export type LeaseId = Branded<number | bigint, "LeaseId">;
@@ -126,6 +127,13 @@ export interface LevelCommand {
   readonly idempotencyKey: null;
   readonly level: number;
 }
+/** Gives a restored cluster its own id and revisions. The first leader proposes it. */
+export interface FinishRestoreCommand {
+  readonly op: "finishRestore";
+  readonly idempotencyKey: null;
+  readonly clusterId: ClusterId;
+  readonly revision: Revision;
+}
 /** A write of one key: the commands that every node can apply. */
 export type KeyCommand = SetCommand | DeleteCommand;
 /** What changes the state, as it is carried opaque through log and wire. */
@@ -134,6 +142,7 @@ export type Command =
   | TxnCommand
   | CompactCommand
   | LevelCommand
+  | FinishRestoreCommand
   | GrantCommand
   | RenewCommand
   | RevokeCommand

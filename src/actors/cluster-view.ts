@@ -20,7 +20,7 @@ interface Contact {
 
 export interface ClusterViewOptions {
   readonly id: NodeId;
-  readonly clusterId: ClusterId;
+  clusterId(): ClusterId;
   readonly apiAddress: Address;
   readonly etcdUrl: string | null;
   /** Where this node was told to be found, for one that its own log does not know yet. */
@@ -131,7 +131,7 @@ export class ClusterView {
     const { learners, voters } = configuration();
     const newcomer = this.#selfAsNewcomer();
     return {
-      clusterId,
+      clusterId: clusterId(),
       term: ownReport().term,
       leaderId: leaderId(),
       quorum: this.quorum(),

@@ -39,6 +39,7 @@ export function needsSpace(command: Command): boolean {
     case "renew":
     case "revoke":
     case "raiseLevel":
+    case "finishRestore":
       return false;
   }
 }

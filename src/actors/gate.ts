@@ -1,10 +1,11 @@
 /** Gives this node's greeting, and checks those of others. */
 
+import { isSameCluster } from "../cluster-id";
 import { configurationOf, isRemoved, trustedDisk } from "../machines/raft/context";
 import type { RaftContext } from "../machines/raft/types";
 import type { Hello, Refusal } from "../messages";
 import type { Identity } from "../store/ports";
-import { type Address, membersOf, type StartId } from "../types";
+import { type Address, type ClusterId, membersOf, type StartId } from "../types";
 import { LEVEL_MAX } from "./upkeep";
 
 export const PROTOCOL_VERSION = 1;
@@ -19,32 +20,40 @@ export interface Introduction {
   readonly etcdUrl?: string | null;
 }
 
+interface GateState {
+  context(): RaftContext;
+  /** The level of commands that is in force. */
+  level(): number;
+  clusterId(): ClusterId;
+}
+
 export class Gate {
   readonly #identity: Identity;
   readonly #introduction: Introduction;
   readonly #context: () => RaftContext;
-  /** The level of commands that is in force. */
   readonly #level: () => number;
+  readonly #clusterId: () => ClusterId;
 
   constructor(
     identity: Identity,
     introduction: Introduction,
-    { context, level }: { readonly context: () => RaftContext; readonly level: () => number },
+    { clusterId, context, level }: GateState,
   ) {
     this.#identity = identity;
     this.#introduction = introduction;
     this.#context = context;
     this.#level = level;
+    this.#clusterId = clusterId;
   }
 
   hello(): Hello {
-    const { clusterId, configured, diskId, incarnation, nodeId } = this.#identity;
+    const { configured, diskId, incarnation, nodeId } = this.#identity;
     const { apiAddress, etcdUrl = null, peerAddress, startId } = this.#introduction;
     const { log } = this.#context();
     const members = membersOf(configurationOf(this.#context()));
     return {
       protocolVersion: PROTOCOL_VERSION,
-      clusterId,
+      clusterId: this.#clusterId(),
       nodeId,
       diskId,
       incarnation,
@@ -66,14 +75,15 @@ export class Gate {
    * may have joined while this node was away.
    */
   judge(hello: Hello): Refusal | null {
-    const { clusterId, nodeId } = this.#identity;
+    const { nodeId } = this.#identity;
+    const clusterId = this.#clusterId();
     const who = `node ${hello.nodeId}`;
     if (hello.protocolVersion !== PROTOCOL_VERSION) {
       const theirs = hello.protocolVersion;
       const detail = `${who} uses protocol ${theirs}, node ${nodeId} uses ${PROTOCOL_VERSION}`;
       return { code: "protocol_version", detail };
     }
-    if (hello.clusterId !== clusterId) {
+    if (!isSameCluster(hello.clusterId, clusterId)) {
       const detail =
         `${who} belongs to cluster ${hello.clusterId}, node ${nodeId} to ${clusterId}: they were ` +
         "not founded with the same --cluster, --cluster-token and backup";

@@ -57,6 +57,8 @@ export interface NodeLimits {
   readonly upkeepMs: number;
   /** The same while compacted history is still to be freed. Units: ms. */
   readonly collectMs: number;
+  /** false makes a simulated node behave like a version without command levels. */
+  readonly raisesLevel: boolean;
   /** How often a node compares its state with that of the others. Units: ms. */
   readonly compareMs: number;
   /** From one time to the next that a node reads the state in its memory again. Units: ms. */
@@ -151,6 +153,7 @@ export const defaultLimits: NodeLimits = {
   handOverTimeoutMs: 2000,
   loadRestMs: 2,
   upkeepMs: 1000,
+  raisesLevel: true,
   collectMs: 50,
   compareMs: 10_000,
   scrubEveryMs: 30_000,

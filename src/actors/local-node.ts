@@ -60,10 +60,9 @@ export class LocalNode extends LocalCoordination implements NodeHandle {
 
   vitals(): NodeVitals {
     const { leaderId, term } = this.parts.host.standing;
-    const { clusterId, nodeId } = this.options.identity;
     return {
-      id: nodeId,
-      clusterId,
+      id: this.options.identity.nodeId,
+      clusterId: this.parts.clusterId,
       leaderId,
       term,
       revision: this.options.projection.revision,
@@ -209,6 +208,7 @@ export class LocalNode extends LocalCoordination implements NodeHandle {
     if (host.standing.leaderId === null && !(lag.isCaughtUp && lag.hasRecentLeader)) {
       return noLeaderSentence(this.parts.describeNoLeader());
     }
+    if (this.options.projection.isRestoring) return "this node has not finished its restore yet";
     if (lag.isCaughtUp) return null;
     const { appliedIndex } = applier;
     return appliedIndex < lag.leaderCommit

@@ -4,7 +4,7 @@ import { configurationAt, configurationOf } from "../machines/raft/context";
 import { raftMachine } from "../machines/raft/raft.machine";
 import type { RaftEffect } from "../machines/raft/types";
 import type { NodeReport } from "../messages";
-import { isSameSnapshot, type NodeId } from "../types";
+import { type ClusterId, isSameSnapshot, logIndex, type NodeId } from "../types";
 import { Applier } from "./applier";
 import { ClusterTime } from "./cluster-time";
 import { ClusterView } from "./cluster-view";
@@ -98,8 +98,13 @@ export class NodeParts {
     this.gate = new Gate(identity, options, {
       context: () => this.host.context,
       level: () => options.projection.level,
+      clusterId: () => this.clusterId,
     });
     this.inbox = new Inbox({ ...options, ...this, ownReport: () => this.report() });
+  }
+
+  get clusterId(): ClusterId {
+    return this.#options.projection.clusterId ?? this.#options.identity.clusterId;
   }
 
   /** Where a client's request must go now: here, to another node, or nowhere yet. */
@@ -147,7 +152,8 @@ export class NodeParts {
       },
       onAdvanced: (appliedIndex) => {
         this.lag.onApplied();
-        if (this.reads.underWay > 0) this.reads.onApplied(appliedIndex);
+        if (this.#options.projection.isRestoring) this.upkeep.finishRestoreSoon();
+        else if (this.reads.underWay > 0) this.reads.onApplied(appliedIndex);
         if (!this.compaction.isTelling) this.compaction.onApplied();
       },
     });
@@ -193,7 +199,7 @@ export class NodeParts {
     const { etcdUrl = null, identity, timing } = this.#options;
     return new ClusterView({
       ...this.#shared(),
-      clusterId: identity.clusterId,
+      clusterId: () => this.clusterId,
       etcdUrl,
       peerAddress: identity.configured,
       electionTimeoutMs: timing.electionTimeoutMs,
@@ -211,6 +217,7 @@ export class NodeParts {
     return new Proposals({
       ...this.#queueParts(),
       offer: (commands) => this.host.step({ type: "client.proposed", commands }),
+      prepareForWrites: () => this.upkeep.prepareForWrites(),
       // Nearly always no disk is full.
       refuse: (command) =>
         this.host.context.fullDisks.size === 0 ? null : this.diskKeeper.refuse(command),
@@ -221,7 +228,9 @@ export class NodeParts {
   #makeReads(): Reads {
     return new Reads({
       ...this.#queueParts(),
-      appliedIndex: () => this.applier.appliedIndex,
+      // Reads wait for the end of a restore, which changes the revision.
+      appliedIndex: () =>
+        this.#options.projection.isRestoring ? logIndex(0) : this.applier.appliedIndex,
       requestReadIndex: (read) => this.host.step({ type: "client.readRequested", read }),
     });
   }
@@ -259,6 +268,9 @@ export class NodeParts {
       time: this.time,
       proposals: this.proposals,
       isServing: () => this.route() === "here",
+      currentTerm: () => this.host.context.currentTerm,
+      hasAppliedLog: () => this.applier.appliedIndex === this.host.context.log.lastIndex,
+      append: (command) => this.host.step({ type: "client.proposed", commands: [command] }),
     });
   }
 

@@ -1,19 +1,24 @@
 /**
- * Commands that a leader proposes by itself: the next level of commands, once every member can
- * apply them, the compaction of history, once there is more than is to be kept, and the end of
- * leases.
+ * Commands that a leader proposes by itself: the end of a restore, the next level of commands, once
+ * every member can apply them, the compaction of history, once there is more than is to be kept,
+ * and the end of leases.
  */
+import { finalId } from "../cluster-id";
 import { encodeCommand } from "../codec/commands";
 import type { KvProjection } from "../store/kv-projection";
-import { HISTORY_LEVEL, LONG_LEASE_LEVEL } from "../store/kv-state";
-import type { Command, Configuration, NodeId, Revision } from "../types";
+import { HISTORY_LEVEL, LONG_LEASE_LEVEL, RESTORE_LEVEL } from "../store/kv-state";
+import type { Identity } from "../store/ports";
+import { restoredRevision } from "../store/restore";
+import type { Command, Configuration, NodeId, Revision, StartId, Term } from "../types";
 import { membersOf } from "../types";
 import { LeaseExpiry, type LeaseExpiryOptions } from "./leases/lease-expiry";
 import type { NodeLimits } from "./limits";
 import type { Logger } from "./logger";
 
 /** The commands that this version can apply. A greeting says it to the other members. */
-export const LEVEL_MAX = LONG_LEASE_LEVEL;
+export const LEVEL_MAX = RESTORE_LEVEL;
+/** The level that a leader raises the cluster to. Only restored clusters need a higher one. */
+export const LEVEL_TARGET = LONG_LEASE_LEVEL;
 
 /** How much of the past is kept; whichever is reached first. */
 export interface HistorySettings {
@@ -33,7 +38,15 @@ export interface UpkeepOptions extends LeaseExpiryOptions {
   readonly limits: NodeLimits;
   readonly history: HistorySettings;
   readonly projection: KvProjection;
+  /** With the disk's id, the randomness in the id of a restored cluster. */
+  readonly startId: StartId;
+  readonly identity: Pick<Identity, "diskId">;
   configuration(): Configuration;
+  currentTerm(): Term;
+  /** Whether this node has applied every entry of its log. */
+  hasAppliedLog(): boolean;
+  /** Appends a command to the leader's log at once, ahead of the writes that wait. */
+  append(command: Uint8Array): void;
 }
 
 /** How often the present revision is remembered with its time. Units: ms. */
@@ -50,6 +63,8 @@ export class Upkeep {
   /** The revision that was reached at some times, oldest first. */
   #marks: { readonly revision: Revision; readonly atMs: number }[] = [];
   #isProposing = false;
+  /** The term in which this node last appended a prerequisite. */
+  #preparedTerm: Term | null = null;
   /** As it was last seen. */
   #level: number;
   #timer: unknown = null;
@@ -79,6 +94,7 @@ export class Upkeep {
   stop(): void {
     this.#expiry.stop();
     this.#options.clock.clearTimeout(this.#timer);
+    this.#timer = null;
   }
 
   onMet(peer: NodeId, levelMax: number): void {
@@ -99,21 +115,51 @@ export class Upkeep {
    */
   heldBackBy(): readonly NodeId[] {
     const { configuration, id, projection } = this.#options;
-    if (projection.level >= LEVEL_MAX) return [];
+    if (projection.level >= LEVEL_TARGET) return [];
     const isEmpty = projection.revision === 0 && projection.answerCount === 0;
     return membersOf(configuration())
       .map((member) => member.id)
       .filter((member) => member !== id && (!isEmpty || this.#levels.has(member)))
-      .filter((member) => !this.canApply(member, LEVEL_MAX));
+      .filter((member) => !this.canApply(member, LEVEL_TARGET));
+  }
+
+  /**
+   * Called on a serving leader: appends the command that must precede the next write, if any, and
+   * returns whether writes may follow. They wait while part of the log is not applied, because that
+   * part may hold the command already, or show that the cluster is not empty. A write that follows
+   * the command in the same term cannot commit without it.
+   */
+  prepareForWrites(): boolean {
+    const { append, currentTerm, hasAppliedLog } = this.#options;
+    const command = this.#prerequisite();
+    if (command === null || this.#preparedTerm === currentTerm()) return true;
+    if (!hasAppliedLog()) return false;
+    this.#preparedTerm = currentTerm();
+    append(encodeCommand(command));
+    return true;
+  }
+
+  /** Finishes a restore without waiting for a write or the timer, because reads wait for it too. */
+  finishRestoreSoon(): void {
+    const { clock, isServing } = this.#options;
+    clock.defer(() => this.#timer !== null && isServing() && this.prepareForWrites());
+  }
+
+  #prerequisite(): Command | null {
+    const { clock, identity, limits, projection, startId } = this.#options;
+    if (projection.isRestoring && projection.clusterId !== null) {
+      const clusterId = finalId(projection.clusterId, startId.toString(16) + identity.diskId);
+      const revision = restoredRevision(projection, clock.wallMs());
+      return { op: "finishRestore", idempotencyKey: null, clusterId, revision };
+    }
+    if (projection.level >= LEVEL_TARGET || !limits.raisesLevel) return null;
+    if (this.heldBackBy().length > 0) return null;
+    return { op: "raiseLevel", idempotencyKey: null, level: LEVEL_TARGET };
   }
 
   #proposeNext(): void {
     const { projection } = this.#options;
-    if (projection.level < LEVEL_MAX && this.heldBackBy().length === 0) {
-      this.#propose({ op: "raiseLevel", idempotencyKey: null, level: LEVEL_MAX });
-      return;
-    }
-    if (projection.level < HISTORY_LEVEL) return;
+    if (!this.prepareForWrites() || projection.level < HISTORY_LEVEL) return;
     const revision = this.#revisionToKeep();
     // The same command again frees what is compacted already, as long as nothing else is written.
     if (revision > projection.compactedRevision || projection.isCollecting) {

@@ -1,7 +1,9 @@
 /** Builds all answers, so that they carry the same headers. */
+
 import type { NodeHandle, NodeVitals } from "../actors/node-handle";
+import { isProvisional } from "../cluster-id";
 import type { RequestError } from "../errors";
-import type { NodeId, Revision, Term } from "../types";
+import type { Revision } from "../types";
 import { problemOf } from "./problem";
 
 export interface ReplyFacts {
@@ -29,7 +31,7 @@ export class Replies {
     "Cache-Control": "no-store",
   });
   /** The leadership that `common` names. */
-  private shown: { readonly term: Term; readonly leaderId: NodeId | null } | null = null;
+  private shown: NodeVitals | null = null;
 
   constructor(private readonly node: NodeHandle) {}
 
@@ -55,9 +57,9 @@ export class Replies {
     { revision, headers }: ReplyFacts,
   ): Response {
     const vitals = this.node.vitals();
-    if (vitals.term !== this.shown?.term || vitals.leaderId !== this.shown.leaderId) {
-      this.showLeadership(vitals);
-    }
+    const { shown } = this;
+    const isSameLeader = vitals.term === shown?.term && vitals.leaderId === shown.leaderId;
+    if (!isSameLeader || vitals.clusterId !== shown.clusterId) this.showLeadership(vitals);
     if (this.node.leaving) this.common.set("Connection", "close");
     this.common.set("Content-Type", type);
     this.common.set("X-Balsa-Revision", `${revision ?? vitals.revision}`);
@@ -67,9 +69,11 @@ export class Replies {
     return response;
   }
 
-  private showLeadership({ clusterId, id, term, leaderId }: NodeVitals): void {
-    this.shown = { term, leaderId };
-    this.common.set("X-Balsa-Cluster", clusterId);
+  private showLeadership(vitals: NodeVitals): void {
+    const { clusterId, id, term, leaderId } = vitals;
+    this.shown = vitals;
+    // Clients remember the first id that they see, and a provisional one is about to change.
+    if (!isProvisional(clusterId)) this.common.set("X-Balsa-Cluster", clusterId);
     this.common.set("X-Balsa-Node", `${id}`);
     this.common.delete("X-Balsa-Term");
     this.common.delete("X-Balsa-Leader");

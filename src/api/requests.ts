@@ -1,7 +1,9 @@
 /** Reads what URLs and headers say; names and forms of queries are in `request-schemas.ts`. */
+
 import type { NodeHandle, ReadOptions } from "../actors/node-handle";
+import { isProvisional } from "../cluster-id";
 import { parseDurationMs } from "../durations";
-import { invalidRequest } from "../errors";
+import { invalidRequest, noLeader } from "../errors";
 import {
   LOCK_WAIT_MS_MAX,
   TIMEOUT_MS_DEFAULT,
@@ -143,12 +145,16 @@ export function readOptions(query: Partial<(typeof ReadQuery)["static"]>): ReadO
 
 /**
  * Refuses a request whose `X-Balsa-Cluster` names another cluster, because a client that mixes the
- * endpoints of two clusters would write to both. **Errors**: `invalid_request`.
+ * endpoints of two clusters would write to both. **Errors**: `invalid_request`; `no_leader` while
+ * a restored node does not know the final id of its cluster.
  */
 export function assertCluster(headers: Headers, node: Pick<NodeHandle, "vitals">): void {
   const wanted = headers.get("x-balsa-cluster");
   if (wanted === null) return;
   const { clusterId } = node.vitals();
+  if (isProvisional(clusterId)) {
+    throw noLeader("this node has not finished its restore yet");
+  }
   if (wanted !== clusterId) {
     throw invalidRequest(`this node belongs to cluster ${clusterId}, not to ${wanted}`);
   }

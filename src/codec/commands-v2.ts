@@ -9,6 +9,7 @@
  *     [2, 4, leases]                                                      renew leases
  *     [2, 5, idempotencyKey | nil, revision]                              compact the history
  *     [2, 6, idempotencyKey | nil, basis, accounts]                       replace the accounts
+ *     [2, 7, clusterId, revision]                                         finish a restore
  *
  *     compare    [target, relation, key, end | nil, operand]
  *     operation  [0, key, end | nil, limit, revision, keysOnly, countOnly]     range
@@ -30,11 +31,13 @@ import {
 } from "../txn";
 import {
   type Command,
+  clusterId,
   type Key,
   type KeyCommand,
   type LeaseId,
   leaseId,
   logIndex,
+  revision,
   VALUE_KINDS,
   type Value,
 } from "../types";
@@ -50,8 +53,9 @@ const REVOKE = 3;
 const RENEW = 4;
 const COMPACT = 5;
 const ACCESS = 6;
+const FINISH_RESTORE = 7;
 /** How many fields each of them has, with version and operation. */
-const COMMAND_FIELDS = [3, 4, 5, 4, 3, 4, 5];
+const COMMAND_FIELDS = [3, 4, 5, 4, 3, 4, 5, 4];
 
 const RANGE = 0;
 const PUT = 1;
@@ -74,6 +78,8 @@ function fieldsOf(command: CommandV2): Field {
   switch (command.op) {
     case "raiseLevel":
       return [VERSION_2, RAISE_LEVEL, command.level];
+    case "finishRestore":
+      return [VERSION_2, FINISH_RESTORE, command.clusterId, command.revision];
     case "txn":
       return [VERSION_2, TXN, command.idempotencyKey, txnFields(command)];
     case "grant":
@@ -168,6 +174,10 @@ function readCommand(reader: ByteReader, fields: number): CommandV2 {
       const idempotencyKey = reader.nil() ? null : reader.text();
       const basis = logIndex(reader.integer());
       return { op: "access", idempotencyKey, basis, access: decodeAccess(reader.bytesField()) };
+    }
+    case FINISH_RESTORE: {
+      const fields = { clusterId: clusterId(reader.text()), revision: revision(reader.integer()) };
+      return { op: "finishRestore", idempotencyKey: null, ...fields };
     }
     default:
       return reader.fail(`unknown operation ${op}`);

@@ -61,15 +61,13 @@ export const idOfLease = (lease: LeaseId): bigint => BigInt.asIntN(64, BigInt(le
 /** Makes the header of every answer. */
 export class Headers {
   readonly #node: Pick<NodeHandle, "vitals">;
-  readonly #clusterId: bigint;
+  /** Converted again when it changes, which it does once in a restored cluster. */
+  #cluster = { id: "", number: 0n };
   readonly #memberId: bigint;
 
   constructor(node: Pick<NodeHandle, "vitals">) {
-    const { clusterId, id } = node.vitals();
     this.#node = node;
-    // Go's clients print it, and some others keep it as a signed number.
-    this.#clusterId = BigInt.asUintN(63, BigInt(`0x${clusterId.slice(0, 16)}`));
-    this.#memberId = BigInt(id);
+    this.#memberId = BigInt(node.vitals().id);
   }
 
   /** The present one of this node. */
@@ -84,9 +82,13 @@ export class Headers {
 
   /** `at` is what was read or written, or the present revision. */
   at(at?: Revision): Draft<"ResponseHeader"> {
-    const { revision: current, term } = this.#node.vitals();
+    const { clusterId: id, revision: current, term } = this.#node.vitals();
+    if (id !== this.#cluster.id) {
+      // Go's clients print it, and some others keep it as a signed number.
+      this.#cluster = { id, number: BigInt.asUintN(63, BigInt(`0x${id.slice(0, 16)}`)) };
+    }
     return {
-      cluster_id: this.#clusterId,
+      cluster_id: this.#cluster.number,
       member_id: this.#memberId,
       revision: toEtcd(at ?? current),
       raft_term: term,

@@ -32,6 +32,7 @@ export function isAllowed(
 /** What nodes propose by themselves, or gather of what they have judged one by one. */
 const isOfNode = (command: JudgedCommand): boolean =>
   command.op === "raiseLevel" ||
+  command.op === "finishRestore" ||
   command.op === "compact" ||
   command.op === "renew" ||
   (command.op === "revoke" && command.isExpiry);

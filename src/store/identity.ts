@@ -1,5 +1,6 @@
 /** The identity of a data directory, written once at the first start. */
 
+import { isSameCluster } from "../cluster-id";
 import { MalformedError } from "../codec/byte-reader";
 import { type Field, recordOf } from "../codec/byte-writer";
 import { packFields, unpackFields } from "../codec/field-types";
@@ -85,7 +86,7 @@ export function checkIdentity(
     );
   }
   const claimedId = claimedClusterId(stored, claimed);
-  if (claimedId && claimedId !== stored.clusterId) {
+  if (claimedId && !isSameCluster(claimedId, stored.clusterId)) {
     throw new StartupError(
       "wrong_cluster",
       `${directory} belongs to cluster ${stored.clusterId}, not to ${claimedId}: give ` +

@@ -8,8 +8,10 @@ import type { CommandInPlace, KeyCommandInPlace, SetInPlace } from "../codec/com
 import { accountOf, openCommandIn } from "../codec/entries";
 import type { Txn, TxnRefusal } from "../txn";
 import {
+  type ClusterId,
   type CommandResult,
   type Decision,
+  type FinishRestoreCommand,
   type GrantCommand,
   type Key,
   type LogEntry,
@@ -25,7 +27,7 @@ import { fingerprintOf, type RememberedAnswer, sameFingerprint } from "./idempot
 import type { ItemFields } from "./item-bytes";
 import type { KeyId } from "./key-index";
 import { KvReads } from "./kv-reads";
-import { holds, KvState } from "./kv-state";
+import { holds, KvState, RESTORE_LEVEL } from "./kv-state";
 import { grant, renew, revoke } from "./lease-fold";
 import { type ScrubResult, StateScrub } from "./state-scrub";
 import { TxnFold } from "./txn-fold";
@@ -89,12 +91,18 @@ export class KvProjection extends KvReads {
     readonly index: LogIndex;
     readonly term: Term;
     readonly revision: Revision;
+    /** A provisional id, which makes the state wait for `finishRestore`. */
+    readonly clusterId?: ClusterId;
   }): void {
     const state = this.state;
     state.forgetAnswers();
     state.lastIndex = at.index;
     state.lastTerm = at.term;
     state.currentRevision = at.revision;
+    if (at.clusterId !== undefined) {
+      state.raiseLevel(RESTORE_LEVEL);
+      state.clusterId = at.clusterId;
+    }
     // What the old cluster's clients saw between the backup and its end is not in this history.
     state.beginHistory();
     while (state.isCollecting) state.collectBehind(0, true);
@@ -136,6 +144,8 @@ export class KvProjection extends KvReads {
         return this.#revoke(command);
       case "access":
         return this.#changeAccess(command);
+      case "finishRestore":
+        return this.#finishRestore(command);
       case "raiseLevel":
         this.state.raiseLevel(command.level);
         return { kind: "levelRaised", level: this.state.level, ...this.#decision() };
@@ -155,6 +165,16 @@ export class KvProjection extends KvReads {
     if (at < state.compactedRevision) return this.#refuse("compacted");
     state.compact(revision(at));
     return { kind: "compacted", compactedRevision: revision(at), ...this.#decision() };
+  }
+
+  /** Takes effect once. Revisions of other restores of the backup then count as compacted. */
+  #finishRestore(command: FinishRestoreCommand): CommandResult {
+    const state = this.state;
+    if (!this.isRestoring) return this.#refuse("forbidden");
+    state.clusterId = command.clusterId;
+    state.currentRevision = revision(Math.max(state.currentRevision, command.revision));
+    state.beginHistory();
+    return { kind: "compacted", compactedRevision: state.compactedRevision, ...this.#decision() };
   }
 
   #grant(command: GrantCommand): CommandResult {

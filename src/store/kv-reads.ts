@@ -1,8 +1,9 @@
 /** What can be read of a projection, at the present or at a revision that is kept. */
 import type { AccessTable } from "../access";
+import { isProvisional } from "../cluster-id";
 import { LIST_BYTES_MAX } from "../request-limits";
 import type { KeySpan, OperationResult, SpanPart, Txn } from "../txn";
-import type { Key, KeyValue, LeaseId, LogIndex, Revision, Term } from "../types";
+import type { ClusterId, Key, KeyValue, LeaseId, LogIndex, Revision, Term } from "../types";
 import { logIndex, term } from "../types";
 import { ChangeReader } from "./change-reader";
 import { IDEMPOTENCY_LIMITS, type IdempotencyLimits } from "./idempotency";
@@ -57,6 +58,14 @@ export class KvReads {
   /** What commands there may be: see `KvState`. */
   get level(): number {
     return this.state.level;
+  }
+  /** The id of a restored cluster, which replaces the one in the node's identity; else null. */
+  get clusterId(): ClusterId | null {
+    return this.state.clusterId;
+  }
+  /** Whether this is a restored state to which `finishRestore` has not been applied yet. */
+  get isRestoring(): boolean {
+    return this.state.clusterId !== null && isProvisional(this.state.clusterId);
   }
   /** The oldest revision that can be read. */
   get compactedRevision(): Revision {

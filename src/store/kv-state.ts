@@ -4,6 +4,7 @@
  */
 import { type AccessTable, NO_ACCESS } from "../access";
 import {
+  type ClusterId,
   type Condition,
   type Key,
   logIndex,
@@ -29,6 +30,8 @@ export const LEASE_LEVEL = 2;
 export const ACCESS_LEVEL = 3;
 /** From this one on leases may have numbers of 64 bits, and all keys of a lease say whose it is. */
 export const LONG_LEASE_LEVEL = 4;
+/** From this one on the state holds the cluster's id. Only restored clusters have this level. */
+export const RESTORE_LEVEL = 5;
 /** What a version takes in memory beside its key and value, for the bound of the history. */
 const VERSION_BYTES = 40;
 /** Bounds of what one entry frees. */
@@ -52,6 +55,8 @@ export class KvState {
   historyBytes = 0;
   /** What commands there may be: raised once every member can apply more. */
   level = 0;
+  /** null below `RESTORE_LEVEL`, where the id never changes. */
+  clusterId: ClusterId | null = null;
   /** The store's own count of effective commands. */
   currentRevision = revision(0);
   /** The oldest revision that can be read. */

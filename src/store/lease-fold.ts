@@ -8,7 +8,7 @@ import {
   type RevokeCommand,
   revision,
 } from "../types";
-import type { KvState } from "./kv-state";
+import { type KvState, RESTORE_LEVEL } from "./kv-state";
 
 /** No state has more. */
 export const LEASES_MAX = 1_000_000;
@@ -21,7 +21,8 @@ export function grant(
   const { lastIndex, lastTimeMs, leases } = state;
   if (leases.size >= LEASES_MAX) return "tooManyLeases";
   if (leases.get(wanted) !== undefined) return "leaseExists";
-  let free: number = lastIndex;
+  // Two restores of one backup have the same log indexes, but different revisions.
+  let free = lastIndex + (state.level >= RESTORE_LEVEL ? state.currentRevision : 0);
   // A client may have chosen the number of this very entry.
   while (leases.get(leaseId(free)) !== undefined) free++;
   const id = wanted === NO_LEASE ? leaseId(free) : wanted;

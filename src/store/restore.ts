@@ -7,9 +7,22 @@
  * position lies below all that is held, and an old token names another cluster. Answers remembered
  * for retries are dropped: they speak of positions that this log never had. So is the history: a
  * watch that goes on from an old position is told that it has missed something.
+ *
+ * Every founder must write the same snapshot, so this step alone cannot tell two restores of one
+ * backup apart. The first leader does that with a `finishRestore` entry, which carries a random
+ * cluster id and a revision taken from its clock. Writes and linearizable reads wait for it.
  */
+import { provisionalId } from "../cluster-id";
 import { StartupError } from "../errors";
-import { type ClusterId, type Configuration, indexPlus, logIndex, revision, term } from "../types";
+import {
+  type ClusterId,
+  type Configuration,
+  indexPlus,
+  logIndex,
+  type Revision,
+  revision,
+  term,
+} from "../types";
 import { replaceFile } from "./data-files";
 import { HardStateFile } from "./hard-state";
 import { KvProjection } from "./kv-projection";
@@ -25,6 +38,26 @@ import { loadSnapshot, type SnapshotSource } from "./snapshot-loader";
 export const RESTORE_STEP = 1_000_000_000;
 /** Of the entry that the restored state stands for; the new cluster's first leader has the next. */
 const RESTORED_TERM = term(1);
+
+/** More than any cluster writes. */
+const REVISIONS_PER_MS = 1000;
+const REVISION_EPOCH_MS = Date.UTC(2025, 0);
+/** Leaves room below 2^53 for later revisions and lease ids, however wrong a clock is. */
+export const RESTORED_REVISION_MAX = 2 ** 52;
+
+/**
+ * The revision at which a restored cluster continues. It grows with the wall clock faster than a
+ * cluster writes, so it is above all revisions of earlier restores. The backup's age matters only
+ * when the backup itself is ahead of the clock, as it is shortly after a restore.
+ */
+export function restoredRevision(
+  restored: { readonly revision: Revision; readonly lastTimeMs: number },
+  wallMs: number,
+): Revision {
+  const since = (startMs: number) => Math.max(0, Math.floor(wallMs - startMs)) * REVISIONS_PER_MS;
+  const byAge = restored.revision + since(Math.max(restored.lastTimeMs, REVISION_EPOCH_MS));
+  return revision(Math.min(Math.max(since(REVISION_EPOCH_MS), byAge), RESTORED_REVISION_MAX));
+}
 
 export interface RestoreOptions {
   readonly backup: SnapshotSource;
@@ -49,12 +82,13 @@ export interface Restored {
 export function restoreSnapshot(fileSystem: FileSystem, options: RestoreOptions): Restored {
   const { backup, clusterIdOf, founders, snapshotBlockBytes } = options;
   const { info, state } = loadBackup(backup);
+  const clusterId = provisionalId(clusterIdOf(info.checksum));
   state.refound({
+    clusterId,
     index: indexPlus(info.lastIndex, RESTORE_STEP),
     term: RESTORED_TERM,
     revision: revision(state.revision + RESTORE_STEP),
   });
-  const clusterId = clusterIdOf(info.checksum);
   const configuration = { index: logIndex(0), configuration: founders };
   const cut = state.cut();
   const pieces = encodeSnapshot(cut, { clusterId, configuration }, snapshotBlockBytes);

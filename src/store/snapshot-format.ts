@@ -39,9 +39,10 @@ import { compress, decompress } from "./zstd";
 
 /**
  * Format 1 is the state without a history, format 2 without leases, format 3 without accounts,
- * format 4 without long numbers of leases; each file has the lowest format that can say it.
+ * format 4 without long numbers of leases, format 5 without a cluster id that is part of the state;
+ * each file has the lowest format that can say it.
  */
-export const SNAPSHOT_FORMAT = { magic: "BALSASNP", version: 5 } as const;
+export const SNAPSHOT_FORMAT = { magic: "BALSASNP", version: 6 } as const;
 export const formatOf = (level: number): FileFormat => ({
   ...SNAPSHOT_FORMAT,
   version: Math.min(level + 1, SNAPSHOT_FORMAT.version),
@@ -226,7 +227,7 @@ function* encodeRecords(
   { clusterId, configuration }: SnapshotAbout,
   blockBytes: number,
 ): Generator<Uint8Array, void> {
-  yield encodeHead({ clusterId, configuration, ...cut.head });
+  yield encodeHead({ clusterId: cut.clusterId ?? clusterId, configuration, ...cut.head });
   yield* encodeBlocks(ITEMS, cut.keys(), cut.writeItem, blockBytes);
   yield* encodeBlocks(ANSWERS, [cut.answers()], cut.writeAnswer, blockBytes);
   yield* encodeBlocks(HISTORY, [cut.events()], cut.writeEvent, blockBytes);

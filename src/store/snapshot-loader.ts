@@ -2,6 +2,7 @@
  * Reads a snapshot back, one record for each step, so that other work can run in between. The state
  * is used only after all of it was read and its hash is right.
  */
+import { isSameCluster } from "../cluster-id";
 import { ByteReader, MalformedError, readLatin1 } from "../codec/byte-reader";
 import { RECORD_HEADER_BYTES } from "../codec/byte-writer";
 import { crc32 } from "../crc32";
@@ -11,7 +12,7 @@ import { type IdempotencyLimits, type RememberedAnswer, readAnswer } from "./ide
 import { ItemFields } from "./item-bytes";
 import type { KeyId } from "./key-index";
 import type { KvProjection } from "./kv-projection";
-import { KvState } from "./kv-state";
+import { KvState, RESTORE_LEVEL } from "./kv-state";
 import { type Lease, readLease } from "./leases";
 import { type File, SnapshotDamagedError, type SnapshotHead } from "./ports";
 import {
@@ -152,7 +153,7 @@ export class SnapshotLoader {
 
   #check(head: SnapshotHead): SnapshotHead {
     const { clusterId, lastIndex, lastTerm } = this.#options.expected;
-    if (clusterId !== undefined && head.clusterId !== clusterId) {
+    if (clusterId !== undefined && !isSameCluster(head.clusterId, clusterId)) {
       fail(`it belongs to cluster ${head.clusterId}, not to ${clusterId}`);
     }
     const isDue =
@@ -275,6 +276,7 @@ export class StateBuilder {
     state.lastTerm = head.lastTerm;
     state.lastTimeMs = head.timeMs;
     state.level = head.level;
+    state.clusterId = head.level >= RESTORE_LEVEL ? head.clusterId : null;
     state.compactedRevision = head.compactedRevision;
     state.eventsFrom = head.eventsFrom;
     state.setAccess(head.access);

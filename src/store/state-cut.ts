@@ -5,7 +5,7 @@
  */
 import { assert } from "../assert";
 import type { ByteWriter } from "../codec/byte-writer";
-import { type KeyValue, type Revision, revision } from "../types";
+import { type ClusterId, type KeyValue, type Revision, revision } from "../types";
 import { type RememberedAnswer, writeAnswer } from "./idempotency";
 import type { ItemFields } from "./item-bytes";
 import { NO_SLOT, type Slot } from "./item-memory";
@@ -35,6 +35,8 @@ export const KEY_EVENT = 2;
 export class StateCut {
   /** What a snapshot says of the state. */
   readonly head: StateHead;
+  /** See `KvState`. */
+  readonly clusterId: ClusterId | null;
   readonly leases: readonly Lease[];
   readonly #versions: KeyVersions;
   readonly #pin: Pin;
@@ -65,6 +67,7 @@ export class StateCut {
       access: state.access,
     };
     if (state.access.index > 0) this.#written.add(hashAccess(state.access));
+    this.clusterId = state.clusterId;
     this.leases = state.leases.all();
     this.#marks = state.marks;
     this.#versions = state.versions;

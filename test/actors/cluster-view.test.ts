@@ -27,7 +27,7 @@ function viewing(members: readonly NodeId[] = [ONE, TWO, THREE]) {
     ...parts,
     transport: { links: () => links },
     id: ONE,
-    clusterId: clusterId("c"),
+    clusterId: () => clusterId("c"),
     apiAddress: "one:8080",
     etcdUrl: null,
     peerAddress: "one:9080",

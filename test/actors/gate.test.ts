@@ -44,7 +44,11 @@ function gateWith(voters: Configuration, level = 0) {
     listen: null,
     configured: null,
   };
-  const gate = new Gate(identity, here, { context: () => node.context, level: () => level });
+  const gate = new Gate(identity, here, {
+    context: () => node.context,
+    level: () => level,
+    clusterId: () => identity.clusterId,
+  });
   return { gate, node };
 }
 

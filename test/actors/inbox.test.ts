@@ -80,7 +80,7 @@ function listening() {
     gate: new Gate(
       identity,
       { apiAddress: "127.0.0.1:8081", peerAddress: null, startId: startId(1) },
-      { context: () => node.context, level: () => 0 },
+      { context: () => node.context, level: () => 0, clusterId: () => identity.clusterId },
     ),
     host: {
       get context() {

@@ -1,7 +1,7 @@
 /** What a leader proposes by itself, and when it tells the operator that there is no way back. */
 import { describe, expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
-import { defaultHistory, LEVEL_MAX, Upkeep } from "../../src/actors/upkeep";
+import { defaultHistory, LEVEL_TARGET, Upkeep } from "../../src/actors/upkeep";
 import { decodeCommand } from "../../src/codec/commands";
 import { KvProjection } from "../../src/store/kv-projection";
 import { foundedBy } from "../../src/types";
@@ -31,6 +31,9 @@ function leading({ history = defaultHistory, isNew = false, limits = {} } = {}) 
       logger: (_, line) => lines.push(line),
       proposals: { submit: (proposal) => proposed.push(proposal) },
       configuration: () => foundedBy(members),
+      currentTerm: () => 1,
+      hasAppliedLog: () => true,
+      append: (command) => proposed.push({ command, settle: () => {} }),
       isServing: () => role.isServing,
     });
     upkeep.start();
@@ -53,20 +56,20 @@ function leading({ history = defaultHistory, isNew = false, limits = {} } = {}) 
   };
 }
 
-const raised = { op: "raiseLevel", idempotencyKey: null, level: LEVEL_MAX };
+const raised = { op: "raiseLevel", idempotencyKey: null, level: LEVEL_TARGET };
 
 describe("new commands come into use", () => {
   test("once every member can apply them, and has not been lost since", () => {
     const { proposals, upkeep } = leading();
     expect(upkeep.heldBackBy()).toEqual([2, 3]);
-    upkeep.onMet(2, LEVEL_MAX);
-    upkeep.onMet(3, LEVEL_MAX - 1);
+    upkeep.onMet(2, LEVEL_TARGET);
+    upkeep.onMet(3, LEVEL_TARGET - 1);
     expect(upkeep.heldBackBy()).toEqual([3]);
-    upkeep.onMet(3, LEVEL_MAX);
+    upkeep.onMet(3, LEVEL_TARGET);
     upkeep.onLost(2);
     expect(upkeep.heldBackBy()).toEqual([2]);
     expect(proposals()).toEqual([]);
-    upkeep.onMet(2, LEVEL_MAX);
+    upkeep.onMet(2, LEVEL_TARGET);
     expect(proposals()).toEqual([raised]);
     // It waits for the answer.
     expect(proposals()).toEqual([raised]);
@@ -77,7 +80,7 @@ describe("new commands come into use", () => {
     upkeep.onMet(2, 0);
     expect(upkeep.heldBackBy()).toEqual([2]);
     expect(proposals()).toEqual([]);
-    upkeep.onMet(2, LEVEL_MAX);
+    upkeep.onMet(2, LEVEL_TARGET);
     expect(upkeep.heldBackBy()).toEqual([]);
     // An answer that is remembered is data, too.
     log.delete("absent", { idempotencyKey: "once" });
@@ -86,7 +89,7 @@ describe("new commands come into use", () => {
 
   test("for good: members that are away hold nothing back then", () => {
     const { decide, proposals, upkeep } = leading();
-    for (const peer of [2, 3]) upkeep.onMet(peer, LEVEL_MAX);
+    for (const peer of [2, 3]) upkeep.onMet(peer, LEVEL_TARGET);
     proposals();
     decide();
     for (const peer of [2, 3]) upkeep.onLost(peer);
@@ -94,15 +97,13 @@ describe("new commands come into use", () => {
     expect(proposals()).toEqual([]);
   });
 
-  test("by the leader alone, and by no other if it leads no more", () => {
-    const { clock, role, proposals, proposed, upkeep } = leading();
-    for (const peer of [2, 3]) upkeep.onMet(peer, LEVEL_MAX);
+  test("by the leader alone", () => {
+    const { clock, role, proposals, upkeep } = leading();
+    for (const peer of [2, 3]) upkeep.onMet(peer, LEVEL_TARGET);
     role.isServing = false;
     expect(proposals()).toEqual([]);
     role.isServing = true;
     expect(proposals()).toEqual([raised]);
-    // So it is not passed on to the next leader.
-    expect(proposed[0].isForwarded).toBe(true);
     upkeep.stop();
     expect(clock.pending).toBe(0);
   });
@@ -165,7 +166,7 @@ describe("history", () => {
 
   test("is compacted again where that was too much for one entry, at once", () => {
     const { clock, log, projection, proposals, proposed, upkeep } = keeping(defaultHistory);
-    for (const peer of [2, 3]) upkeep.onMet(peer, LEVEL_MAX);
+    for (const peer of [2, 3]) upkeep.onMet(peer, LEVEL_TARGET);
     for (let count = 0; count < 10_100; count++) log.set("a", "x");
     const all = compactedTo(projection.revision);
     log.command(all);

@@ -29,6 +29,7 @@ export function writing(limits: Partial<NodeLimits> = {}) {
       decide(commands.length);
     },
     isBatchUnderWay: () => batch.isUnderWay,
+    prepareForWrites: () => true,
     refuse: () => disk.refusal,
   });
   let lastNumber = 0;

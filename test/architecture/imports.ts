@@ -33,6 +33,7 @@ const ROOM_OF_FILE: Readonly<Record<string, string>> = {
   assert: "leaves",
   certificates: "leaves",
   pem: "leaves",
+  "cluster-id": "leaves",
   crc32: "leaves",
   durations: "leaves",
   hangup: "leaves",

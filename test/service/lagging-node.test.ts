@@ -85,6 +85,7 @@ test.each([
   const access = { isEnabled: true, lastId: 1, accounts: [{ ...administrator, cluster: "none" }] };
   const revocation = { op: "access", idempotencyKey: null, basis: handle.access.index, access };
   handle.submit(revocation, TIMEOUT_MS, () => {}, 1);
+  sim.until(() => handle.parts.proposals.isChangingAccess);
   expect(settled(ask(new GuardedNode(handle, 1, () => false)))).toMatchObject(FORBIDDEN);
   expect(sim.leader().id).toBe(leader.id);
   expect(learnersAt(leader)).toEqual([]);

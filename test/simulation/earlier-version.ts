@@ -32,9 +32,11 @@ export class EarlierVersion {
   /** The recipe of a cluster in which some nodes are of this version. */
   recipe(recipe: Partial<NodeRecipe>): Partial<NodeRecipe> {
     const { wrapLog = (log) => log, wrapTransport = (transport) => transport } = recipe;
+    const { limitsOf = () => ({}) } = recipe;
     return {
       ...recipe,
-      limitsOf: (node) => (this.runsOn(node) ? { upkeepMs: NEVER_MS } : {}),
+      limitsOf: (node) =>
+        this.runsOn(node) ? { upkeepMs: NEVER_MS, raisesLevel: false } : limitsOf(node),
       wrapLog: (log, node) => wrapLog(this.runsOn(node) ? datedByWall(log, node) : log, node),
       wrapTransport: (transport, node) =>
         wrapTransport(this.runsOn(node) ? withoutLevel(transport) : transport, node),

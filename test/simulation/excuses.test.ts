@@ -5,8 +5,10 @@ import { coreOf } from "./core";
 import { playScript, type Stage } from "./mutants/script";
 import { newestSegment } from "./stored-log";
 
-const play = (story: (stage: Stage) => void) =>
-  playScript({ seedsMax: 1, play: story }, "excuses", {});
+const play = (story: (stage: Stage) => void, recipe = {}) =>
+  playScript({ seedsMax: 1, play: story }, "excuses", recipe);
+/** A leader that raises no level appends its first write without waiting for a commit. */
+const withoutLevels = { limitsOf: () => ({ raisesLevel: false }) };
 
 /** Of three founders one is away while another goes and a fourth comes; then the third is lost. */
 function lastTwo({ kit, run }: Stage, hasMoved: boolean) {
@@ -85,7 +87,7 @@ test("founders that hold nothing wait for a log that may not vote, until it is t
     expect(blank).toContain(kit.leader());
     kit.boot(first);
     kit.until(() => kit.isAgreed);
-  }));
+  }, withoutLevels));
 
 describe("a disk comes back blank only where most founders know the one before", () => {
   test("not beside a founder that has no log", () =>

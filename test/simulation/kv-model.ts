@@ -188,6 +188,8 @@ export class KvModel {
         if (this.#level === 0) this.#compacted = this.#revision;
         this.#level = Math.max(this.#level, command.level);
         return this.#answer({ kind: "levelRaised", level: this.#level }, entry);
+      case "finishRestore":
+        throw new Error(`entry ${entry.index} finishes a restore, but there was none`);
     }
   }
 

@@ -4,7 +4,7 @@
  */
 
 import type { NodeHandle } from "../../src/actors/node-handle";
-import { LEVEL_MAX } from "../../src/actors/upkeep";
+import { LEVEL_TARGET } from "../../src/actors/upkeep";
 import { keyOfText } from "../../src/key";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { type KeyCommand, membersOf } from "../../src/types";
@@ -236,7 +236,7 @@ function demandLevel(run: Run, core: Core): void {
     demandAgreement(run, core, PROGRESS_MS_MAX);
   }
   const isWhole = membersOf(configuration).every(({ id }) => core.some((node) => node.id === id));
-  const isRaised = () => core.every(({ running }) => running?.projection.level === LEVEL_MAX);
+  const isRaised = () => core.every(({ running }) => running?.projection.level === LEVEL_TARGET);
   if (!isWhole || cluster.runUntil(isRaised, PROGRESS_MS_MAX)) return;
   cluster.violate("L level", "not all commands are in force, though every member knows them");
 }

@@ -104,6 +104,8 @@ export function demandOf(command: Command, keysOf: KeysOf = () => []): Demand {
       return ({ cluster }) => cluster !== "none";
     case "access":
       return ({ cluster }) => cluster === "administer";
+    case "finishRestore":
+      return () => false;
   }
 }
 

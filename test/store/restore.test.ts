@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { provisionalId } from "../../src/cluster-id";
 import { StartupError } from "../../src/errors";
 import { KvProjection } from "../../src/store/kv-projection";
 import { ACCESS_LEVEL } from "../../src/store/kv-state";
@@ -11,7 +12,7 @@ import { foldOf, itemsOf, SnapshotRig, snapshotOf, sourceOf } from "./snapshot-r
 import { founders } from "./store-rig";
 
 const backup = snapshotOf(foldOf(30), { clusterId: clusterId("old") });
-const restoredClusterId = (checksum: number) => clusterId(`c from ${checksum}`);
+const restoredClusterId = (checksum: number) => clusterId(`${checksum}`.padStart(32, "c"));
 const options: Partial<StoreOptions> = {
   clusterId: clusterId("c"),
   clusterIdOf: (_, backup) => (backup === null ? clusterId("c") : restoredClusterId(backup)),
@@ -38,7 +39,7 @@ describe("a directory that is founded from a backup", () => {
     expect(projection.revision).toBe((old.revision + RESTORE_STEP) as typeof old.revision);
     expect(projection.appliedIndex).toBe(logIndex(30 + RESTORE_STEP));
     expect(identity).toMatchObject({
-      clusterId: restoredClusterId(backup.info.checksum),
+      clusterId: provisionalId(restoredClusterId(backup.info.checksum)),
       restoredFrom: backup.info.checksum,
       founders,
     });

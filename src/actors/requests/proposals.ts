@@ -19,6 +19,8 @@ export interface ProposalsOptions extends QueueParts {
   offer(commands: readonly Uint8Array[]): void;
   /** Whether a batch is not committed yet: the next one gathers meanwhile. */
   isBatchUnderWay(): boolean;
+  /** Whether writes may be appended now; if not, they wait. See `Upkeep.prepareForWrites`. */
+  prepareForWrites(): boolean;
   /** An error for a command that there is no room for, else null. */
   refuse(command: Uint8Array): RequestError | null;
 }
@@ -191,6 +193,10 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
 
   /** Offers one batch to the machine; the rest follows in the next turn. */
   #append(): void {
+    if (!this.#options.prepareForWrites()) {
+      this.retryLater();
+      return;
+    }
     const { batchBytesMax, batchCommandsMax } = this.parts.limits;
     const batch: Pending<Proposal>[] = [];
     let bytes = 0;

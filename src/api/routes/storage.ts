@@ -137,6 +137,7 @@ const laterNames = {
   txn: "TXN",
   compact: "COMPACT",
   raiseLevel: "LEVEL",
+  finishRestore: "RESTORE",
   grant: "GRANT LEASE",
   renew: "RENEW LEASES",
   revoke: "REVOKE LEASES",

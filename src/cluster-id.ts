@@ -1,0 +1,23 @@
+/**
+ * Ids of restored clusters. The founders of a restore derive the same provisional id from their
+ * flags and the backup, without talking to each other, so every restore of that backup has it. The
+ * first leader then replaces the zeros at its start with random digits: see `store/restore.ts`.
+ */
+import { type ClusterId, clusterId } from "./types";
+
+const PROVISIONAL_PREFIX = "0".repeat(16);
+
+const suffixOf = (id: ClusterId): string => id.slice(PROVISIONAL_PREFIX.length);
+
+export const isProvisional = (id: ClusterId): boolean => id.startsWith(PROVISIONAL_PREFIX);
+
+export const provisionalId = (id: ClusterId): ClusterId =>
+  clusterId(PROVISIONAL_PREFIX + suffixOf(id));
+
+/** `randomHex` has at least 16 digits and does not start with a zero. */
+export const finalId = (provisional: ClusterId, randomHex: string): ClusterId =>
+  clusterId(randomHex.slice(0, PROVISIONAL_PREFIX.length) + suffixOf(provisional));
+
+/** A provisional id matches every id that can be made from it. Two final ids must be equal. */
+export const isSameCluster = (a: ClusterId, b: ClusterId): boolean =>
+  isProvisional(a) || isProvisional(b) ? suffixOf(a) === suffixOf(b) : a === b;
