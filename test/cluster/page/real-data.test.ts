@@ -176,3 +176,40 @@ test.if(browserPath !== null)(
     ),
   TEST_MS_MAX,
 );
+
+testWithNode("a key that a URL path cannot name is shown, but not changed", async (node, page) => {
+  await askAs(node, "", "/set", { method: "POST", body: JSON.stringify({ key: "..", value: 1 }) });
+  await openKey(page, node, "..");
+  await sees(page, "text=Set once");
+  await sees(page, "text=A browser cannot change this key");
+  expect(await page.getByRole("button", { name: "Delete" }).isDisabled()).toBe(true);
+});
+
+test.if(browserPath !== null)(
+  "five nodes do not overlap on a phone",
+  () =>
+    withCluster({ size: 5 }, (cluster) =>
+      withBrowser(async (browser) => {
+        const { page } = await lookAt(browser, urlOf(await cluster.leader()), { width: 360 });
+        await seesAll(page, ".node", 5);
+        const cards = await page.locator(".node").all();
+        const boxes = (await Promise.all(cards.map((card) => card.boundingBox()))).flatMap(
+          (box) => box ?? [],
+        );
+        const overlaps = boxes.flatMap((a, at) =>
+          boxes
+            .slice(at + 1)
+            .filter(
+              (b) =>
+                a.x < b.x + b.width &&
+                b.x < a.x + a.width &&
+                a.y < b.y + b.height &&
+                b.y < a.y + a.height,
+            ),
+        );
+        expect(boxes).toHaveLength(5);
+        expect(overlaps).toEqual([]);
+      }),
+    ),
+  TEST_MS_MAX,
+);

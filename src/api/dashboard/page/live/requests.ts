@@ -58,6 +58,9 @@ async function problemOf(response: Response): Promise<Problem> {
   };
 }
 
+/** Browsers remove the path segments `.` and `..`, also if they are percent-encoded. */
+export const fitsInPath = (name: string): boolean => name !== "." && name !== "..";
+
 /** Makes it safe to send a write again. `randomUUID` needs a secure context, which HTTP is not. */
 export const newIdempotencyKey = (): string =>
   [...crypto.getRandomValues(new Uint8Array(16))]

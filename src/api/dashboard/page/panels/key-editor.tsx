@@ -150,7 +150,7 @@ interface KeyButtonsParts {
 }
 
 function KeyButtons({ draft, isNew, onDelete }: KeyButtonsParts) {
-  const { held, isAllowed, isReady, value } = draft;
+  const { held, isReady, refusal, value } = draft;
   const fault = faultOf(value.value);
   return (
     <div class="key-buttons">
@@ -163,7 +163,7 @@ function KeyButtons({ draft, isNew, onDelete }: KeyButtonsParts) {
         }}
       />
       {!isNew && (
-        <button type="button" disabled={!isAllowed || held === null} onClick={onDelete}>
+        <button type="button" disabled={refusal !== null || held === null} onClick={onDelete}>
           Delete
         </button>
       )}
@@ -177,13 +177,11 @@ function KeyButtons({ draft, isNew, onDelete }: KeyButtonsParts) {
 
 /** Everything about the key besides its value. */
 function KeyState({ draft, isNew }: { draft: KeyDraft; isNew: boolean }) {
-  const { failure, held, isAllowed, isOverrun, name } = draft;
+  const { failure, held, isOverrun, name, refusal } = draft;
   return (
     <>
       {!isNew && <ReadStatus subject="this key" reading={{ body: held, failure }} />}
-      {!isAllowed && failure === null && name.value !== "" && (
-        <p class="aside">This account is not allowed to change this key.</p>
-      )}
+      {refusal !== null && failure === null && name.value !== "" && <p class="aside">{refusal}</p>}
       {isOverrun && <Overrun draft={draft} />}
       {held === null && !isOverrun && <p class="aside">This key does not exist.</p>}
       {held && <KeyFacts held={held} />}

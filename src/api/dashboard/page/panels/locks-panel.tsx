@@ -5,7 +5,7 @@ import type { Lease, LockQueue } from "../answers";
 import { nowMs } from "../live/clock";
 import type { ClusterFeed } from "../live/cluster-feed";
 import { LISTED_MAX, type Listing, listLeases } from "../live/listings";
-import type { Result } from "../live/requests";
+import { fitsInPath, type Result } from "../live/requests";
 import { count, duration, firstOf, keyTitle, shortened, visible } from "../view/formats";
 import { locksAmong, locksIn } from "../view/leases";
 import { mayOperate, mayRead, readLimitOf } from "../view/rights";
@@ -104,7 +104,7 @@ async function readQueues(
   names: readonly string[],
 ): Promise<Result<readonly LockQueue[]>> {
   const queues: LockQueue[] = [];
-  for (const name of names) {
+  for (const name of names.filter(fitsInPath)) {
     const queue = await cluster.ask<LockQueue>(`/v1/locks/${encodeURIComponent(name)}`);
     if (queue.kind !== "ok") return queue;
     if (queue.body.holder !== null) queues.push(queue.body);

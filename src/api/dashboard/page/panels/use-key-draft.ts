@@ -4,9 +4,9 @@ import { useEffect, useMemo, useRef } from "preact/hooks";
 import type { KeyPage, KeyValue, Problem } from "../answers";
 import type { ClusterFeed } from "../live/cluster-feed";
 import type { KeptDraft } from "../live/page-model";
-import type { Answer, Result } from "../live/requests";
+import { type Answer, fitsInPath, type Result } from "../live/requests";
 import { count, visible } from "../view/formats";
-import { mayChange, mayRead } from "../view/rights";
+import { mayChange, mayRead, type Rights } from "../view/rights";
 import { bodyOf, type EditableValue, editable } from "../view/values";
 import { usePage } from "./page-context";
 import { type Reading, useRead } from "./use-read";
@@ -19,8 +19,8 @@ export interface KeyDraft extends Omit<KeptDraft, "base"> {
   readonly failure: string | null;
   /** The lease that the key had when it was read, and that a save keeps. */
   readonly lease: string | undefined;
-  /** The account has the rights to set and delete the key. */
-  readonly isAllowed: boolean;
+  /** Why the key cannot be set or deleted here; null if it can. */
+  readonly refusal: string | null;
   /** Somebody else has deleted it, or set it to something else, since it was read. */
   readonly isOverrun: boolean;
   /** Can be sent. */
@@ -51,6 +51,12 @@ const conditionOf = (base: KeyValue | null): Readonly<Record<string, string>> =>
 const leaseQueryOf = (base: KeyValue | null): string =>
   base?.lease === undefined ? "" : `?lease=${base.lease}`;
 
+function refusalOf(rights: Rights | null, key: string): string | null {
+  if (!fitsInPath(key)) return "A browser cannot change this key, because it cannot be in a URL.";
+  const isAllowed = rights === null || mayChange(rights, key);
+  return isAllowed ? null : "This account is not allowed to change this key.";
+}
+
 /** `key` is null for a new one. */
 export function useKeyDraft(
   key: string | null,
@@ -62,7 +68,7 @@ export function useKeyDraft(
   const { body: held, failure } = useKey(key);
   const { isOverrun, savedAt, take } = useFollowing(kept, held);
   const rights = cluster.rights.value;
-  const isAllowed = rights === null || mayChange(rights, name.value);
+  const refusal = refusalOf(rights, name.value);
   /** Tells a refusal; answers what there is to tell of a success. */
   const told = <Body>(answer: Answer<Body>, tell: (body: Body) => string): string | null => {
     if (answer.kind === "ok") return tell(answer.body);
@@ -75,9 +81,10 @@ export function useKeyDraft(
     held,
     failure,
     lease: base.value?.lease,
-    isAllowed,
+    refusal,
     isOverrun,
-    isReady: isAllowed && (key === null ? name.value !== "" : base.value !== null || held === null),
+    isReady:
+      refusal === null && (key === null ? name.value !== "" : base.value !== null || held === null),
     take,
     keep: () => {
       base.value = held ?? null;
