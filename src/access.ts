@@ -68,6 +68,8 @@ export interface AccessHandle {
   readonly access: AccessTable;
   /** Whether a leader is known that checks who changes members or leader, as older ones do not. */
   readonly leaderJudgesOperators: boolean;
+  /** Whether a member was last seen with a version that cannot read session tokens. */
+  readonly hasMemberWithoutSessions: boolean;
   /** Replaces the accounts. Errors: those of `transact`. */
   changeAccess(
     command: AccessCommand,

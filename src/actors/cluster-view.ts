@@ -16,6 +16,7 @@ interface Contact {
   apiAddress: Address | null;
   etcdUrl: string | null;
   judgesOperators?: boolean;
+  levelMax?: number;
 }
 
 export interface ClusterViewOptions {
@@ -58,9 +59,15 @@ export class ClusterView {
   }
 
   onMet(hello: Hello): void {
-    const { apiAddress, etcdUrl, judgesOperators } = hello;
-    Object.assign(this.#contact(hello.nodeId), { apiAddress, etcdUrl, judgesOperators });
+    const { apiAddress, etcdUrl, judgesOperators, levelMax } = hello;
+    Object.assign(this.#contact(hello.nodeId), { apiAddress, etcdUrl, judgesOperators, levelMax });
     this.heardMs.set(hello.nodeId, this.#options.clock.nowMs());
+  }
+
+  /** Whether the last greeting of any member announced a command level below `level`. */
+  hasMemberBelow(level: number): boolean {
+    const members = membersOf(this.#options.configuration());
+    return members.some(({ id }) => (this.#contacts.get(id)?.levelMax ?? level) < level);
   }
 
   /** Whether the peer checks the accounts of operators, as its last greeting said. */

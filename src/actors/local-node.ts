@@ -29,6 +29,9 @@ import { quorumAmong } from "./peer-reach";
 import { noLeaderSentence } from "./phrases";
 import { promised, type Settle } from "./requests/request-queue";
 
+/** Versions that announce this command level can also read session tokens. */
+const SESSIONS_SINCE_LEVEL = 5;
+
 export class LocalNode extends LocalCoordination implements NodeHandle {
   /** Keeps serving, but tells clients that the node will stop, and ends watches. */
   leave(): void {
@@ -151,6 +154,10 @@ export class LocalNode extends LocalCoordination implements NodeHandle {
       isCommitted: latest <= commitIndex,
       founders: founders.voters.map(({ id, peerAddress }) => ({ id, peerAddress })),
     });
+  }
+
+  get hasMemberWithoutSessions(): boolean {
+    return this.parts.view.hasMemberBelow(SESSIONS_SINCE_LEVEL);
   }
 
   get leaderJudgesOperators(): boolean {

@@ -40,6 +40,10 @@ const Password = Type.String({
 
 export const AccountParams = t.Object({ account: Name });
 export const RightsBody = Type.Object(rights, closed);
+export const PasswordBody = Type.Object(
+  { password: Password },
+  { ...closed, examples: [{ password: "correct horse battery" }] },
+);
 export const EnableBody = Type.Object(
   { administrator: Type.Optional(Name) },
   { ...closed, default: {}, examples: [{ administrator: "admin" }] },

@@ -106,7 +106,7 @@ export class HttpMetrics {
 
 const expiryOf = (certificates: readonly CertificateTerm[]): Metric => ({
   name: "balsa_certificate_expiry_timestamp_seconds",
-  help: "When the certificate for the API or the peer port ends, in seconds since the epoch",
+  help: "Earliest expiry of a port's certificate and its CAs, in seconds since the epoch",
   type: "gauge",
   samples: certificates.map(({ expiryMs, use }) => ({ labels: { use }, value: expiryMs / 1_000 })),
 });

@@ -1,6 +1,8 @@
 /** Makes a status and an RFC 9457 problem of an error. */
+
 import { invalidRequest, RequestError, type RequestErrorCode, refused } from "../errors";
 import { DETAIL_LENGTH_MAX } from "../request-limits";
+import { BEARER_CHALLENGE } from "../service/challenge";
 import { shownKey } from "./key-json";
 
 interface ProblemKind {
@@ -38,7 +40,7 @@ const KINDS: Readonly<Record<RequestErrorCode, ProblemKind>> = {
 const isRead = (method: string): boolean => ["GET", "HEAD", "OPTIONS"].includes(method);
 
 /** The answer to a request of this `method` that failed with `error`. */
-export function problemOf(error: RequestError, method: string) {
+export function problemOf(error: RequestError, method: string, challenge = BEARER_CHALLENGE) {
   const { code, facts } = error;
   const { status, title } = KINDS[code];
   const body = {
@@ -58,6 +60,7 @@ export function problemOf(error: RequestError, method: string) {
   };
   const headers: Record<string, string> = {};
   if (facts.allow !== undefined) headers.Allow = facts.allow;
+  if (code === "unauthenticated") headers["WWW-Authenticate"] = challenge;
   if (code === "unsupported_encoding") headers["Accept-Encoding"] = "identity";
   if (facts.retryAfterSeconds !== undefined) headers["Retry-After"] = `${facts.retryAfterSeconds}`;
   return { status, body: JSON.stringify(body), headers };

@@ -3,6 +3,7 @@
 import type { NodeHandle, NodeVitals } from "../actors/node-handle";
 import { isProvisional } from "../cluster-id";
 import type { RequestError } from "../errors";
+import { challengeFor } from "../service/challenge";
 import type { Revision } from "../types";
 import { problemOf } from "./problem";
 
@@ -46,7 +47,8 @@ export class Replies {
 
   /** Without a line break, which would hide it from clients of version 0.1. */
   problem(error: RequestError, request: Request, facts?: ReplyFacts): Response {
-    const { body, headers, status } = problemOf(error, request.method);
+    const challenge = challengeFor(request.headers);
+    const { body, headers, status } = problemOf(error, request.method, challenge);
     const parts = { type: "application/problem+json", status };
     return this.write(body, parts, { ...facts, headers: { ...headers, ...facts?.headers } });
   }

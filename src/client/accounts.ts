@@ -83,6 +83,12 @@ export class Accounts {
     return this.run(accountShape, { method: "PUT", path: pathOf(name), json: rights }, options);
   }
 
+  /** Replaces the password of an account. The old one, and tokens issued for it, stop working. */
+  setPassword(name: string, password: string, options: CallOptions = {}): Promise<Account> {
+    const path = `${pathOf(name)}/password`;
+    return this.run(accountShape, { method: "PUT", path, json: { password } }, options);
+  }
+
   remove(name: string, options: CallOptions = {}): Promise<{ name: string; removed: boolean }> {
     return this.run(removedAccountShape, { method: "DELETE", path: pathOf(name) }, options);
   }

@@ -1,6 +1,5 @@
 /** Who calls. Accounts and their rights are managed by `balsa auth`. */
 import type { AccessService } from "../service/access";
-import { loginOf } from "../service/secrets";
 import { NOBODY } from "../types";
 import type { Calls } from "./calls";
 import { asEtcd, etcdError } from "./errors";
@@ -34,8 +33,8 @@ export function authCalls(access: AccessService): Calls {
       if (!node.access.isEnabled) throw etcdError("authNotEnabled");
       // A login is kept while it waits to be compared, and a message may have megabytes.
       if (name.length + password.length > LOGIN_LENGTH_MAX) throw etcdError("wrongPassword");
-      const token = loginOf({ name, password });
-      await asEtcd(access.admit({ token }), { unauthenticated: "wrongPassword" });
+      const session = access.startSession({ name, password });
+      const token = await asEtcd(session, { unauthenticated: "wrongPassword" });
       return { header: new Headers(node).at(), token };
     },
   };

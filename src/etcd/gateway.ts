@@ -6,6 +6,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { endIfAssertionFailed } from "../assert";
 import { SMALL_BODY_BYTES_MAX } from "../request-limits";
 import type { AccessService } from "../service/access";
+import { challengeFor } from "../service/challenge";
 import { seesTotals } from "../service/judges";
 import { NOBODY } from "../types";
 import { admit, isOpenCall } from "./admission";
@@ -57,6 +58,14 @@ export class Gateway {
   ) {}
 
   async answer(request: Request): Promise<Response> {
+    const response = await this.#route(request);
+    if (response.status === 401) {
+      response.headers.set("WWW-Authenticate", challengeFor(request.headers));
+    }
+    return response;
+  }
+
+  async #route(request: Request): Promise<Response> {
     const url = urlOf(request);
     const { pathname } = url;
     const path = PREFIX.test(pathname) ? routes.get(pathname.replace(PREFIX, "")) : undefined;

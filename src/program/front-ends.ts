@@ -67,7 +67,11 @@ export function serveClients(
   const onInternalError = (error: unknown) =>
     logger("error", "a request failed", { error: describeEnd(error) });
   const audit = config.auditLog === null ? null : auditTo(config.auditLog, config.nodeId);
-  const access = new AccessService(node, { ...bunClock, audit });
+  const access = new AccessService(node, {
+    ...bunClock,
+    audit,
+    onFailedSignIns: (facts) => logger("warn", "sign-in failed", facts),
+  });
   const api = createApi(node, {
     access,
     apiAddresses: [apiAddressOf(config)],

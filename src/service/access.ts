@@ -11,7 +11,16 @@ import { KeyService } from "./keys";
 import { LeaseService } from "./leases";
 import { LockService } from "./locks";
 import { MemberService } from "./members";
-import { hashOfToken, isSecretToken, type Login, readLogin, verifyPassword } from "./secrets";
+import { PasswordChecker } from "./password-checker";
+import { hashOfToken, isSecretToken, type Login, loginOf, readLogin } from "./secrets";
+import {
+  ActiveSessions,
+  isSessionToken,
+  openSession,
+  SESSION_TTL_MS,
+  sealSession,
+} from "./sessions";
+import { type ReportFailedSignIns, SignInLog } from "./sign-in-log";
 import { WatchService } from "./watches";
 
 /** Who sends a request: the number of an account, or `NOBODY`. */
@@ -60,6 +69,8 @@ export interface AccessOptions {
   readonly wallMs?: () => number;
   /** Is told of every request that may change something; null where nobody asks for that. */
   readonly audit?: Audit | null;
+  /** Called at a limited rate. */
+  readonly onFailedSignIns?: ReportFailedSignIns;
 }
 
 export class AccessService {
@@ -73,17 +84,22 @@ export class AccessService {
    * outlive its secret, because an account with another secret has another number.
    */
   readonly #verified = new Map<string, AccountId>();
-  /** Hashes of logins that were wrong, with their account. They pass while none is needed. */
-  readonly #wrong = new Map<string, AccountId>();
+  readonly #sessions: ActiveSessions;
+  readonly #passwords: PasswordChecker;
+  readonly #failures: SignInLog;
   readonly #signingIn = new Map<string, Promise<void>>();
   /** The accounts that `#services` are of. */
   #known = NO_ACCESS;
 
-  constructor(node: NodeHandle, { audit = null, nowMs, wallMs = Date.now }: AccessOptions) {
+  constructor(node: NodeHandle, options: AccessOptions) {
+    const { audit = null, nowMs, onFailedSignIns = () => {}, wallMs = Date.now } = options;
     this.#node = node;
     this.#audit = audit;
     this.#nowMs = nowMs;
     this.#wallMs = wallMs;
+    this.#sessions = new ActiveSessions(wallMs);
+    this.#passwords = new PasswordChecker(nowMs);
+    this.#failures = new SignInLog(onFailedSignIns);
   }
 
   /** What a caller may use. */
@@ -139,10 +155,28 @@ export class AccessService {
     const failure: unknown = await this.catchUp().catch((error) => error);
     const caller = await this.#signIn(credentials.token)
       .then(() => this.recognise(credentials))
-      .catch((error) => Promise.reject(failure ?? error));
+      .catch((error) => {
+        if (failure === undefined) this.#recordRefusal(credentials);
+        throw failure ?? error;
+      });
     // An old copy that knows of no account proves nothing.
     if (caller === NOBODY && failure !== undefined) throw failure;
     return caller;
+  }
+
+  /** Exchanges a password for an expiring token. **Errors**: those of `admit`. */
+  async startSession(login: Login): Promise<string> {
+    const caller = await this.admit({ token: loginOf(login) });
+    const account = this.#node.access.get(caller);
+    if (account?.proof.kind !== "password" || account.name !== login.name) {
+      throw unauthenticated(NOT_VALID);
+    }
+    // During a rolling upgrade the client may take its token to a node that reads only logins.
+    if (this.#node.hasMemberWithoutSessions) return loginOf(login);
+    const content = { password: login.password, expiresMs: this.#wallMs() + SESSION_TTL_MS };
+    const token = sealSession(account.id, account.proof.hash, content);
+    this.#sessions.add(token, account.id);
+    return token;
   }
 
   /** Waits a moment for the accounts as they are now. **Errors**: of a node that is cut off. */
@@ -151,24 +185,48 @@ export class AccessService {
     await this.#node.catchUp(timeoutMs).catch((error) => Promise.reject(beforeWrite(error)));
   }
 
-  /** Remembers the login in `token`, if it is one and right. */
+  /** Remembers `token` if it is a login or a session token with the right password. */
   async #signIn(token: Credentials["token"]): Promise<void> {
-    const login = readLogin(token);
-    if (!token || login === null) return;
+    if (!token) return;
+    const login = isSessionToken(token) ? this.#loginInSession(token) : readLogin(token);
+    if (login === null) return;
     // A program that starts opens many connections at once.
     const signingIn = this.#signingIn.get(token) ?? this.#verify(login, token);
     this.#signingIn.set(token, signingIn);
     await signingIn.finally(() => this.#signingIn.delete(token));
   }
 
-  async #verify({ name, password }: Login, token: string): Promise<void> {
-    const account = this.#node.access.named(name);
-    const kept = account?.proof.kind === "password" ? account.proof.hash : null;
-    // Compared for an unknown name, too: its time does not tell which names there are.
-    const isRight = await verifyPassword(password, kept);
-    if (account === undefined) return;
-    if (isRight) this.#remember(token, account);
-    else if (kept !== null) this.#noteWrong(token, account);
+  #loginInSession(token: string): Login | null {
+    const session = openSession(token, this.#node.access);
+    if (session === null || session.expiresMs <= this.#wallMs()) return null;
+    return { name: session.account.name, password: session.password };
+  }
+
+  async #verify(login: Login, token: string): Promise<void> {
+    const account = this.#node.access.named(login.name);
+    const isRight = await this.#passwords.check(login, account).catch((error) => {
+      this.#failures.record(account?.name ?? null, "too many attempts");
+      throw error;
+    });
+    if (account === undefined) this.#failures.record(null, "unknown account");
+    else if (!isRight) this.#failures.record(account.name, "wrong password");
+    else if (isSessionToken(token)) this.#sessions.add(token, account.id);
+    else this.#remember(token, account);
+  }
+
+  /** Logs a refused token or certificate. `#verify` logs passwords. */
+  #recordRefusal({ certificate, token }: Credentials): void {
+    const { access } = this.#node;
+    if (!token) {
+      if (certificate) this.#failures.record(null, "unknown account");
+    } else if (isSessionToken(token)) {
+      // It is routine that a session expires: its client signs in again.
+      if (openSession(token, access) === null)
+        this.#failures.record(null, "invalid or expired token");
+    } else if (readLogin(token) === null) {
+      const name = access.withToken(hashOfToken(token))?.name ?? null;
+      this.#failures.record(name, "invalid or expired token");
+    }
   }
 
   /**
@@ -179,15 +237,10 @@ export class AccessService {
     const { access } = this.#node;
     const login = access.isEnabled ? null : readLogin(token);
     const account = login && access.named(login.name);
-    if (!token || account?.proof.kind !== "password") return false;
+    if (!token || !login || account?.proof.kind !== "password") return false;
     return (
-      this.#verified.get(token) !== account.id && this.#wrong.get(hashOfToken(token)) !== account.id
+      this.#verified.get(token) !== account.id && !this.#passwords.isKnownWrong(login, account)
     );
-  }
-
-  #noteWrong(token: string, { id }: Account): void {
-    if (this.#wrong.size >= VERIFIED_MAX) this.#wrong.clear();
-    this.#wrong.set(hashOfToken(token), id);
   }
 
   #accountOf({ certificate, token }: Credentials): Account | undefined {
@@ -196,7 +249,7 @@ export class AccessService {
       const named = certificate ? access.named(certificate) : undefined;
       return named?.proof.kind === "certificate" ? named : undefined;
     }
-    const id = this.#verified.get(token);
+    const id = this.#verified.get(token) ?? this.#sessions.use(token);
     const known = id === undefined ? undefined : access.get(id);
     if (known !== undefined) return known;
     const account = isSecretToken(token) ? access.withToken(hashOfToken(token)) : undefined;

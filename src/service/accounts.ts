@@ -109,6 +109,27 @@ export class Accounts {
     return shown(account);
   }
 
+  /**
+   * Replaces the password. The account gets a new number, so the old password, its session tokens
+   * and its open streams stop working. **Errors**: `not_found`, `access_conflict`.
+   */
+  async setPassword(name: string, password: string, timeoutMs: number): Promise<ShownAccount> {
+    const attempt = { action: "change account", of: [name] };
+    let proof: Proof | undefined;
+    const { account } = await this.#change(attempt, timeoutMs, async (access) => {
+      const old = find(access, name);
+      if (old.proof.kind !== "password") {
+        const detail = `account ${name} signs in with a ${old.proof.kind}, not with a password`;
+        throw refused("access_conflict", detail);
+      }
+      proof ??= await proofOf({ kind: "password", password }, null);
+      const account = { ...old, id: accountId(access.lastId + 1), proof };
+      const accounts = [...access.accounts.filter((other) => other !== old), account];
+      return { access: { ...access, accounts, lastId: account.id }, account };
+    });
+    return shown(account);
+  }
+
   /** Whatever it has under way ends within a second. **Errors**: `not_found`. */
   async remove(name: string, timeoutMs: number): Promise<void> {
     await this.#change({ action: "remove account", of: [name] }, timeoutMs, (access) => {

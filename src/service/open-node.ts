@@ -11,6 +11,9 @@ export class OpenNode {
   get leaderJudgesOperators(): boolean {
     return this.node.leaderJudgesOperators;
   }
+  get hasMemberWithoutSessions(): boolean {
+    return this.node.hasMemberWithoutSessions;
+  }
   get hasHistory(): boolean {
     return this.node.hasHistory;
   }

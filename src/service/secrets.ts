@@ -1,7 +1,5 @@
-/** Tokens and passwords: made, hashed and compared. Only their hashes are stored. */
+/** Tokens and passwords: made and hashed. Only their hashes are stored. */
 import { createHash, randomBytes } from "node:crypto";
-import { overloaded } from "../errors";
-import { PASSWORD_LENGTH_MAX } from "../request-limits";
 
 /** Tells a token from a login, and a reader of logs what has leaked. */
 const TOKEN_START = "balsa_";
@@ -19,30 +17,6 @@ const PASSWORD_HASH = { algorithm: "argon2id", memoryCost: 19_456, timeCost: 2 }
 
 export const hashOfPassword = (password: string): Promise<string> =>
   Bun.password.hash(password, PASSWORD_HASH);
-
-/** Stands for the hash of a user that does not exist. */
-let nobodysHash: Promise<string> | null = null;
-
-/** Passwords that wait to be compared. One is at a time, because that takes a core and 19 MiB. */
-const VERIFICATIONS_MAX = 256;
-let waiting = 0;
-let last: Promise<unknown> = Promise.resolve();
-
-/** `hash`: null for a user that does not exist. **Errors**: `overloaded`. */
-export async function verifyPassword(password: string, hash: string | null): Promise<boolean> {
-  if (password === "" || password.length > PASSWORD_LENGTH_MAX) return false;
-  if (waiting >= VERIFICATIONS_MAX) throw overloaded("too many sign in at once", null);
-  waiting++;
-  nobodysHash ??= hashOfPassword(makeToken());
-  const known = hash ?? (await nobodysHash);
-  const turn = last.then(() => Bun.password.verify(password, known));
-  last = turn.catch(() => {});
-  try {
-    return (await turn) && hash !== null;
-  } finally {
-    waiting--;
-  }
-}
 
 export interface Login {
   readonly name: string;

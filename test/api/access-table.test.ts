@@ -103,6 +103,11 @@ const TABLE: Readonly<Record<string, Sample>> = {
     path: "/v1/auth/accounts/none",
     body: rights,
   },
+  "PUT /v1/auth/accounts/:account/password": {
+    needs: "administer",
+    path: "/v1/auth/accounts/none/password",
+    body: { password: "new" },
+  },
   "DELETE /v1/auth/accounts/:account": { needs: "administer", path: "/v1/auth/accounts/none" },
   "POST /v1/auth/enable": { needs: "administer" },
 };

@@ -98,6 +98,7 @@ describe("the OpenAPI document", () => {
       "post /v1/snapshot",
       "post /v1/txn",
       "put /v1/auth/accounts/{account}",
+      "put /v1/auth/accounts/{account}/password",
       "put /v1/cluster/members/{id}",
       "put /v1/elections/{name}",
       "put /v1/kv/{key}",

@@ -16,6 +16,14 @@ test("a password is asked for at a terminal, and else read to the end of its lin
   }
 });
 
+test("passwd changes a password", async () => {
+  const typist = new Typist();
+  await typist.type(["auth", "add", "ann", "--password"], { input: "old" });
+  const { code, out } = await typist.type(["auth", "passwd", "ann"], { input: "new\n" });
+  expect([code, out]).toEqual([0, "changed the password of ann\n"]);
+  expect(await Bun.password.verify("new", typist.node.access.named("ann").proof.hash)).toBe(true);
+});
+
 test("a password whose letters would be lost is refused", async () => {
   const typist = new Typist();
   const told = { input: new Uint8Array([0x63, 0x61, 0x66, 0xe9]) };

@@ -13,6 +13,7 @@ import {
   EnabledAnswer,
   MadeAccountAnswer,
   OwnAccessAnswer,
+  PasswordBody,
   RemovedAccountAnswer,
   RightsBody,
 } from "../access-schemas";
@@ -76,7 +77,8 @@ export const accessRoutes = (access: AccessService, replies: Replies) =>
         detail: { summary: "Let everybody do everything; the accounts stay", tags },
       },
     )
-    .use(accountRoutes(access, replies));
+    .use(accountRoutes(access, replies))
+    .use(passwordRoutes(access, replies));
 
 const accountRoutes = (access: AccessService, replies: Replies) =>
   new Elysia({ normalize: false })
@@ -143,6 +145,25 @@ const accountRoutes = (access: AccessService, replies: Replies) =>
         detail: { summary: "Remove an account: its secret is worth nothing any more", tags },
       },
     );
+
+const passwordRoutes = (access: AccessService, replies: Replies) =>
+  new Elysia({ normalize: false }).decorate(requestState).put(
+    "/v1/auth/accounts/:account/password",
+    async ({ body, caller, params, query }) => {
+      const { accounts } = access.of(caller);
+      const timeoutMs = readTimeoutMs(query.timeout);
+      const changed = await accounts.setPassword(params.account, body.password, timeoutMs);
+      return replies.json(answerJson(AccountAnswer, accountFacts(changed)));
+    },
+    {
+      parse: ({ request }) => readJsonBody(request),
+      params: AccountParams,
+      body: PasswordBody,
+      query: TimeoutQuery,
+      response: { 200: AccountAnswer, 404: Problem, ...changeProblems },
+      detail: { summary: "Change the password of an account", tags },
+    },
+  );
 
 const readRights = ({ cluster, read, write }: typeof RightsBody.static) => ({
   cluster,

@@ -45,6 +45,23 @@ export function addAuth(program: CommandUnknownOpts, run: Run): void {
       }),
     );
   addChanges(auth, run);
+  addPasswd(auth, run);
+}
+
+function addPasswd(auth: CommandUnknownOpts, run: Run): void {
+  auth
+    .command("passwd")
+    .alias("password")
+    .description("change a password; prompts for the new one, or reads it from standard input")
+    .argument("<name>", "the account")
+    .action((name) =>
+      run(async (context) => {
+        const { client, signal, terminal } = context;
+        const password = await readPassword(terminal, name);
+        const answer = await client.accounts.setPassword(name, password, { signal });
+        return say(context, answer, () => `changed the password of ${name}\n`);
+      }),
+    );
 }
 
 const collect = (prefix: string, before: readonly string[]): string[] => [...before, prefix];

@@ -1,0 +1,222 @@
+/** Session tokens, password changes, and the cost and logging of failed sign-ins. */
+import { afterEach, describe, expect, jest, mock, spyOn, test } from "bun:test";
+import { Gateway } from "../../src/etcd/gateway";
+import { etcdCalls } from "../../src/etcd/service";
+import { AccessService } from "../../src/service/access";
+import { QUEUES_MAX, WAITING_PER_NAME_MAX } from "../../src/service/password-checker";
+import { loginOf } from "../../src/service/secrets";
+import { SESSION_TTL_MS, sealSession } from "../../src/service/sessions";
+import { SignInLog, SUMMARY_MS } from "../../src/service/sign-in-log";
+import { simulate } from "../../src/simulation";
+import { NOBODY } from "../../src/types";
+import { guardedApi } from "../api/accounts";
+import { MapNode } from "../api/map-node";
+import { bytes, complete, contextOf } from "../etcd/calling";
+
+afterEach(() => {
+  mock.restore();
+  jest.useRealTimers();
+});
+
+const ANN = { name: "ann", password: "correct horse" };
+const RIGHTS = { read: [""], write: [], cluster: "none" };
+const INVALID = "etcdserver: invalid auth token";
+
+/** Each call of `newNode` returns a node with the same accounts and empty caches. */
+async function cluster() {
+  const state = new MapNode();
+  const clock = { wallMs: 1_000_000, skippedMs: 0 };
+  const log = [];
+  const newNode = () => {
+    const access = new AccessService(state, {
+      nowMs: () => clock.skippedMs,
+      wallMs: () => clock.wallMs,
+      onFailedSignIns: (facts) => log.push(facts),
+    });
+    const calls = etcdCalls(access);
+    return {
+      access,
+      signIn: async (login) =>
+        (await calls["/etcdserverpb.Auth/Authenticate"](login, contextOf())).token,
+      read: (token) =>
+        calls["/etcdserverpb.KV/Range"](complete("RangeRequest", { key: bytes("a") }), {
+          ...contextOf(),
+          metadata: new Map([["token", token]]),
+        }).then(
+          () => "ok",
+          ({ message }) => message,
+        ),
+      attempt: (name, password) =>
+        access.admit({ token: loginOf({ name, password }) }).then(
+          () => "ok",
+          ({ code }) => code,
+        ),
+    };
+  };
+  const { access } = newNode();
+  const open = access.of(NOBODY).accounts;
+  for (const name of ["ann", "bob"]) {
+    await open.add(name, RIGHTS, { kind: "password", password: ANN.password }, 1000);
+  }
+  const { token } = await open.enable("admin", 1000);
+  return { accounts: access.of(access.recognise({ token })).accounts, clock, log, newNode, state };
+}
+
+describe("a session token", () => {
+  test("reveals neither the password nor its length, and works on every node", async () => {
+    const { accounts, newNode } = await cluster();
+    const token = await newNode().signIn(ANN);
+    expect(Buffer.from(token.split(".").at(-1), "base64url").includes("horse")).toBeFalse();
+    expect(await newNode().read(token)).toBe("ok");
+    await accounts.setPassword("ann", "x", 1000);
+    expect(await newNode().signIn({ ...ANN, password: "x" })).toHaveLength(token.length);
+  });
+
+  test("expires when idle, with the error on which clients sign in again", async () => {
+    const { clock, log, newNode } = await cluster();
+    const node = newNode();
+    const token = await node.signIn(ANN);
+    for (let use = 0; use < 3; use++) {
+      clock.wallMs += SESSION_TTL_MS - 1;
+      expect(await node.read(token)).toBe("ok");
+    }
+    expect(await newNode().read(token)).toBe(INVALID);
+    clock.wallMs += SESSION_TTL_MS;
+    expect(await node.read(token)).toBe(INVALID);
+    expect(await node.read(await node.signIn(ANN))).toBe("ok");
+    expect(log).toEqual([]);
+  });
+
+  test.each([
+    ["the password is set again", (accounts) => accounts.setPassword("ann", ANN.password, 1000)],
+    ["the account is removed", (accounts) => accounts.remove("ann", 1000)],
+  ])("stops working when %s", async (_, change) => {
+    const { accounts, newNode } = await cluster();
+    const node = newNode();
+    const token = await node.signIn(ANN);
+    await change(accounts);
+    expect([await node.read(token), await newNode().read(token)]).toEqual([INVALID, INVALID]);
+  });
+
+  test("is not issued while a member runs a version that cannot read it", async () => {
+    const { newNode, state } = await cluster();
+    state.hasMemberWithoutSessions = true;
+    const token = await newNode().signIn(ANN);
+    expect([token, await newNode().read(token)]).toEqual([loginOf(ANN), "ok"]);
+
+    const sim = simulate({ seed: 1, nodes: 3 });
+    const { handle } = sim.leader().running.actor;
+    expect(handle.hasMemberWithoutSessions).toBeFalse();
+    handle.parts.view.onMet({ nodeId: sim.others(sim.leader())[0].id, levelMax: 4 });
+    expect(handle.hasMemberWithoutSessions).toBeTrue();
+  });
+
+  test("cannot be altered, or made from the hash in a backup", async () => {
+    const { newNode, state } = await cluster();
+    const node = newNode();
+    const token = await node.signIn(ANN);
+    const { id, proof } = state.access.named("ann");
+    const forged = sealSession(id, proof.hash, { password: "guess", expiresMs: 2e12 });
+    const asBob = token.replace(`.${id}.`, `.${state.access.named("bob").id}.`);
+    for (const wrong of [forged, asBob, token.slice(0, -4), token.slice(0, 20), "balsa_session."]) {
+      expect(await node.read(wrong)).toBe(INVALID);
+    }
+  });
+});
+
+describe("wrong passwords", () => {
+  test("are logged with the account, but never with a secret or an unknown name", async () => {
+    const { log, newNode } = await cluster();
+    const node = newNode();
+    for (const password of ["one", "two"]) await node.attempt("ann", password);
+    await node.attempt("hunter2", "one");
+    await node.read("balsa_other");
+    expect(log).toEqual([
+      { account: "ann", reason: "wrong password", attempts: 1 },
+      { account: null, reason: "unknown account", attempts: 1 },
+      { account: null, reason: "invalid or expired token", attempts: 1 },
+    ]);
+  });
+
+  test("are summarized once a minute", () => {
+    jest.useFakeTimers();
+    const counts = [];
+    const log = new SignInLog(({ attempts }) => counts.push(attempts));
+    for (let n = 0; n < 100; n++) log.record("ann", "wrong password");
+    jest.advanceTimersByTime(3 * SUMMARY_MS);
+    log.record("ann", "wrong password");
+    expect(counts).toEqual([1, 99, 1]);
+  });
+
+  test("cost no hash if repeated, for an unknown name, or after a correct one", async () => {
+    const { attempt } = (await cluster()).newNode();
+    const verify = spyOn(Bun.password, "verify");
+    for (const name of ["ann", "ann", "nobody"]) await attempt(name, "wrong");
+    expect(verify).toHaveBeenCalledTimes(1);
+    expect(await attempt("ann", ANN.password)).toBe("ok");
+    expect(await attempt("ann", "another")).toBe("unauthenticated");
+    expect(verify).toHaveBeenCalledTimes(2);
+  });
+
+  test("in a burst lock out neither that account nor another", async () => {
+    const { clock, newNode } = await cluster();
+    const { attempt } = newNode();
+    const verify = spyOn(Bun.password, "verify");
+    const burst = Array.from({ length: 3 * WAITING_PER_NAME_MAX }, (_, n) =>
+      attempt("ann", `${n}`),
+    );
+    const names = Array.from({ length: QUEUES_MAX + 1 }, (_, n) => attempt(`user${n}`, "wrong"));
+    const right = await Promise.all(["ann", "bob"].map((name) => attempt(name, ANN.password)));
+    expect(right).toEqual(["ok", "ok"]);
+    clock.skippedMs += 60_000;
+    for (const attempts of [burst, names]) {
+      expect(new Set(await Promise.all(attempts))).toEqual(
+        new Set(["unauthenticated", "overloaded"]),
+      );
+    }
+    expect(verify).toHaveBeenCalledTimes(3);
+  });
+});
+
+describe("over HTTP", () => {
+  test("a 401 of the etcd gateway has a challenge", async () => {
+    const { access } = (await cluster()).newNode();
+    const gateway = new Gateway(access, etcdCalls(access), () => {});
+    const { headers, status } = await gateway.answer(new Request("http://localhost/metrics"));
+    expect([status, headers.get("www-authenticate")]).toEqual([
+      401,
+      expect.stringMatching(/^Basic/),
+    ]);
+  });
+
+  test("a password can be changed, and the rights stay", async () => {
+    const { add, admin, ask } = await guardedApi();
+    await add({ ...ANN, read: [""] });
+    const statusWith = async (password) => {
+      const headers = { authorization: `Basic ${loginOf({ name: "ann", password })}` };
+      return (await ask("GET", "/v1/kv", { headers })).status;
+    };
+    const change = async (name, password) => {
+      const body = JSON.stringify({ password });
+      return (await ask("PUT", `/v1/auth/accounts/${name}/password`, { ...admin, body })).status;
+    };
+    expect([await statusWith(ANN.password), await statusWith("new")]).toEqual([200, 401]);
+    expect(await change("ann", "new")).toBe(200);
+    expect([await statusWith(ANN.password), await statusWith("new")]).toEqual([401, 200]);
+    const refusals = [change("ann", ""), change("bob", "new"), change("admin", "new")];
+    expect(await Promise.all(refusals)).toEqual([400, 404, 409]);
+  });
+
+  test("a 401 has a challenge, which offers Basic except to browsers", async () => {
+    const { ask } = await guardedApi();
+    const challengeTo = async (headers) =>
+      (await ask("GET", "/v1/kv", { headers })).headers.get("www-authenticate");
+    expect(await challengeTo({ "user-agent": "Wget/1.21" })).toBe(
+      'Basic realm="balsa", charset="UTF-8", Bearer realm="balsa"',
+    );
+    const chrome = "Mozilla/5.0 AppleWebKit/537.36 (KHTML, like Gecko) Chrome/130.0";
+    for (const headers of [{ "user-agent": chrome }, { "sec-fetch-dest": "empty" }]) {
+      expect(await challengeTo(headers)).toBe('Bearer realm="balsa"');
+    }
+  });
+});
