@@ -11,6 +11,9 @@ import { pause } from "./surroundings";
 import { txnBody } from "./txn";
 import type { NewValue, Storable } from "./values";
 
+/** How often a refused registration tries again. */
+const REFUSED_RETRY_MS = 2_000;
+
 interface RegistrationParts {
   readonly calls: Calls;
   readonly key: string;
@@ -26,18 +29,20 @@ export class Registration {
   private operation = "";
   /** Settles when the key was last set, or could not be: one request follows the other. */
   private turn: Promise<void> = Promise.resolve();
-  /** Why the key cannot be kept, if a node has refused it permanently. */
-  private failure: ClientError | null = null;
+  /** Aborted while the nodes refuse the key. */
+  private refused = new AbortController();
+  private lost = AbortSignal.any([this.refused.signal, this.ended.signal]);
 
   /** @internal */
   constructor(private readonly parts: RegistrationParts) {}
 
   /**
-   * Aborted when the key is no longer kept: after `end`, or when the nodes refuse it permanently,
-   * as after the token has expired. Its `reason` is a `ClientError` that names the cause.
+   * Aborted after `end`, or when the nodes refuse the key, as after the token has expired. Its
+   * `reason` is a `ClientError` that names the cause. A refused registration keeps trying until
+   * `end`, and has a new signal once the key is set again.
    */
   get signal(): AbortSignal {
-    return this.ended.signal;
+    return this.lost;
   }
 
   /** @internal */
@@ -60,7 +65,6 @@ export class Registration {
   ): Promise<void> {
     this.parts.calls.checkOptions("registration.set", options);
     await this.put(options, this.operationOf(value));
-    if (this.failure !== null) throw this.failure;
   }
 
   /** Deletes the key. Where that fails, it ends when the time of its lease is over. */
@@ -69,7 +73,8 @@ export class Registration {
     const facts = { detail: "the registration was ended", outcome: null, retryable: false };
     this.ended.abort(fault("aborted", readingFrom(""), facts));
     await this.turn;
-    if (this.failure === null) await this.lease?.end(options);
+    if (this.refused.signal.aborted) await this.lease?.abandon();
+    else await this.lease?.end(options);
   }
 
   private operationOf(value: unknown): string {
@@ -125,35 +130,37 @@ export class Registration {
   private async keep(): Promise<void> {
     const { signal } = this.ended;
     for (let isSet = true; ; ) {
+      const delayMs = this.refused.signal.aborted ? REFUSED_RETRY_MS : REOPEN_MS_MAX;
       if (isSet) await whenAborted(this.lease?.signal);
-      else await pause(this.parts.calls.surroundings, REOPEN_MS_MAX, signal);
+      else await pause(this.parts.calls.surroundings, delayMs, signal);
       if (signal.aborted) return;
+      // Whatever the failure was, another try may help: an operator can grant rights again.
       try {
-        // If the renewal was denied, a new lease would only hide the cause.
-        const cause: unknown = this.lease?.signal.reason?.cause;
-        if (isDenial(cause)) throw cause;
         await this.put({});
         isSet = true;
+        if (this.refused.signal.aborted) this.resetSignal();
       } catch (error) {
-        if (isClientError(error) && isPermanent(error)) return this.fail(error);
+        if (isClientError(error) && isRefusal(error)) this.refused.abort(this.lostBy(error));
         isSet = false;
       }
     }
   }
 
-  private async fail(error: ClientError): Promise<void> {
+  private resetSignal(): void {
+    this.refused = new AbortController();
+    this.lost = AbortSignal.any([this.refused.signal, this.ended.signal]);
+  }
+
+  private lostBy(error: ClientError): ClientError {
     const cause = isDenial(error) ? causeOfDenial(error) : error.message;
     const detail = `the registration of ${this.parts.key} is lost: ${cause}`;
     const { endpoint, status } = error.facts;
     const facts = { detail, outcome: null, retryable: false, ...(status !== null && { status }) };
-    this.failure = fault(error.code, readingFrom(endpoint ?? ""), facts);
-    this.ended.abort(this.failure);
-    // Stops the renewals. If the revocation is refused too, the lease expires.
-    await this.lease?.end().catch(() => {});
+    return fault(error.code, readingFrom(endpoint ?? ""), facts);
   }
 }
 
-const isPermanent = (error: ClientError): boolean =>
+const isRefusal = (error: ClientError): boolean =>
   isDenial(error) || error.code === "invalid_request" || error.code === "too_large";
 
 const whenAborted = (signal: AbortSignal | undefined): Promise<void> =>

@@ -1,4 +1,4 @@
-/** Registrations and leases report a permanent refusal instead of disappearing silently. */
+/** Registrations and leases report a refusal instead of disappearing silently. */
 import { describe, expect, test } from "bun:test";
 import { A, B, C, clientOf, saying } from "./three-endpoints";
 
@@ -9,16 +9,16 @@ describe.each([
   const denied = saying(status, code);
   const message = expect.stringContaining(cause);
 
-  test("a registration aborts its signal with the cause, and stops", async () => {
+  test("a registration aborts its signal with the cause, and stops at its end", async () => {
     const { client, network } = clientOf(A, B, C);
     const registration = await network.settle(client.register("web/1", 1));
     for (const endpoint of [A, B]) network.tell(endpoint, denied);
     network.tell(C, "refused");
     await network.settle(network.passes(4_000));
     expect(registration.signal.reason).toMatchObject({ code, message });
+    await expect(network.settle(registration.set(2))).rejects.toMatchObject({ code });
+    await network.settle(registration.end());
     network.asked.length = 0;
-    await expect(registration.set(2)).rejects.toBe(registration.signal.reason);
-    await registration.end();
     await network.settle(network.passes(30_000));
     expect(network.asked).toEqual([]);
   });
@@ -31,7 +31,25 @@ describe.each([
     network.tell(A, (request) => (request.url.includes("/txn") ? denied() : api.handle(request)));
     await network.settle(network.passes(5_000));
     expect(registration.signal.reason).toMatchObject({ code, message });
+    await network.settle(registration.end());
     expect((await network.settle(client.leases.list())).items).toEqual([]);
+  });
+
+  test("a registration comes back when the nodes accept it again", async () => {
+    const { client, network, node } = clientOf(A);
+    const registration = await network.settle(client.register("web/1", 1));
+    const { signal } = registration;
+    await network.settle(client.leases.revoke(`${node.items.get("web/1").lease}`));
+    network.tell(A, denied);
+    await network.settle(network.passes(8_000));
+    expect(signal.reason).toMatchObject({ code, message });
+    network.tell(A, "up");
+    await network.settle(network.passes(3_000));
+    expect(node.items.has("web/1")).toBe(true);
+    expect(registration.signal.aborted).toBe(false);
+    await network.settle(registration.end());
+    expect(node.items.has("web/1")).toBe(false);
+    expect(registration.signal.aborted).toBe(true);
   });
 
   test("leases are lost at their next renewal, with the cause", async () => {
