@@ -40,6 +40,8 @@ export interface Call<Data> {
   readonly idempotencyKey?: string;
   /** One try may take all the time there is: the work itself takes long. */
   readonly isLong?: boolean;
+  /** A route that is requested first, so that a long try is not spent on a node that fails it. */
+  readonly probe?: "/livez" | "/readyz";
   /** Whether a 401 or 403 is final only after every endpoint was tried. */
   readonly confirmsDenial?: boolean;
   /** What the answer's data must look like: anybody may answer 200. */

@@ -26,6 +26,8 @@ import {
 } from "./limits";
 import { flawInOptions } from "./option-checks";
 import type { ClientOptions } from "./options";
+import { ask } from "./requests";
+import { fields } from "./shapes";
 import { pause, realSurroundings, type Surroundings } from "./surroundings";
 
 export interface CallLimits {
@@ -53,6 +55,8 @@ const WITHOUT_NODE: ReadonlySet<string> = new Set([
   "no_answer",
   "unexpected_answer",
 ]);
+
+const NOT_SENT = { outcome: "not_applied", retryable: false } as const;
 
 /** For a client that is made with `options`. **Errors**: see `createClient`. */
 export function callsOf(options: ClientOptions): Calls {
@@ -127,6 +131,7 @@ export class Calls {
     };
     const course = new Course(call, this.endpoints.all.length);
     for (;;) {
+      if (call.probe !== undefined) await this.moveToHealthyNode(call.probe, course, bounds);
       const { current } = this.endpoints;
       const tried = course.tryAt(current, this.proxyOf(current));
       const sentAtMs = this.surroundings.nowMs();
@@ -142,6 +147,34 @@ export class Calls {
       const hasTime = await this.rest(course, result, bounds);
       if (!hasTime) throw course.conclusion(result);
     }
+  }
+
+  /**
+   * Moves to the first endpoint that passes the probe, or else to the first whose node responded:
+   * that node decides the call. **Errors**: `wrong_cluster`.
+   */
+  private async moveToHealthyNode(path: string, course: Course, bounds: Bounds): Promise<void> {
+    const { endpoints, surroundings } = this;
+    if (endpoints.all.length === 1) return;
+    const send = ask({ path, isUntimed: true });
+    const probe = { repetition: "read", shape: fields<object>({}), send } as const;
+    let responsive: string | null = null;
+    for (const endpoint of endpoints.inTurn) {
+      // The call itself must keep enough time for one try.
+      if (bounds.endsAtMs - surroundings.nowMs() < 2 * TRY_MS_MIN) break;
+      const tried = course.tryAt(endpoint, this.proxyOf(endpoint));
+      const result = await this.attempt(probe, tried, bounds);
+      if (!isClientError(result)) return endpoints.moveTo(endpoint);
+      if (result.code === "aborted") return;
+      if (result.code === "wrong_cluster") {
+        const unsent = fault(result.code, tried, { ...NOT_SENT, detail: result.facts.detail });
+        course.goesOnAfter(unsent);
+        throw course.conclusion(unsent);
+      }
+      if (!WITHOUT_NODE.has(result.code)) responsive ??= endpoint;
+      endpoints.leave(endpoint);
+    }
+    if (responsive !== null) endpoints.moveTo(responsive);
   }
 
   /** A caller whose own deadline is shorter than one try must not stay with a node that hangs. */

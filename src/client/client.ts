@@ -273,7 +273,7 @@ export class Client extends Coordination {
     const json = to === null ? {} : { to };
     const send = ask({ method: "POST", path: "/v1/cluster/transfer-leadership", json });
     const call = { repetition: "once", isLong: true, shape: transferShape, send } as const;
-    return (await this.calls.run(call, options)).data;
+    return (await this.calls.run({ ...call, probe: "/readyz" }, options)).data;
   }
 
   /** Has the node asked take a snapshot now. */
@@ -281,7 +281,7 @@ export class Client extends Coordination {
     this.calls.checkOptions("snapshot", options);
     const send = ask({ method: "POST", path: "/v1/snapshot" });
     const call = { repetition: "repeatable", isLong: true, shape: snapshotShape, send } as const;
-    return (await this.calls.run(call, options)).data;
+    return (await this.calls.run({ ...call, probe: "/livez" }, options)).data;
   }
 
   /**

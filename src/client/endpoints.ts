@@ -52,6 +52,10 @@ export class Endpoints {
     return this.all[this.turn % this.all.length] ?? "";
   }
 
+  moveTo(endpoint: string): void {
+    this.turn = this.all.indexOf(endpoint);
+  }
+
   /** Away from `failed`; a call that comes late finds that another has already moved on. */
   leave(failed: string): void {
     if (this.current === failed) this.turn = (this.turn + 1) % this.all.length;

@@ -76,6 +76,6 @@ export class Members {
     options: CallOptions,
   ): Promise<Data> {
     const call = { repetition: "once", isLong: true, shape, send: ask(request) } as const;
-    return (await this.calls.run(call, options)).data;
+    return (await this.calls.run({ ...call, probe: "/readyz" }, options)).data;
   }
 }

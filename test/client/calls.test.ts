@@ -195,7 +195,8 @@ describe("time", () => {
       (client) => client.members.add(9, "127.0.0.1:9099"),
     ];
     for (const call of calls) await network.settle(call(client));
-    expect(network.asked.every((line) => line.endsWith("timeout=9000ms"))).toBe(true);
+    const tries = network.asked.filter((line) => !/GET \/(livez|readyz)$/.test(line));
+    expect(tries.map((line) => line.endsWith("timeout=9000ms"))).toEqual(calls.map(() => true));
     await network.settle(client.snapshot({ timeoutMs: 300_000 }));
     expect(network.asked.at(-1)).toEndWith("timeout=60000ms");
   });

@@ -58,12 +58,39 @@ describe.each(Object.keys(FAILURES))("when a node %s", (failure) => {
     await network.settle(lease.end());
   });
 
+  test("a long call is sent once, to another node", async () => {
+    const calls = [
+      (client) => client.transferLeadership(),
+      (client) => client.members.remove(3),
+      (client) => client.snapshot(),
+    ];
+    for (const call of calls) {
+      const { client, network } = clientOf(A, B);
+      breakA(network);
+      network.tell(B, () => Response.json({}), saying(400, "invalid_request"));
+      await expect(network.settle(call(client))).rejects.toMatchObject({
+        facts: { endpoint: B, outcome: "not_applied" },
+      });
+      expect(network.asked.filter((line) => !line.includes(" GET "))).toHaveLength(1);
+    }
+  });
+
   test("the call after one that cannot be repeated starts at another node", async () => {
     const { askedOf, client, network } = clientOf(A, B);
-    breakA(network);
+    network.tell(A, () => Response.json({ ready: true }), FAILURES[failure](network));
     await network.settle(client.transferLeadership().catch(() => {}));
     await network.settle(client.status());
-    expect(askedOf().filter((endpoint) => endpoint === A)).toHaveLength(1);
+    expect(askedOf().filter((endpoint) => endpoint === A)).toHaveLength(2);
+  });
+});
+
+test("when no node is ready, a long call goes to one that responds", async () => {
+  const { client, network } = clientOf(A, B);
+  network.tell(A, "frozen");
+  network.tell(B, saying(503, "no_leader"));
+  await expect(network.settle(client.members.remove(3))).rejects.toMatchObject({
+    code: "no_leader",
+    facts: { endpoint: B, outcome: "not_applied" },
   });
 });
 

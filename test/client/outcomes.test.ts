@@ -73,19 +73,20 @@ describe("changes of the cluster happen once", () => {
   test("sent again only where nothing can have happened", async () => {
     const { askedOf, client, network } = clientOf(A, B, C);
     network.tell(A, "refused");
-    network.tell(B, noLeader);
+    network.tell(B, "up", noLeader);
     await network.settle(client.members.add(9, "127.0.0.1:9099"));
-    expect(askedOf()).toEqual([A, B, C]);
+    // A probe precedes each try.
+    expect(askedOf()).toEqual([A, B, B, C, C]);
   });
 
   test("a lost answer is told, not asked for again", async () => {
     const { askedOf, client, network } = clientOf(A, B);
-    network.tell(A, "answer lost");
+    network.tell(A, "up", "answer lost");
     await expect(network.settle(client.members.remove(1))).rejects.toMatchObject({
       code: "no_answer",
       facts: { outcome: "unknown", retryable: false },
     });
-    expect(askedOf()).toEqual([A]);
+    expect(askedOf()).toEqual([A, A]);
   });
 });
 

@@ -114,7 +114,8 @@ describe("an answer of another server is no answer of a node", () => {
       node.backupPieces = snapshotOf(foldOf(3)).pieces;
       network.tell(A, () => answerOf(200, page, html));
       await network.settle(ask(client));
-      expect(askedOf()).toEqual([A, B]);
+      // A snapshot probes the node first.
+      expect(askedOf()).toEqual(asked === "snapshot" ? [A, B, B] : [A, B]);
     }
   });
 
