@@ -12,6 +12,7 @@ import {
   ProcessTree,
   signalAll,
 } from "./processes";
+import { startSignalWitness } from "./signal-witness";
 import { adoptOrphans, type Inheritance, reap, spawnCommand } from "./spawn";
 import { startWatchdog } from "./watchdog";
 
@@ -41,6 +42,8 @@ export interface ChildOptions {
   readonly signal: AbortSignal;
   /** How long the lock remains exclusive. After an abort, `SIGKILL` follows within half of it. */
   readonly remainingMs?: () => number;
+  /** Called before processes are terminated that a command left behind when it exited by itself. */
+  readonly onLeftovers?: (pids: readonly number[]) => void;
 }
 
 /**
@@ -72,8 +75,9 @@ function withVariables(environment: readonly Buffer[], variables: ChildOptions["
 }
 
 class Supervisor {
-  // The watchdog starts first, so that it is not part of the tree.
+  // These two start first, so that they are not part of the tree.
   readonly #watchdog = startWatchdog();
+  readonly #witness = startSignalWitness((name) => signalAll(this.#tree.list(), name));
   readonly #tree = new ProcessTree();
   readonly #options: ChildOptions;
   #pid = 0;
@@ -110,6 +114,7 @@ class Supervisor {
     } finally {
       clearTimeout(this.#suspension);
       this.#watchdog.dismiss();
+      this.#witness.dismiss();
       signal.removeEventListener("abort", this.#onAbort);
       for (const [name, listener] of listeners) process.off(name, listener);
     }
@@ -144,9 +149,9 @@ class Supervisor {
     this.#received.add(name);
     const tree = this.#tree.list();
     const isFromKeyboard = name === "SIGINT" || name === "SIGQUIT";
-    // The terminal has already signalled the whole process group.
-    if (isFromKeyboard && isInForeground()) return;
-    if (isFromKeyboard || name === "SIGTERM") signalAll(tree, name);
+    // The terminal may already have signalled the whole process group.
+    if (isFromKeyboard && isInForeground()) this.#witness.check(name);
+    else if (isFromKeyboard || name === "SIGTERM") signalAll(tree, name);
     else if (this.#exitCode === null) signalAll([{ pid: this.#pid }], name);
   };
 
@@ -189,6 +194,9 @@ class Supervisor {
     if (!this.#wasInterrupted() && this.#remaining().length > 0) await this.#pause(SETTLE_MS);
     this.#killAtMs = Math.min(this.#killAtMs, performance.now() + GRACE_MS_MAX);
     let remaining = this.#remaining();
+    if (!this.#wasInterrupted() && remaining.length > 0) {
+      this.#options.onLeftovers?.(remaining.map(({ pid }) => pid));
+    }
     // Many programs take a second SIGTERM as the order to skip their cleanup.
     if (!this.#received.has("SIGTERM")) signalAll(remaining, "SIGTERM");
     let killedAtMs: number | null = null;

@@ -15,6 +15,7 @@ function supervise(command) {
     const lost = new AbortController();
     Bun.stdin.text().then(() => lost.abort());
     const options = { signal: lost.signal, variables: {}, remainingMs: () => 1_000 };
+    options.onLeftovers = (pids) => console.error("left", ...pids);
     process.exit(await runChild(${JSON.stringify(command)}, options));`;
   const streams = { stdin: "pipe", stdout: "pipe", stderr: "pipe" };
   return Bun.spawn([process.execPath, "-e", program], streams);
@@ -93,6 +94,39 @@ linux("a command that exits by itself leaves only detached processes behind", as
   expect(await supervisor.exited).toBe(0);
   expect(running(pids)).toEqual([pids[0]]);
   process.kill(pids[0]);
+  expect(Bun.stripANSI(await supervisor.stderr.text())).toBe(`left ${pids[1]}\n`);
+});
+
+linux("on a terminal, the command gets each SIGINT and SIGQUIT once, from any sender", async () => {
+  const command = `
+    for (const name of ["SIGINT", "SIGQUIT"]) process.on(name, () => console.log("<" + name + ">"));
+    setInterval(() => {}, 1_000);
+    console.log("<ready>");`;
+  const program = `
+    import { runChild } from ${JSON.stringify(CHILD)};
+    const options = { signal: new AbortController().signal, variables: {} };
+    process.exit(await runChild(${JSON.stringify([process.execPath, "-e", command])}, options));`;
+  let text = "";
+  const printed = () => text.match(/(?<=<)\w+(?=>)/g) ?? [];
+  const supervisor = Bun.spawn([process.execPath, "-e", program], {
+    terminal: { data: (_, bytes) => (text += Buffer.from(bytes)) },
+  });
+  const steps = [
+    () => supervisor.terminal.write("\x03"),
+    () => supervisor.kill("SIGINT"),
+    () => supervisor.terminal.write("\x1c"),
+    () => supervisor.kill("SIGQUIT"),
+    () => supervisor.kill("SIGTERM"),
+  ];
+  for (const [index, step] of steps.entries()) {
+    await until(() => printed().length > index);
+    // Time for a duplicate to show, and for the supervisor to handle the previous signal.
+    await Bun.sleep(150);
+    step();
+  }
+  expect(await supervisor.exited).toBe(143);
+  supervisor.terminal.close();
+  expect(printed()).toEqual(["ready", "SIGINT", "SIGINT", "SIGQUIT", "SIGQUIT"]);
 });
 
 linux("orphans that exit do not remain as zombies", async () => {

@@ -70,9 +70,16 @@ async function hold(context: Context, holding: Holding): Promise<number> {
   const { client, isJson, runCommand, signal, terminal } = context;
   const { command, conflictCode, kind, name, ttl, wait } = holding;
   const { value = `${hostname()} ${process.pid}` } = holding;
+  const onLeftovers = (pids: readonly number[]) => {
+    const detail =
+      `terminating what the command left running (process ${pids.join(", ")}); ` +
+      "start a process with setsid or nohup to keep it";
+    terminal.tell(isJson ? JSON.stringify({ warning: detail }) : `balsa: ${detail}`);
+  };
   const work: Work<number> = (token, lost, key, lease) => {
     const variables = { BALSA_LOCK_KEY: key, BALSA_LOCK_TOKEN: `${token}` };
-    return runCommand(command, { signal: lost, variables, remainingMs: () => lease.remainingMs() });
+    const remainingMs = () => lease.remainingMs();
+    return runCommand(command, { signal: lost, variables, remainingMs, onLeftovers });
   };
   const options = {
     signal,
