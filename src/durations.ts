@@ -46,6 +46,6 @@ export function parseDurationMs(text: string): number | null {
 
 /** Completes a sentence about `text`, which is not a valid duration. */
 export function describeBadDuration(text: string): string {
-  const hint = /^[1-9][0-9]{0,8}$/.test(text) ? `; add a unit, as in ${text}s` : "";
+  const hint = /^(0|[1-9][0-9]{0,8})$/.test(text) ? `; add a unit, as in ${text}s` : "";
   return `is not a duration such as 500ms, 5s, 2m, 1h30m, 90d${hint}`;
 }
