@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { duration as logged } from "../src/actors/phrases";
 import { duration as onDashboard } from "../src/api/dashboard/page/view/formats";
 import { ago } from "../src/cli/wording";
-import { parseDurationMs } from "../src/durations";
+import { describeBadDuration, parseDurationMs } from "../src/durations";
 
 test("parses fractions, sums, spaces and long unit names", () => {
   const expected = {
@@ -32,4 +32,8 @@ test("every duration that Balsa prints can be typed back", () => {
       expect(Math.abs(parseDurationMs(print(ms)) - ms)).toBeLessThan(ms / 2);
     }
   }
+});
+
+test.each(["0", "60"])("suggests a unit for %s", (text) => {
+  expect(describeBadDuration(text)).toEndWith(`add a unit, as in ${text}s`);
 });
