@@ -62,7 +62,7 @@ interface Owner {
 /** How often a client that sends nothing is asked for a sign of life. */
 const CHECK_MS = 30_000;
 /** In order of preference. A proxy that offers both may carry gRPC, which needs HTTP/2. */
-const PROTOCOLS = new TextEncoder().encode("\x02h2\x08http/1.1");
+const PROTOCOLS = new TextEncoder().encode("\x02h2\x08http/1.1\x08http/1.0");
 
 /** **Errors**: `StartupError`. */
 export function listenEtcd(options: EtcdPortOptions): EtcdPort {

@@ -5,6 +5,7 @@ import { type ClientHttp2Session, connect } from "node:http2";
 import { connect as connectTcp } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { connect as connectTls } from "node:tls";
 import { JSON_STRUCTURE_MAX } from "../../src/api/strict-json";
 import { admit } from "../../src/etcd/admission";
 import { GATEWAY_BODY_BYTES_MAX, GATEWAY_BODY_ITEMS_MAX, Gateway } from "../../src/etcd/gateway";
@@ -105,6 +106,15 @@ describe("health checks of load balancers", () => {
     expect(await statusOf(address, "GET /readyz HTTP/1.0\r\n\r\n")).toBe(200);
     expect(await statusOf(address, "OPTIONS / HTTP/1.0\r\n\r\n")).toBe(204);
   });
+});
+
+test("a TLS client that offers only http/1.0 gets a health check", async () => {
+  const { cert, key } = credentialsOf({ hosts: ["127.0.0.1"] });
+  const { hostname: host, port } = new URL(serve({ tls: { cert, key } }).url);
+  const options = { ca: ours.certificate, ALPNProtocols: ["http/1.0"] };
+  const socket = connectTls({ host, port: Number(port), ...options });
+  socket.write("GET /health HTTP/1.0\r\n\r\n");
+  expect((await socket.toArray()).join("")).toMatch(/^HTTP\/1\.. 200/);
 });
 
 describe("over HTTP/2", () => {
