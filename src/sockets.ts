@@ -53,7 +53,8 @@ export interface Pipe {
 export class Relay<Identity> {
   /** By the source port of the connection to the server. */
   readonly #identities = new Map<number, Identity>();
-  #openPipes = 0;
+  /** Client connections on which a response may still be in transit. */
+  readonly #active = new Set<Socket<unknown>>();
   #onIdle = () => {};
 
   constructor(private readonly serverPort: number) {}
@@ -63,16 +64,16 @@ export class Relay<Identity> {
     return source?.address === RELAY_HOST ? this.#identities.get(source.port) : undefined;
   }
 
-  /** Resolves when every client connection has closed, so that no response is still relayed. */
+  /** Resolves when the server has closed every connection and no response is still relayed. */
   whenIdle(): Promise<void> {
     return new Promise((resolve) => {
       this.#onIdle = resolve;
-      if (this.#openPipes === 0) resolve();
+      if (this.#active.size === 0) resolve();
     });
   }
 
   open(client: Socket<unknown>, identity: Identity): Pipe {
-    this.#openPipes++;
+    this.#active.add(client);
     const toServer = new Flow(client);
     let toClient: Flow | null = null;
     let port = 0;
@@ -95,6 +96,9 @@ export class Relay<Identity> {
           // The system may now give the port to another process.
           this.#identities.delete(port);
           toClient?.end();
+          // A TLS socket stays open until the client confirms the close, which an idle one may
+          // never do. Only a client that has been slow is worth waiting for.
+          if (!toClient?.wasBlocked) this.#release(client);
         },
       },
     });
@@ -104,14 +108,21 @@ export class Relay<Identity> {
       onDrain: () => toClient?.drain(),
       onClose: () => {
         toServer.end();
-        if (--this.#openPipes === 0) this.#onIdle();
+        this.#release(client);
       },
     };
+  }
+
+  #release(client: Socket<unknown>): void {
+    this.#active.delete(client);
+    if (this.#active.size === 0) this.#onIdle();
   }
 }
 
 /** Bytes on their way to a socket. */
 class Flow {
+  /** Whether the receiver has ever taken less than it was given. */
+  wasBlocked = false;
   #to: Socket<unknown> | null = null;
   #waiting: Uint8Array[] = [];
   #isEnding = false;
@@ -140,6 +151,7 @@ class Flow {
       const taken = Math.max(0, to.write(first));
       if (taken < first.length) {
         this.#waiting[0] = first.subarray(taken);
+        this.wasBlocked = true;
         return;
       }
       this.#waiting.shift();

@@ -28,7 +28,7 @@ export interface Door {
   readonly port: number;
   visitorAt(source: Bun.SocketAddress | null): Visitor | undefined;
   stop(): void;
-  /** Resolves when it has no client connections left. */
+  /** Resolves when no response is still passing through it. */
   whenIdle(): Promise<void>;
 }
 
