@@ -68,8 +68,8 @@ export interface AccessHandle {
   readonly access: AccessTable;
   /** Whether a leader is known that checks who changes members or leader, as older ones do not. */
   readonly leaderJudgesOperators: boolean;
-  /** Whether a member was last seen with a version that cannot read session tokens. */
-  readonly hasMemberWithoutSessions: boolean;
+  /** The keys that verify other members' session tokens; null for a version without them. */
+  readonly peerSessionKeys: readonly (string | null)[];
   /** Replaces the accounts. Errors: those of `transact`. */
   changeAccess(
     command: AccessCommand,

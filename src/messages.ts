@@ -188,6 +188,8 @@ export interface Hello {
   readonly etcdUrl: string | null;
   /** Whether it reads and checks the account in a request to change members or leader. */
   readonly judgesOperators: boolean;
+  /** The public key that verifies the sender's session tokens; null from versions without them. */
+  readonly sessionKey: string | null;
 }
 
 /** Why a connection is refused; the words appear in log and status. */

@@ -27,7 +27,7 @@ export const nodeThatAnswers: NodeHandle = {
   vitals: () => vitals,
   access: NO_ACCESS,
   leaderJudgesOperators: true,
-  hasMemberWithoutSessions: false,
+  peerSessionKeys: [],
   electionTimeoutMs: 500,
   isCaughtUp: true,
   changeAccess: unasked,

@@ -16,7 +16,7 @@ interface Contact {
   apiAddress: Address | null;
   etcdUrl: string | null;
   judgesOperators?: boolean;
-  levelMax?: number;
+  sessionKey?: string | null;
 }
 
 export interface ClusterViewOptions {
@@ -59,15 +59,21 @@ export class ClusterView {
   }
 
   onMet(hello: Hello): void {
-    const { apiAddress, etcdUrl, judgesOperators, levelMax } = hello;
-    Object.assign(this.#contact(hello.nodeId), { apiAddress, etcdUrl, judgesOperators, levelMax });
+    const { apiAddress, etcdUrl, judgesOperators, sessionKey } = hello;
+    Object.assign(this.#contact(hello.nodeId), {
+      apiAddress,
+      etcdUrl,
+      judgesOperators,
+      sessionKey,
+    });
     this.heardMs.set(hello.nodeId, this.#options.clock.nowMs());
   }
 
-  /** Whether the last greeting of any member announced a command level below `level`. */
-  hasMemberBelow(level: number): boolean {
-    const members = membersOf(this.#options.configuration());
-    return members.some(({ id }) => (this.#contacts.get(id)?.levelMax ?? level) < level);
+  /** The session key in the last greeting of each member that this node has met. */
+  sessionKeys(): readonly (string | null)[] {
+    return membersOf(this.#options.configuration())
+      .map(({ id }) => this.#contacts.get(id)?.sessionKey)
+      .filter((key) => key !== undefined);
   }
 
   /** Whether the peer checks the accounts of operators, as its last greeting said. */

@@ -18,6 +18,8 @@ export interface Introduction {
   readonly peerAddress: Address | null;
   /** Where etcd's clients find this node; absent where it serves none. */
   readonly etcdUrl?: string | null;
+  /** The public key that verifies the session tokens that this process issues. */
+  readonly sessionKey?: string;
 }
 
 interface GateState {
@@ -66,6 +68,7 @@ export class Gate {
       levelMax: LEVEL_MAX,
       etcdUrl,
       judgesOperators: true,
+      sessionKey: this.#introduction.sessionKey ?? null,
     };
   }
 

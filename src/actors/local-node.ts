@@ -29,9 +29,6 @@ import { quorumAmong } from "./peer-reach";
 import { noLeaderSentence } from "./phrases";
 import { promised, type Settle } from "./requests/request-queue";
 
-/** Versions that announce this command level can also read session tokens. */
-const SESSIONS_SINCE_LEVEL = 5;
-
 export class LocalNode extends LocalCoordination implements NodeHandle {
   /** Keeps serving, but tells clients that the node will stop, and ends watches. */
   leave(): void {
@@ -156,8 +153,8 @@ export class LocalNode extends LocalCoordination implements NodeHandle {
     });
   }
 
-  get hasMemberWithoutSessions(): boolean {
-    return this.parts.view.hasMemberBelow(SESSIONS_SINCE_LEVEL);
+  get peerSessionKeys(): readonly (string | null)[] {
+    return this.parts.view.sessionKeys();
   }
 
   get leaderJudgesOperators(): boolean {

@@ -39,6 +39,7 @@ const helloType = object<Hello>({
   levelMax: appended(integer(), 0),
   etcdUrl: appended(orNull(address), null),
   judgesOperators: appended(boolean, false),
+  sessionKey: appended(orNull(text(GREETING_TEXT_MAX)), null),
 });
 
 const REFUSAL_CODES: readonly RefusalCode[] = [

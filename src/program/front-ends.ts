@@ -1,4 +1,5 @@
 /** What a node serves to clients: its API and, where it is asked for, etcd's. */
+
 import { OPERATOR } from "../access";
 import type { CertificateFiles } from "../actors/bun/certificate-files";
 import { limitConnections } from "../actors/bun/client-connections";
@@ -24,6 +25,7 @@ import type { Observatory } from "../observe/observatory";
 import { describeExposure, type Reachability } from "../observe/why/exposure";
 import { AccessService } from "../service/access";
 import type { Audit } from "../service/audited-node";
+import type { SessionSigner } from "../service/sessions";
 import type { Address, NodeId } from "../types";
 import type { Config } from "./config";
 import { describeEnd } from "./exit";
@@ -56,13 +58,14 @@ interface Surroundings {
   readonly certificate: CertificateFiles | null;
   readonly logger: Logger;
   readonly observatory: Observatory;
+  readonly signer: SessionSigner;
 }
 
 /** **Errors**: `StartupError`. */
 export function serveClients(
   config: Config,
   node: NodeHandle,
-  { certificate, logger, observatory }: Surroundings,
+  { certificate, logger, observatory, signer }: Surroundings,
 ): FrontEnds {
   const onInternalError = (error: unknown) =>
     logger("error", "a request failed", { error: describeEnd(error) });
@@ -70,6 +73,7 @@ export function serveClients(
   const access = new AccessService(node, {
     ...bunClock,
     audit,
+    signer,
     onFailedSignIns: (facts) => logger("warn", "sign-in failed", facts),
   });
   const api = createApi(node, {

@@ -21,6 +21,7 @@ import { StartupError } from "../errors";
 import { logLines } from "../observe/log-lines";
 import { Observatory } from "../observe/observatory";
 import { tellStart } from "../observe/start-lines";
+import { SessionSigner } from "../service/sessions";
 import { BufferingLog } from "../store/buffering-log";
 import { IDENTITY_FILE, noteMove } from "../store/identity";
 import { openStore } from "../store/open-store";
@@ -54,18 +55,20 @@ async function run(config: Config): Promise<void> {
   const certificates = openCertificates(config, { logger, wallMs: bunClock.wallMs });
   const removal = Promise.withResolvers<string>();
   const directory = new DataDirectory(config.dataDirectory);
+  const signer = new SessionSigner();
   const { node, observatory } = createNode(config, {
     directory,
     logger,
     network: tcpNetwork(certificates.peer, config),
     certificates: Object.values(certificates).filter((one) => one !== null),
     beginning: await beginningOf(config, directory, { certificates, logger }),
+    sessionKey: signer.publicKey,
     onRemoved: removal.resolve,
   });
   await node.start();
   observatory.start();
   const certificate = certificates.api;
-  const server = serveClients(config, node.handle, { certificate, logger, observatory });
+  const server = serveClients(config, node.handle, { certificate, logger, observatory, signer });
   const stop = stopOnSignals({ node, observatory, server, logger });
   stop(await removal.promise);
 }
@@ -96,6 +99,7 @@ interface NodeSurroundings {
   readonly network: StreamNetwork;
   readonly certificates: readonly CertificateTerm[];
   readonly beginning: JoinInfo | null;
+  readonly sessionKey: string;
   readonly onRemoved: (line: string) => void;
 }
 
@@ -125,8 +129,7 @@ function createNode(config: Config, surroundings: NodeSurroundings): WatchedNode
   tellStart(logger, identity, recovered);
   const given = givenAddresses(config, identity, recovered);
   const listen = listenAddress(config, identity, given);
-  const isElsewhere = identity.listen !== null && identity.listen !== listen;
-  if (isElsewhere) noteMove(directory, identity, listen);
+  if (identity.listen !== null && identity.listen !== listen) noteMove(directory, identity, listen);
   const observatory = new Observatory({
     reach: reachOf(config),
     identity,
@@ -162,6 +165,7 @@ function createNode(config: Config, surroundings: NodeSurroundings): WatchedNode
     limits: defaultLimits,
     apiAddress: apiAddressOf(config),
     etcdUrl: etcdUrlOf(config),
+    sessionKey: surroundings.sessionKey,
     peerAddress: announcedAddress(listen, identity) ?? given.get(nodeId) ?? null,
     givenAddresses: given,
     onFailure: exitWith,

@@ -16,9 +16,10 @@ import { hashOfToken, isSecretToken, type Login, loginOf, readLogin } from "./se
 import {
   ActiveSessions,
   isSessionToken,
-  openSession,
+  readSession,
   SESSION_TTL_MS,
-  sealSession,
+  type Session,
+  SessionSigner,
 } from "./sessions";
 import { type ReportFailedSignIns, SignInLog } from "./sign-in-log";
 import { WatchService } from "./watches";
@@ -69,6 +70,8 @@ export interface AccessOptions {
   readonly wallMs?: () => number;
   /** Is told of every request that may change something; null where nobody asks for that. */
   readonly audit?: Audit | null;
+  /** Its public key must be the one that the node announces to its peers. */
+  readonly signer?: SessionSigner;
   /** Called at a limited rate. */
   readonly onFailedSignIns?: ReportFailedSignIns;
 }
@@ -85,6 +88,7 @@ export class AccessService {
    */
   readonly #verified = new Map<string, AccountId>();
   readonly #sessions: ActiveSessions;
+  readonly #signer: SessionSigner;
   readonly #passwords: PasswordChecker;
   readonly #failures: SignInLog;
   readonly #signingIn = new Map<string, Promise<void>>();
@@ -98,6 +102,7 @@ export class AccessService {
     this.#nowMs = nowMs;
     this.#wallMs = wallMs;
     this.#sessions = new ActiveSessions(wallMs);
+    this.#signer = options.signer ?? new SessionSigner();
     this.#passwords = new PasswordChecker(nowMs);
     this.#failures = new SignInLog(onFailedSignIns);
   }
@@ -172,11 +177,8 @@ export class AccessService {
       throw unauthenticated(NOT_VALID);
     }
     // During a rolling upgrade the client may take its token to a node that reads only logins.
-    if (this.#node.hasMemberWithoutSessions) return loginOf(login);
-    const content = { password: login.password, expiresMs: this.#wallMs() + SESSION_TTL_MS };
-    const token = sealSession(account.id, account.proof.hash, content);
-    this.#sessions.add(token, account.id);
-    return token;
+    if (this.#node.peerSessionKeys.includes(null)) return loginOf(login);
+    return this.#signer.issue({ id: account.id, expiresMs: this.#wallMs() + SESSION_TTL_MS });
   }
 
   /** Waits a moment for the accounts as they are now. **Errors**: of a node that is cut off. */
@@ -185,21 +187,28 @@ export class AccessService {
     await this.#node.catchUp(timeoutMs).catch((error) => Promise.reject(beforeWrite(error)));
   }
 
-  /** Remembers `token` if it is a login or a session token with the right password. */
+  /** Remembers `token` if it is a login with the right password. */
   async #signIn(token: Credentials["token"]): Promise<void> {
-    if (!token) return;
-    const login = isSessionToken(token) ? this.#loginInSession(token) : readLogin(token);
-    if (login === null) return;
+    const login = readLogin(token);
+    if (!token || login === null) return;
     // A program that starts opens many connections at once.
     const signingIn = this.#signingIn.get(token) ?? this.#verify(login, token);
     this.#signingIn.set(token, signingIn);
     await signingIn.finally(() => this.#signingIn.delete(token));
   }
 
-  #loginInSession(token: string): Login | null {
-    const session = openSession(token, this.#node.access);
-    if (session === null || session.expiresMs <= this.#wallMs()) return null;
-    return { name: session.account.name, password: session.password };
+  #readSession(token: string): Session | null {
+    return readSession(token, [this.#signer.publicKey, ...this.#node.peerSessionKeys]);
+  }
+
+  /** The account of an unexpired session token. Its signature is checked on first use only. */
+  #useSession(token: string): AccountId | undefined {
+    const known = this.#sessions.use(token);
+    if (known !== undefined) return known;
+    const session = this.#readSession(token);
+    if (session === null || session.expiresMs <= this.#wallMs()) return undefined;
+    this.#sessions.add(token, session.id);
+    return session.id;
   }
 
   async #verify(login: Login, token: string): Promise<void> {
@@ -210,7 +219,6 @@ export class AccessService {
     });
     if (account === undefined) this.#failures.record(null, "unknown account");
     else if (!isRight) this.#failures.record(account.name, "wrong password");
-    else if (isSessionToken(token)) this.#sessions.add(token, account.id);
     else this.#remember(token, account);
   }
 
@@ -221,7 +229,7 @@ export class AccessService {
       if (certificate) this.#failures.record(null, "unknown account");
     } else if (isSessionToken(token)) {
       // It is routine that a session expires: its client signs in again.
-      if (openSession(token, access) === null)
+      if (this.#readSession(token) === null)
         this.#failures.record(null, "invalid or expired token");
     } else if (readLogin(token) === null) {
       const name = access.withToken(hashOfToken(token))?.name ?? null;
@@ -249,7 +257,7 @@ export class AccessService {
       const named = certificate ? access.named(certificate) : undefined;
       return named?.proof.kind === "certificate" ? named : undefined;
     }
-    const id = this.#verified.get(token) ?? this.#sessions.use(token);
+    const id = isSessionToken(token) ? this.#useSession(token) : this.#verified.get(token);
     const known = id === undefined ? undefined : access.get(id);
     if (known !== undefined) return known;
     const account = isSecretToken(token) ? access.withToken(hashOfToken(token)) : undefined;

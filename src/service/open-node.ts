@@ -11,8 +11,8 @@ export class OpenNode {
   get leaderJudgesOperators(): boolean {
     return this.node.leaderJudgesOperators;
   }
-  get hasMemberWithoutSessions(): boolean {
-    return this.node.hasMemberWithoutSessions;
+  get peerSessionKeys(): readonly (string | null)[] {
+    return this.node.peerSessionKeys;
   }
   get hasHistory(): boolean {
     return this.node.hasHistory;

@@ -1,14 +1,12 @@
 /**
  * The tokens that etcd clients get for a password.
  *
- * A token is the password and an expiry time, encrypted with a key that is derived from the
- * account's salted password hash. Every node has that hash, so every node can open the token, and
- * signing in writes nothing to the log. A new password or a removed account takes the key away. The
- * hash is also in backups, so it must not be enough to make a token: that is why the token carries
- * the password, which the node checks like any other.
+ * A token is an account number and an expiry time, signed by the node that checked the password.
+ * Each node generates a key pair when it starts and announces the public key in its greeting. So
+ * every member can verify a token, signing in writes nothing to the log, and a backup is of no use
+ * for making or reading one. A new password revokes tokens, because it changes the account number.
  */
-import { createCipheriv, createDecipheriv, createHmac, randomBytes } from "node:crypto";
-import type { AccessTable, Account } from "../access";
+import { createPublicKey, generateKeyPairSync, sign, verify } from "node:crypto";
 import { type AccountId, accountId } from "../types";
 
 /** How long a token is valid after it was issued, or last used on a node. The same as in etcd. */
@@ -16,58 +14,47 @@ export const SESSION_TTL_MS = 5 * 60_000;
 const SESSIONS_MAX = 10_000;
 
 const PREFIX = "balsa_session.";
-const FORM = /^balsa_session\.([1-9]\d{0,14})\.([\w-]+)$/;
-const CIPHER = "aes-256-gcm";
-const NONCE_BYTES = 12;
-const TAG_BYTES = 16;
-/** The content is padded to a multiple of this, to hide the length of the password. */
-const PADDING_BYTES = 96;
+const FORM = /^(balsa_session\.([1-9]\d{0,14})\.(\d{1,15}))\.([\w-]{86})$/;
 
 export const isSessionToken = (token: string): boolean => token.startsWith(PREFIX);
 
-export interface SessionContent {
-  readonly password: string;
+export interface Session {
+  readonly id: AccountId;
   /** **Units**: ms since the epoch. */
   readonly expiresMs: number;
 }
 
-const keyOf = (passwordHash: string): Buffer =>
-  createHmac("sha256", passwordHash).update(PREFIX).digest();
+/** Issues tokens. The private key exists only in the memory of this process. */
+export class SessionSigner {
+  readonly #pair = generateKeyPairSync("ed25519");
+  /** In SPKI form, as base64. */
+  readonly publicKey = this.#pair.publicKey
+    .export({ format: "der", type: "spki" })
+    .toString("base64");
 
-export function sealSession(id: AccountId, passwordHash: string, content: SessionContent): string {
-  const text = JSON.stringify([content.expiresMs, content.password]);
-  const padded = Buffer.alloc(
-    Math.ceil(Buffer.byteLength(text) / PADDING_BYTES) * PADDING_BYTES,
-    " ",
-  );
-  padded.write(text);
-  const nonce = randomBytes(NONCE_BYTES);
-  const cipher = createCipheriv(CIPHER, keyOf(passwordHash), nonce);
-  const sealed = Buffer.concat([nonce, cipher.update(padded), cipher.final(), cipher.getAuthTag()]);
-  return `${PREFIX}${id}.${sealed.toString("base64url")}`;
+  issue({ expiresMs, id }: Session): string {
+    const claim = `${PREFIX}${id}.${Math.floor(expiresMs)}`;
+    const signature = sign(null, Buffer.from(claim), this.#pair.privateKey);
+    return `${claim}.${signature.toString("base64url")}`;
+  }
 }
 
-/** Returns null unless the token was sealed for the current password of an account in `access`. */
-export function openSession(
-  token: string,
-  access: AccessTable,
-): (SessionContent & { readonly account: Account }) | null {
-  const [, id, encoded = ""] = FORM.exec(token) ?? [];
-  const account = id === undefined ? undefined : access.get(accountId(Number(id)));
-  if (account?.proof.kind !== "password") return null;
-  const sealed = Buffer.from(encoded, "base64url");
+/** Returns null unless `token` was signed with one of `publicKeys`. Does not check the expiry. */
+export function readSession(token: string, publicKeys: readonly (string | null)[]): Session | null {
+  const [, claim, id, expiresMs, signature] = FORM.exec(token) ?? [];
+  if (claim === undefined || signature === undefined) return null;
+  const isSigned = publicKeys.some((key) => key !== null && isSignedBy(key, claim, signature));
+  return isSigned ? { id: accountId(Number(id)), expiresMs: Number(expiresMs) } : null;
+}
+
+function isSignedBy(publicKey: string, claim: string, signature: string): boolean {
   try {
-    const nonce = sealed.subarray(0, NONCE_BYTES);
-    const key = keyOf(account.proof.hash);
-    const decipher = createDecipheriv(CIPHER, key, nonce, { authTagLength: TAG_BYTES });
-    decipher.setAuthTag(sealed.subarray(-TAG_BYTES));
-    const padded = [decipher.update(sealed.subarray(NONCE_BYTES, -TAG_BYTES)), decipher.final()];
-    const [expiresMs, password]: unknown[] = JSON.parse(Buffer.concat(padded).toString());
-    const isWellFormed = typeof expiresMs === "number" && typeof password === "string";
-    return isWellFormed ? { account, expiresMs, password } : null;
+    const der = Buffer.from(publicKey, "base64");
+    const key = createPublicKey({ key: der, format: "der", type: "spki" });
+    return verify(null, Buffer.from(claim), key, Buffer.from(signature, "base64url"));
   } catch {
-    // The token is truncated, altered, or from another cluster.
-    return null;
+    // A peer's key in an unknown format must not invalidate the tokens of other peers.
+    return false;
   }
 }
 

@@ -43,6 +43,7 @@ const sizeOf = ({ key, value }: KeyValue) =>
   key.length + (value.kind === "bytes" ? value.bytes.length : JSON.stringify(value).length);
 
 export class MapNode extends MapCoordination implements NodeHandle {
+  peerSessionKeys: (string | null)[] = [];
   /** What was asked of the node, in order. */
   readonly proposed: { readonly command: Command; readonly timeoutMs: number }[] = [];
   readonly reads: ReadOptions[] = [];

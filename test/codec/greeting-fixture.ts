@@ -17,5 +17,6 @@ export const helloOf = (id: number, differences: Partial<Hello> = {}): Hello => 
   levelMax: 1,
   etcdUrl: null,
   judgesOperators: true,
+  sessionKey: null,
   ...differences,
 });

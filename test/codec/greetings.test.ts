@@ -17,7 +17,7 @@ describe("greetings", () => {
   });
   test("a hello of a version without start ids, levels and etcd's API is read", () => {
     const fields: unknown[] = foreign.unpack(encodeHello(helloOf(1)));
-    const earlier = foreign.pack(fields.slice(0, -4));
+    const earlier = foreign.pack(fields.slice(0, -5));
     const absent = { startId: null, levelMax: 0, judgesOperators: false };
     expect(decodeHello(earlier)).toEqual(helloOf(1, absent));
   });

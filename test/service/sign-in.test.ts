@@ -5,7 +5,7 @@ import { etcdCalls } from "../../src/etcd/service";
 import { AccessService } from "../../src/service/access";
 import { QUEUES_MAX, WAITING_PER_NAME_MAX } from "../../src/service/password-checker";
 import { loginOf } from "../../src/service/secrets";
-import { SESSION_TTL_MS, sealSession } from "../../src/service/sessions";
+import { SESSION_TTL_MS, SessionSigner } from "../../src/service/sessions";
 import { SignInLog, SUMMARY_MS } from "../../src/service/sign-in-log";
 import { simulate } from "../../src/simulation";
 import { NOBODY } from "../../src/types";
@@ -28,7 +28,10 @@ async function cluster() {
   const clock = { wallMs: 1_000_000, skippedMs: 0 };
   const log = [];
   const newNode = () => {
+    const signer = new SessionSigner();
+    state.peerSessionKeys.push(signer.publicKey);
     const access = new AccessService(state, {
+      signer,
       nowMs: () => clock.skippedMs,
       wallMs: () => clock.wallMs,
       onFailedSignIns: (facts) => log.push(facts),
@@ -100,25 +103,37 @@ describe("a session token", () => {
 
   test("is not issued while a member runs a version that cannot read it", async () => {
     const { newNode, state } = await cluster();
-    state.hasMemberWithoutSessions = true;
+    state.peerSessionKeys.push(null);
     const token = await newNode().signIn(ANN);
     expect([token, await newNode().read(token)]).toEqual([loginOf(ANN), "ok"]);
 
     const sim = simulate({ seed: 1, nodes: 3 });
     const { handle } = sim.leader().running.actor;
-    expect(handle.hasMemberWithoutSessions).toBeFalse();
-    handle.parts.view.onMet({ nodeId: sim.others(sim.leader())[0].id, levelMax: 4 });
-    expect(handle.hasMemberWithoutSessions).toBeTrue();
+    const [older, newer] = sim.others(sim.leader());
+    handle.parts.view.onMet({ nodeId: older.id, sessionKey: null });
+    handle.parts.view.onMet({ nodeId: newer.id, sessionKey: "member" });
+    handle.parts.view.onMet({ nodeId: 9, sessionKey: "not a member" });
+    expect(new Set(handle.peerSessionKeys)).toEqual(new Set([null, "member"]));
   });
 
-  test("cannot be altered, or made from the hash in a backup", async () => {
+  test("cannot be altered, or made without the key of a member", async () => {
     const { newNode, state } = await cluster();
     const node = newNode();
     const token = await node.signIn(ANN);
-    const { id, proof } = state.access.named("ann");
-    const forged = sealSession(id, proof.hash, { password: "guess", expiresMs: 2e12 });
+    const { id } = state.access.named("ann");
+    const forged = new SessionSigner().issue({ id, expiresMs: 2e12 });
+    const extended = token.replace(/\.\d+(?=\.[^.]+$)/, ".2000000000000");
+    state.peerSessionKeys.unshift("unreadable");
+    expect(await newNode().read(token)).toBe("ok");
     const asBob = token.replace(`.${id}.`, `.${state.access.named("bob").id}.`);
-    for (const wrong of [forged, asBob, token.slice(0, -4), token.slice(0, 20), "balsa_session."]) {
+    for (const wrong of [
+      forged,
+      extended,
+      asBob,
+      token.slice(0, -4),
+      token.slice(0, 20),
+      "balsa_session.",
+    ]) {
       expect(await node.read(wrong)).toBe(INVALID);
     }
   });

@@ -32,6 +32,7 @@ export const helloOf = (id: number, life = 1): Hello => ({
   levelMax: 1,
   etcdUrl: null,
   judgesOperators: true,
+  sessionKey: null,
 });
 
 /** Whom to dial: a node at its home, unless told where. */
