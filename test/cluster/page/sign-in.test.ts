@@ -17,6 +17,11 @@ test.if(browserPath !== null)(
         const look = await lookAt(browser, urlOf(home));
         const { page } = look;
         await sees(page, ".sign-in");
+        // A headless browser shows no dialog, so check for the challenge that would open one.
+        const challenges = new Set();
+        page.on("response", (response) => {
+          if (response.status() === 401) challenges.add(response.headers()["www-authenticate"]);
+        });
         expect(await page.locator(".node").count()).toBe(0);
         await page.getByLabel("Token, or name:password").fill("balsa_wrong");
         await page.getByRole("button", { name: "Sign in" }).click();
@@ -28,6 +33,7 @@ test.if(browserPath !== null)(
         expect(page.url()).not.toContain(token);
         await page.getByRole("button", { name: "Sign out" }).click();
         await sees(page, ".sign-in");
+        expect([...challenges]).toEqual(['Bearer realm="balsa"']);
       }),
     ),
   TEST_MS_MAX,
