@@ -31,6 +31,8 @@ export class AcceptedLink implements FrameHandlers {
   private peer: Hello | null = null;
   /** The chart waits for any bytes. */
   private listening = false;
+  /** When this side last sent its greeting or a pong; null before the greeting. */
+  private respondedMs: number | null = null;
 
   constructor(
     stream: ByteStream,
@@ -65,6 +67,7 @@ export class AcceptedLink implements FrameHandlers {
   }
 
   onBytes(): void {
+    this.pongIfPingIsLate();
     if (!this.listening) return;
     this.listening = false;
     this.machine.send({ type: "bytes.received" });
@@ -89,6 +92,21 @@ export class AcceptedLink implements FrameHandlers {
     this.machine.send({ type: "stream.faulted", reason });
   }
 
+  /**
+   * On a slow link, a ping can wait behind megabytes in the network's buffers. An unsolicited pong
+   * shows the dialler that its bytes arrive, so it does not drop the link and send them again.
+   */
+  private pongIfPingIsLate(): void {
+    if (this.respondedMs === null) return;
+    const { clock, limits } = this.environment;
+    if (clock.nowMs() - this.respondedMs > 2 * limits.connection.pingIntervalMs) this.sendPong();
+  }
+
+  private sendPong(): void {
+    this.respondedMs = this.environment.clock.nowMs();
+    this.stream.send("pong");
+  }
+
   private greet(type: FrameType, body: Uint8Array): void {
     // A refused peer may send more until the refusal has reached it.
     if (this.machine.snapshot().matches("closing")) return;
@@ -109,13 +127,14 @@ export class AcceptedLink implements FrameHandlers {
   private perform(effect: AcceptanceEffect): void {
     switch (effect.type) {
       case "sendHelloAccepted":
+        this.respondedMs = this.environment.clock.nowMs();
         this.stream.send("helloAccepted", encodeHello(this.handlers.hello()));
         break;
       case "sendRefusal":
         this.stream.send("refused", encodeRefusal(effect.refusal));
         break;
       case "sendPong":
-        this.stream.send("pong");
+        this.sendPong();
         break;
       case "listen":
         this.listening = true;

@@ -11,6 +11,7 @@ import {
   lastIndexWithin,
   nextIndexToProbe,
   type Rejection,
+  SIZE_MARK_SPACING_BYTES,
 } from "../log-shape";
 
 /** How much may be on its way to one peer. */
@@ -59,6 +60,8 @@ export interface Progress {
    * probing. Not its last entry, because a probe is repeated with more before a slow answer.
    */
   readonly probedIndex: LogIndex;
+  /** True from sending a probe with entries until the peer accepts any message. */
+  readonly isProbeInFlight: boolean;
   /** The snapshot on its way; null but in `snapshot`. */
   readonly transfer: Transfer | null;
 }
@@ -105,11 +108,26 @@ export const beginProgress = (peer: NodeId, log: LogShape): Progress => ({
   nextIndex: indexPlus(log.lastIndex, 1),
   matchIndex: logIndex(0),
   probedIndex: logIndex(0),
+  isProbeInFlight: false,
   transfer: null,
 });
 
 export const answersProbe = ({ probedIndex }: Progress, _: Leader, { matchIndex }: Acceptance) =>
   matchIndex >= probedIndex;
+
+/** The smallest size that the log's size marks can measure. */
+const LARGE_PROBE_BYTES = SIZE_MARK_SPACING_BYTES;
+
+/**
+ * A large probe can take many heartbeats to cross a slow link, and copies would queue up behind it.
+ * An empty heartbeat detects its loss too: the peer responds without having the entries.
+ */
+export function awaitsLargeProbe(progress: Progress, { log, window }: Leader): boolean {
+  const { isProbeInFlight, nextIndex } = progress;
+  if (!isProbeInFlight || nextIndex > log.lastIndex) return false;
+  const lastIndex = lastIndexWithin(log, nextIndex, window.messageBytesMax);
+  return bytesBetween(log, nextIndex, lastIndex) >= LARGE_PROBE_BYTES;
+}
 
 /** Most answers are to heartbeats, and say nothing new. */
 export const isKnown = (progress: Progress, _: Leader, { matchIndex }: Acceptance) =>
@@ -140,7 +158,7 @@ export const skipCompacted = ({ nextIndex }: Progress, { log }: Leader): Next =>
 export function noteMatch(progress: Progress, _: Leader, event: Acceptance): Next {
   const matchIndex = logIndex(Math.max(progress.matchIndex, event.matchIndex));
   const nextIndex = logIndex(Math.max(progress.nextIndex, matchIndex + 1));
-  return { progress: { matchIndex, nextIndex } };
+  return { progress: { matchIndex, nextIndex, isProbeInFlight: false } };
 }
 
 /** Sends again whatever the peer has not acknowledged and the log still holds. */
@@ -174,7 +192,7 @@ export function sendProbe(progress: Progress, { log, window }: Leader): Next {
   }
   const lastIndex = lastIndexWithin(log, firstIndex, window.messageBytesMax);
   const sendings = [{ prevLogIndex, range: { firstIndex, lastIndex } }];
-  return { progress: { probedIndex: firstIndex }, sendings };
+  return { progress: { probedIndex: firstIndex, isProbeInFlight: true }, sendings };
 }
 
 /** Entries that were sent and are not acknowledged. */

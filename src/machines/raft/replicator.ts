@@ -100,6 +100,11 @@ const onResumed: readonly Transition<snapshot.Receipt>[] = [
   ...onSetBack,
   { do: [snapshot.resumeTransfer, snapshot.sendChunks], to: "snapshot.streaming" },
 ];
+/** Sends no chunk twice. After a loss the transfer goes quiet, and a probing chunk resumes it. */
+const onReceived: readonly Transition<snapshot.Receipt>[] = [
+  ...onSetBack,
+  { do: [snapshot.noteReceived, snapshot.sendChunks], to: "snapshot.streaming" },
+];
 
 export const transitions: { readonly [State in ProgressState]: Transitions } = {
   "probe.idle": {
@@ -110,7 +115,10 @@ export const transitions: { readonly [State in ProgressState]: Transitions } = {
   },
   "probe.waiting": {
     ...probe,
-    "heartbeat.due": [{ do: [log.sendProbe] }],
+    "heartbeat.due": [
+      { if: log.awaitsLargeProbe, do: [log.sendHeartbeat] },
+      { do: [log.sendProbe] },
+    ],
     "round.opened": [{ do: [log.sendHeartbeat] }],
   },
   replicate: {
@@ -143,7 +151,8 @@ export const transitions: { readonly [State in ProgressState]: Transitions } = {
   },
   "snapshot.silent": {
     ...transfer,
-    "chunk.acknowledged": onResumed,
+    // On a slow link the chunks are late, not lost, and the rest of the window is still in flight.
+    "chunk.acknowledged": onReceived,
     "reply.rejected": [{ do: [snapshot.sendProbingChunk], to: "snapshot.probing" }],
     "heartbeat.due": [
       { if: snapshot.isGone, do: [snapshot.endTransfer], to: "probe.idle" },
