@@ -2,8 +2,9 @@
  * The same node as `src/main.ts`, on a disk that can be made slow while it runs: SIGUSR2 has every
  * data sync from then on take 20 ms longer, and the next one ends that.
  */
-import { DataDirectory } from "../src/actors/bun/files";
+
 import { main } from "../src/main";
+import { DataDirectory } from "../src/platform/files";
 
 /** A disk that turns, under load. Units: ms. */
 const SYNC_DELAY_MS = 20;

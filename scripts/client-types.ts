@@ -3,9 +3,9 @@
  * rejects a line whose two types differ, in a field, its type or whether it may be absent.
  */
 import type { Static, TSchema } from "@sinclair/typebox";
-import type * as access from "../src/api/access-schemas";
-import type * as coordination from "../src/api/coordination-schemas";
-import type * as inspection from "../src/api/inspection-schemas";
+import type * as access from "../src/api/accounts/schemas";
+import type * as coordination from "../src/api/coordination/schemas";
+import type * as inspection from "../src/api/monitoring/schemas";
 import type * as schemas from "../src/api/schemas";
 import type * as accounts from "../src/client/accounts";
 import type * as answers from "../src/client/answers";

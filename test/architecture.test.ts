@@ -74,10 +74,10 @@ describe("imports go down", () => {
     ["src/store/log-store.ts", "../machines/raft/context", 1],
     ["src/machines/random.ts", "../store/ports", 1],
     ["src/machines/random.ts", "../codec/entry", 1],
-    ["src/machines/random.ts", "../types", 0],
+    ["src/machines/random.ts", "../model/types", 0],
     ["src/codec/entry.ts", "../store/ports", 1],
-    ["src/types.ts", "./codec/entry", 1],
-    ["src/errors.ts", "./types", 0],
+    ["src/model/types.ts", "../codec/entry", 1],
+    ["src/model/errors.ts", "./types", 0],
     ["src/actors/node.actor.ts", "../machines/raft/raft.machine", 0],
     ["src/actors/node.actor.ts", "../api/app", 1],
     ["src/api/app.ts", "../actors/node-handle", 0],
@@ -91,11 +91,11 @@ describe("imports go down", () => {
     ["src/service/keys.ts", "../actors/node-handle", 0],
     ["src/service/keys.ts", "../actors/node.actor", 1],
     ["src/api/routes/get.ts", "../../main", 1],
-    ["src/program/node-program.ts", "../actors/bun/tcp", 0],
+    ["src/program/node-program.ts", "../net/tcp", 0],
     ["src/main.ts", "../package.json", 0],
     ["src/api/app.ts", "../../package.json", 1],
-    ["src/actors/node.actor.ts", "./bun/tcp", 1],
-    ["src/simulation/cluster.ts", "../actors/bun/tcp", 1],
+    ["src/actors/node.actor.ts", "../net/tcp", 1],
+    ["src/simulation/cluster.ts", "../net/tcp", 1],
     ["src/simulation/cluster.ts", "../actors/node.actor", 0],
     ["src/simulation/cluster.ts", "../api/app", 1],
     ["src/cli/get.ts", "../client/client", 0],
@@ -104,7 +104,7 @@ describe("imports go down", () => {
     ["src/main.ts", "./cli/program", 0],
     ["src/observe/journal.ts", "../simulation/cluster", 1],
     ["src/api/app.ts", "../attic/trunk", 1],
-    ["src/attic/trunk.ts", "../types", 1],
+    ["src/attic/trunk.ts", "../model/types", 1],
     ["src/store/log-store.ts", "../../bench/statistics", 1],
     ["bench/micro/append.ts", "../../src/store/log-store", 0],
   ];
@@ -124,7 +124,7 @@ describe("imports go down", () => {
   }
   test("a client sees the leaves alone", () => {
     const from = (text: string) => objections(importsGoDown, "src/client/calls.ts", text);
-    expect(from('import type { Outcome } from "../errors";')).toBe(0);
+    expect(from('import type { Outcome } from "../model/errors";')).toBe(0);
     expect(from('import type { Api } from "../api/app";')).toBe(1);
     expect(from('import type { Reads } from "../api/reads";')).toBe(1);
     expect(from('import type { NodeHandle } from "../actors/node-handle";')).toBe(1);
@@ -140,7 +140,7 @@ describe("imports go down", () => {
   });
   test("xstate outside its rooms", () => {
     const text = `import { setup } from "xstate"; import { g } from "xstate/graph";`;
-    expect(objections(xstateStaysInItsRooms, "src/store/segment.ts", text)).toBe(2);
+    expect(objections(xstateStaysInItsRooms, "src/store/log/segment.ts", text)).toBe(2);
     expect(objections(xstateStaysInItsRooms, "src/machines/raft/base.ts", text)).toBe(0);
   });
 });
@@ -191,13 +191,13 @@ describe("the page is of the browser", () => {
     [`${PAGE}live/clock.ts`, "const now = Date.now(); document.title;", 0],
     [`${PAGE}live/clock.ts`, "process.exit(1); Bun.sleep(1);", 2],
     [`${PAGE}live/clock.ts`, `import { a } from "../panels/panel";`, 1],
-    [`${PAGE}live/clock.ts`, `import { a } from "../../../schemas";`, 1],
-    [`${PAGE}answers.ts`, `import type * as a from "../../schemas";`, 0],
-    [`${PAGE}answers.ts`, `import * as a from "../../schemas";`, 1],
+    [`${PAGE}live/clock.ts`, `import { a } from "../../api/schemas";`, 1],
+    [`${PAGE}answers.ts`, `import type * as a from "../api/schemas";`, 0],
+    [`${PAGE}answers.ts`, `import * as a from "../api/schemas";`, 1],
     [`${PAGE}panels/panel.tsx`, `import { a } from "node:fs";`, 1],
     [`${PAGE}panels/panel.tsx`, `import { a } from "lodash";`, 1],
     [`${PAGE}panels/panel.tsx`, `const a = <b class="c">{d}</b>;`, 0],
-    ["src/api/app.ts", `import { a } from "./dashboard/page/view/ring";`, 1],
+    ["src/api/app.ts", `import { a } from "../dashboard/view/ring";`, 1],
     ["src/api/app.ts", `import { a } from "preact";`, 1],
   ];
   for (const [path, text, expected] of cases) {
@@ -209,13 +209,13 @@ describe("the page is of the browser", () => {
 
 describe("the core runs in browsers", () => {
   const cases: readonly (readonly [path: string, text: string, objections: number])[] = [
-    ["src/store/zstd.ts", 'import { zstdCompressSync } from "node:zlib";', 1],
+    ["src/store/snapshots/zstd.ts", 'import { zstdCompressSync } from "node:zlib";', 1],
     ["src/simulation/disk.ts", 'import { test } from "bun:test";', 1],
-    ["src/crc32.ts", "Bun.hash.crc32(a);", 1],
-    ["src/crc32.ts", 'typeof Bun === "undefined" ? a : Bun.hash.crc32(a);', 0],
+    ["src/base/crc32.ts", "Bun.hash.crc32(a);", 1],
+    ["src/base/crc32.ts", 'typeof Bun === "undefined" ? a : Bun.hash.crc32(a);', 0],
     ["src/codec/entries.ts", "Buffer.from(a); process.exit(1);", 2],
     ["src/codec/entries.ts", "a.process(b);", 0],
-    ["src/actors/bun/files.ts", 'import { readSync } from "node:fs";', 0],
+    ["src/platform/files.ts", 'import { readSync } from "node:fs";', 0],
   ];
   for (const [path, text, count] of cases) {
     test(`${path}: ${text}`, () => expect(objections(coreRunsInBrowsers, path, text)).toBe(count));

@@ -2,10 +2,10 @@
 import type { Clock } from "../../src/actors/clock";
 import { defaultLimits } from "../../src/actors/limits";
 import { RaftHost } from "../../src/actors/raft-host";
-import { emptyLogShape } from "../../src/machines/log-shape";
+import { emptyLogShape } from "../../src/machines/raft/log-shape";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
-import type { RaftMessage } from "../../src/messages";
-import { diskId, foundedBy, incarnation, logIndex, nodeId, term } from "../../src/types";
+import type { RaftMessage } from "../../src/model/messages";
+import { diskId, foundedBy, incarnation, logIndex, nodeId, term } from "../../src/model/types";
 
 const PEERS = [2, 3] as const;
 const diskOf = (id: number) => diskId(`disk-${id}`);

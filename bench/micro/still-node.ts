@@ -1,7 +1,8 @@
 /** A node that has the answer at once: what is left is the cost of its front ends. */
-import { NO_ACCESS } from "../../src/access";
+
 import type { NodeHandle } from "../../src/actors/node-handle";
-import { clusterId, logIndex, nodeId, revision, term } from "../../src/types";
+import { NO_ACCESS } from "../../src/model/access";
+import { clusterId, logIndex, nodeId, revision, term } from "../../src/model/types";
 import { keyAt, setCommand } from "./sample-data";
 
 const command = setCommand(0);

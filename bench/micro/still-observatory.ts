@@ -1,6 +1,15 @@
 /** An observatory on a node that is never looked at, which an API wants to have. */
+
+import {
+  clusterId,
+  diskId,
+  foundedBy,
+  incarnation,
+  logIndex,
+  nodeId,
+  term,
+} from "../../src/model/types";
 import { Observatory } from "../../src/observe/observatory";
-import { clusterId, diskId, foundedBy, incarnation, logIndex, nodeId, term } from "../../src/types";
 
 export const stillObservatory = new Observatory({
   identity: {

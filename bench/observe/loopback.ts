@@ -1,15 +1,15 @@
 /** Three nodes in this process: real store and real disk, messages handed over in memory. */
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
-import { bunClock } from "../../src/actors/bun/clock";
-import { DataDirectory } from "../../src/actors/bun/files";
 import { defaultLimits } from "../../src/actors/limits";
+import type { LinkStatus, Transport, TransportHandlers } from "../../src/actors/links/transport";
 import { NodeActor } from "../../src/actors/node.actor";
-import type { LinkStatus, Transport, TransportHandlers } from "../../src/actors/transport";
+import { clusterId, diskId, foundedBy, type NodeId, nodeId, startId } from "../../src/model/types";
 import { Observatory } from "../../src/observe/observatory";
-import { BufferingLog } from "../../src/store/buffering-log";
-import { openStore } from "../../src/store/open-store";
-import { clusterId, diskId, foundedBy, type NodeId, nodeId, startId } from "../../src/types";
+import { bunClock } from "../../src/platform/clock";
+import { DataDirectory } from "../../src/platform/files";
+import { openStore } from "../../src/store/directory/open-store";
+import { BufferingLog } from "../../src/store/log/buffering-log";
 
 const IDS = [1, 2, 3].map(nodeId);
 const ADDRESS = "127.0.0.1:9080";

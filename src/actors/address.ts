@@ -1,5 +1,5 @@
 /** `host:port`, as people write it; an IPv6 host stands in brackets: `[::1]:9081`. */
-import type { Address } from "../types";
+import type { Address } from "../model/types";
 
 export interface HostAndPort {
   /** Without brackets. */

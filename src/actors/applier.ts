@@ -1,9 +1,15 @@
-import { assert } from "../assert";
+import { assert } from "../base/assert";
 import { MalformedError } from "../codec/byte-reader";
-import { FatalError } from "../errors";
-import type { KvProjection } from "../store/kv-projection";
+import { FatalError } from "../model/errors";
+import {
+  type CommandResult,
+  indexPlus,
+  type LogEntry,
+  type LogIndex,
+  logIndex,
+} from "../model/types";
+import type { KvProjection } from "../store/kv/kv-projection";
 import type { LogStore } from "../store/ports";
-import { type CommandResult, indexPlus, type LogEntry, type LogIndex, logIndex } from "../types";
 import type { Clock } from "./clock";
 import type { NodeLimits } from "./limits";
 import type { EntryOutcome } from "./node-handle";

@@ -2,22 +2,28 @@
 import { encodeEntry } from "../codec/entries";
 import { encodePeerMessage } from "../codec/messages";
 import type { RaftContext, RaftEffect } from "../machines/raft/types";
-import type { OutgoingRaftMessage, RaftMessage } from "../messages";
-import type { KvProjection } from "../store/kv-projection";
-import { LEASE_LEVEL } from "../store/kv-state";
+import type { OutgoingRaftMessage, RaftMessage } from "../model/messages";
+import {
+  type HardState,
+  indexPlus,
+  type LogEntry,
+  type LogIndex,
+  type NodeId,
+} from "../model/types";
+import type { KvProjection } from "../store/kv/kv-projection";
+import { LEASE_LEVEL } from "../store/kv/kv-state";
 import type { LogStore } from "../store/ports";
-import type { SnapshotStore } from "../store/snapshot-files";
-import { type HardState, indexPlus, type LogEntry, type LogIndex, type NodeId } from "../types";
+import type { SnapshotStore } from "../store/snapshots/snapshot-files";
 import type { Applier } from "./applier";
-import type { ClusterTime } from "./cluster-time";
+import type { ReplicationLag } from "./health/replication-lag";
+import type { ClusterTime } from "./leases/cluster-time";
 import type { NodeLimits } from "./limits";
-import type { ReplicationLag } from "./replication-lag";
-import type { MemberChanges } from "./requests/member-changes";
+import type { Transport } from "./links/transport";
+import type { MemberChanges } from "./members/member-changes";
 import type { Proposals } from "./requests/proposals";
 import type { Reads } from "./requests/reads";
-import type { RoundClock } from "./round-clock";
+import type { RoundClock } from "./requests/round-clock";
 import type { SnapshotInstaller } from "./snapshots/snapshot-installer";
-import type { Transport } from "./transport";
 
 const ALL_BYTES = Number.POSITIVE_INFINITY;
 

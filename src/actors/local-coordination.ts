@@ -1,8 +1,7 @@
 /** Watches and leases as this node's clients use them. */
-import { compacted, RequestError, shuttingDown } from "../errors";
-import type { LeaseDetail, LeaseRange, LeaseStatus, RenewalOptions } from "../lease";
-import { LEASE_KEYS_SHOWN } from "../request-limits";
-import { HISTORY_LEVEL, LEASE_LEVEL, LONG_LEASE_LEVEL } from "../store/kv-state";
+import { compacted, RequestError, shuttingDown } from "../model/errors";
+import type { LeaseDetail, LeaseRange, LeaseStatus, RenewalOptions } from "../model/lease";
+import { LEASE_KEYS_SHOWN } from "../model/limits";
 import {
   type AccountId,
   type CommandResult,
@@ -11,8 +10,9 @@ import {
   type Revision,
   type RevokeCommand,
   revision,
-} from "../types";
-import type { Watch, WatchRequest, WatchSink } from "../watch";
+} from "../model/types";
+import type { Watch, WatchRequest, WatchSink } from "../model/watch";
+import { HISTORY_LEVEL, LEASE_LEVEL, LONG_LEASE_LEVEL } from "../store/kv/kv-state";
 import { Renewals } from "./leases/renewals";
 import { LocalState } from "./local-state";
 import type { NodeHandle, ReadOptions } from "./node-handle";

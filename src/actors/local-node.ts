@@ -1,7 +1,7 @@
 /** This node as its front ends know it: the `NodeHandle` of the node in this process. */
-import { shuttingDown, timedOut } from "../errors";
+
 import { configurationAt, configurationOf } from "../machines/raft/context";
-import { encodeSnapshot } from "../store/snapshot-format";
+import { shuttingDown, timedOut } from "../model/errors";
 import type {
   AccountId,
   Address,
@@ -9,11 +9,11 @@ import type {
   MembershipChange,
   NodeId,
   SnapshotInfo,
-} from "../types";
-import { logIndex, membersOf } from "../types";
+} from "../model/types";
+import { logIndex, membersOf } from "../model/types";
+import { encodeSnapshot } from "../store/snapshots/snapshot-format";
 import { LocalCoordination } from "./local-coordination";
-import type { Release } from "./memory-budget";
-import { logPage, nodeMetrics } from "./node-facts";
+import { quorumAmong } from "./members/peer-reach";
 import type {
   Backup,
   ChangeAnswer,
@@ -25,9 +25,10 @@ import type {
   NodeHandle,
   NodeVitals,
 } from "./node-handle";
-import { quorumAmong } from "./peer-reach";
-import { noLeaderSentence } from "./phrases";
+import type { Release } from "./requests/memory-budget";
 import { promised, type Settle } from "./requests/request-queue";
+import { logPage, nodeMetrics } from "./status/node-facts";
+import { noLeaderSentence } from "./status/phrases";
 
 export class LocalNode extends LocalCoordination implements NodeHandle {
   /** Keeps serving, but tells clients that the node will stop, and ends watches. */

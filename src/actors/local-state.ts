@@ -2,8 +2,9 @@
  * The replicated state as this node's clients use it: changes go to the leader, reads are answered
  * from this node's copy, at the present or at a revision that is kept.
  */
-import { type AccessCommand, type AccessTable, ANONYMOUS } from "../access";
+
 import { encodeCommandOf } from "../codec/commands";
+import { type AccessCommand, type AccessTable, ANONYMOUS } from "../model/access";
 import {
   beforeWrite,
   compacted,
@@ -11,8 +12,7 @@ import {
   notEnabled,
   RequestError,
   shuttingDown,
-} from "../errors";
-import { ACCESS_LEVEL, HISTORY_LEVEL, LONG_LEASE_LEVEL } from "../store/kv-state";
+} from "../model/errors";
 import {
   byteLengthOf,
   isWriting,
@@ -20,7 +20,7 @@ import {
   namesLongLease,
   type SpanPart,
   type Txn,
-} from "../txn";
+} from "../model/txn";
 import {
   type AccountId,
   type Command,
@@ -29,8 +29,8 @@ import {
   type LogIndex,
   NOBODY,
   type Revision,
-} from "../types";
-import { ClientMemory, type Release } from "./memory-budget";
+} from "../model/types";
+import { ACCESS_LEVEL, HISTORY_LEVEL, LONG_LEASE_LEVEL } from "../store/kv/kv-state";
 import type {
   ChangesOptions,
   ListAnswer,
@@ -43,8 +43,9 @@ import type {
 } from "./node-handle";
 import type { NodeSettings } from "./node-options";
 import type { NodeParts } from "./node-parts";
-import { formatNodes } from "./phrases";
+import { ClientMemory, type Release } from "./requests/memory-budget";
 import { promised, type Settle } from "./requests/request-queue";
+import { formatNodes } from "./status/phrases";
 
 /** How often a request looks whether the commands that it needs are in use. Units: ms. */
 const LEVEL_POLL_MS = 20;

@@ -14,7 +14,7 @@ import {
   type InputFrom,
   type SnapshotFrom,
 } from "xstate";
-import { FatalError } from "../errors";
+import { FatalError } from "../model/errors";
 import type { Clock } from "./clock";
 import type { Cause } from "./machine-watch";
 

@@ -4,13 +4,13 @@
  * state once a month.
  */
 import type { SnapshotFrom } from "xstate";
-import type { AcceptanceEvent, acceptanceMachine } from "../machines/acceptance.machine";
-import type { compactionMachine } from "../machines/compaction.machine";
-import type { CompactionEvent } from "../machines/compaction-setup";
-import type { ConnectionEvent, connectionMachine } from "../machines/connection.machine";
+import type { AcceptanceEvent, acceptanceMachine } from "../machines/links/acceptance.machine";
+import type { ConnectionEvent, connectionMachine } from "../machines/links/connection.machine";
 import type { raftMachine } from "../machines/raft/raft.machine";
 import type { RaftEvent } from "../machines/raft/types";
-import type { NodeId } from "../types";
+import type { compactionMachine } from "../machines/snapshots/compaction.machine";
+import type { CompactionEvent } from "../machines/snapshots/compaction-setup";
+import type { NodeId } from "../model/types";
 
 /** What made a machine step. */
 export type Cause<Event> = Event | "a timer" | "the start";

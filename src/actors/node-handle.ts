@@ -1,8 +1,7 @@
 /** All that the API may know of a node. */
-import type { AccessHandle } from "../access";
-import type { LeaseDetail, LeaseRange, LeaseStatus, RenewalOptions } from "../lease";
-import type { KeyChange } from "../store/key-pages";
-import type { KeySpan, OperationResult, SpanPart, Txn } from "../txn";
+import type { AccessHandle } from "../model/access";
+import type { LeaseDetail, LeaseRange, LeaseStatus, RenewalOptions } from "../model/lease";
+import type { KeySpan, OperationResult, SpanPart, Txn } from "../model/txn";
 import type {
   AccountId,
   Address,
@@ -21,11 +20,12 @@ import type {
   RevokeCommand,
   SnapshotInfo,
   Term,
-} from "../types";
-import type { Watch, WatchRequest, WatchSink } from "../watch";
-import type { ChangeAnswer, ClusterStatus, Members } from "./cluster-status";
+} from "../model/types";
+import type { Watch, WatchRequest, WatchSink } from "../model/watch";
+import type { KeyChange } from "../store/kv/key-pages";
+import type { ChangeAnswer, ClusterStatus, Members } from "./members/cluster-status";
 
-export type * from "./cluster-status";
+export type * from "./members/cluster-status";
 
 /** `stale` reads answer at once from this node's own copy. */
 export type Consistency = "linearizable" | "stale";

@@ -1,18 +1,19 @@
 /** What a node is made of, as the program and the simulator give it. */
-import type { FatalError, StartupError } from "../errors";
+
 import type { raftMachine } from "../machines/raft/raft.machine";
 import type { RaftTiming } from "../machines/raft/types";
-import type { KvProjection } from "../store/kv-projection";
+import type { FatalError, StartupError } from "../model/errors";
+import type { Address, LogIndex, NodeId } from "../model/types";
+import type { KvProjection } from "../store/kv/kv-projection";
 import type { Identity, LogStore, Recovered } from "../store/ports";
-import type { SnapshotStore } from "../store/snapshot-files";
-import type { Address, LogIndex, NodeId } from "../types";
+import type { SnapshotStore } from "../store/snapshots/snapshot-files";
 import type { Clock } from "./clock";
-import type { Introduction } from "./gate";
 import type { NodeLimits } from "./limits";
+import type { Introduction } from "./links/gate";
+import type { Transport } from "./links/transport";
 import type { Logger } from "./logger";
 import type { MachineWatch } from "./machine-watch";
 import type { CompactionSettings } from "./snapshots/compaction";
-import type { Transport } from "./transport";
 import type { HistorySettings } from "./upkeep";
 
 /** Everything a node needs. */

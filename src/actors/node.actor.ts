@@ -2,17 +2,17 @@
  * One node: the Raft chart and everything it needs to live. Events come in from links, disk, timers
  * and clients; effects go out. Only this class changes the chart.
  */
-import { type FatalError, StartupError } from "../errors";
-import type { Hello, Refusal } from "../messages";
-import type { LogIndex, NodeId } from "../types";
+import { type FatalError, StartupError } from "../model/errors";
+import type { Hello, Refusal } from "../model/messages";
+import type { LogIndex, NodeId } from "../model/types";
 import { scaleLimits } from "./limits";
 import { LocalNode } from "./local-node";
 import type { NodeOptions, NodeSettings } from "./node-options";
 import { NodeParts } from "./node-parts";
-import { leaderSentence, noLeaderSentence, transferSentence } from "./phrases";
 import type { RaftHost, Standing } from "./raft-host";
 import { bytesBehindSnapshot, raftInput } from "./raft-input";
-import { type Situation, situationOf } from "./situation";
+import { leaderSentence, noLeaderSentence, transferSentence } from "./status/phrases";
+import { type Situation, situationOf } from "./status/situation";
 import { CommitNews } from "./watches/commit-news";
 
 export class NodeActor {

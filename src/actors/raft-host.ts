@@ -3,12 +3,12 @@
  * effects of that step in order. A failing step has no effects: the node stops instead.
  */
 import { type Actor, createActor } from "xstate";
-import { FatalError } from "../errors";
 import { isConfigurationPending, updated } from "../machines/raft/context";
 import { raftMachine } from "../machines/raft/raft.machine";
 import { isIn, stepPlainly } from "../machines/raft/steps";
 import type { RaftContext, RaftEffect, RaftEvent, RaftInput } from "../machines/raft/types";
-import type { NodeId, Role, Term } from "../types";
+import { FatalError } from "../model/errors";
+import type { NodeId, Role, Term } from "../model/types";
 import type { Clock } from "./clock";
 import type { Cause, MachineWatch, RaftState } from "./machine-watch";
 

@@ -1,7 +1,7 @@
-import { append, shapeBehind } from "../machines/log-shape";
+import { append, shapeBehind } from "../machines/raft/log-shape";
 import type { RaftInput, RaftTiming } from "../machines/raft/types";
+import { type Address, type ConfigurationEntry, logIndex } from "../model/types";
 import type { Identity, Recovered } from "../store/ports";
-import { type Address, type ConfigurationEntry, logIndex } from "../types";
 import type { NodeLimits } from "./limits";
 
 export interface RaftInputOptions {

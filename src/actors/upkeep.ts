@@ -3,14 +3,15 @@
  * every member can apply them, the compaction of history, once there is more than is to be kept,
  * and the end of leases.
  */
-import { finalId } from "../cluster-id";
+
 import { encodeCommand } from "../codec/commands";
-import type { KvProjection } from "../store/kv-projection";
-import { HISTORY_LEVEL, LONG_LEASE_LEVEL, RESTORE_LEVEL } from "../store/kv-state";
+import { finalId } from "../model/cluster-id";
+import type { Command, Configuration, NodeId, Revision, StartId, Term } from "../model/types";
+import { membersOf } from "../model/types";
+import { restoredRevision } from "../store/directory/restore";
+import type { KvProjection } from "../store/kv/kv-projection";
+import { HISTORY_LEVEL, LONG_LEASE_LEVEL, RESTORE_LEVEL } from "../store/kv/kv-state";
 import type { Identity } from "../store/ports";
-import { restoredRevision } from "../store/restore";
-import type { Command, Configuration, NodeId, Revision, StartId, Term } from "../types";
-import { membersOf } from "../types";
 import { LeaseExpiry, type LeaseExpiryOptions } from "./leases/lease-expiry";
 import type { NodeLimits } from "./limits";
 import type { Logger } from "./logger";

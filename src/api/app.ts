@@ -1,39 +1,39 @@
 /** The HTTP interface of a node: reads requests, calls the service or node, words the answers. */
 import { Elysia } from "elysia";
 import type { NodeHandle } from "../actors/node-handle";
-import { endIfAssertionFailed } from "../assert";
-import { notEnabled, type RequestError, shuttingDown } from "../errors";
+import { endIfAssertionFailed } from "../base/assert";
+import { notEnabled, type RequestError, shuttingDown } from "../model/errors";
+import { type Address, NOBODY } from "../model/types";
 import type { Observatory } from "../observe/observatory";
 import type { AccessService, Caller } from "../service/access";
-import { type Address, NOBODY } from "../types";
-import { type CertificateName, credentialsOf, isOpen } from "./callers";
-import { HttpMetrics } from "./http-metrics";
-import { KeyAnswers } from "./keys";
-import { openApiRoutes } from "./openapi";
-import { type AllowedOrigins, allowOrigin, OriginRule, pathOf } from "./origins";
-import { internalError, invalidPart, requestErrorIn } from "./problem";
-import { Replies } from "./replies";
+import { accessRoutes } from "./accounts/routes";
+import { clusterRoutes } from "./cluster/routes";
+import { storageRoutes } from "./cluster/storage-routes";
+import { leaseRoutes } from "./coordination/lease-routes";
+import { lockRoutes } from "./coordination/lock-routes";
+import { dashboardRoutes } from "./dashboard/routes";
+import { type CertificateName, credentialsOf, isOpen } from "./http/callers";
+import { type AllowedOrigins, allowOrigin, OriginRule, pathOf } from "./http/origins";
+import { internalError, invalidPart, requestErrorIn } from "./http/problem";
+import { Replies } from "./http/replies";
 import {
   assertCluster,
   assertPlainQuery,
   assertUtf8Url,
   requestState,
   withFullUrl,
-} from "./requests";
-import { accessRoutes } from "./routes/access";
-import { basicRoutes } from "./routes/basic";
-import { clusterRoutes } from "./routes/cluster";
-import { dashboardRoutes } from "./routes/dashboard";
-import { healthRoutes } from "./routes/health";
-import { historyRoutes } from "./routes/history";
-import { inspectionRoutes } from "./routes/inspection";
-import { kvRoutes } from "./routes/kv";
-import { leaseRoutes } from "./routes/leases";
-import { lockRoutes } from "./routes/locks";
-import { storageRoutes } from "./routes/storage";
-import { watchRoutes } from "./routes/watch";
-import { Unrouted } from "./unrouted";
-import { WatchStreams } from "./watch-streams";
+} from "./http/requests";
+import { Unrouted } from "./http/unrouted";
+import { basicRoutes } from "./keys/basic-routes";
+import { historyRoutes } from "./keys/history-routes";
+import { KeyAnswers } from "./keys/responses";
+import { kvRoutes } from "./keys/routes";
+import { healthRoutes } from "./monitoring/health-routes";
+import { HttpMetrics } from "./monitoring/http-metrics";
+import { inspectionRoutes } from "./monitoring/inspection-routes";
+import { openApiRoutes } from "./openapi";
+import { watchRoutes } from "./watches/routes";
+import { WatchStreams } from "./watches/streams";
 
 export interface ApiOptions {
   readonly access: AccessService;

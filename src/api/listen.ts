@@ -1,14 +1,14 @@
 /** Opens the port that the API is served on, and closes it again. */
 
-import { formatAddress, type HostAndPort } from "../addresses";
-import type { Credentials, Visitor } from "../certificates";
-import { StartupError, unauthenticated } from "../errors";
-import { BODY_BYTES_MAX, IDLE_TIMEOUT_SECONDS } from "../request-limits";
-import { RELAY_HOST, waitAtMost } from "../sockets";
-import type { Address } from "../types";
+import { formatAddress, type HostAndPort } from "../base/addresses";
+import type { Credentials, Visitor } from "../base/certificates";
+import { StartupError, unauthenticated } from "../model/errors";
+import { BODY_BYTES_MAX, IDLE_TIMEOUT_SECONDS } from "../model/limits";
+import type { Address } from "../model/types";
+import { RELAY_HOST, waitAtMost } from "../net/sockets";
 import type { Api } from "./app";
-import { isOpen } from "./callers";
-import { problemOf } from "./problem";
+import { isOpen } from "./http/callers";
+import { problemOf } from "./http/problem";
 
 type Server = Bun.Server<undefined>;
 

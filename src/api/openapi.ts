@@ -7,12 +7,12 @@ import type { TSchema } from "@sinclair/typebox";
 import { type AnyElysia, Elysia } from "elysia";
 import { IDEMPOTENCY_KEY_PATTERN } from "../service/keys";
 import { embedded } from "./dashboard/assets";
-import { WatchedRevision } from "./history-schemas";
-import type { Replies } from "./replies";
+import type { Replies } from "./http/replies";
+import { IF_MATCH_PATTERN, IF_NONE_MATCH_PATTERN } from "./http/requests";
+import { WatchedRevision } from "./keys/history-schemas";
+import { TxnDescription } from "./keys/txn-schemas";
 import { NoQuery } from "./request-schemas";
-import { IF_MATCH_PATTERN, IF_NONE_MATCH_PATTERN } from "./requests";
 import { Problem } from "./schemas";
-import { TxnDescription } from "./txn-schemas";
 
 const POLICY = [
   "default-src 'none'",

@@ -4,15 +4,15 @@
  */
 import { Type } from "@sinclair/typebox";
 import { t } from "elysia";
-import { DURATION_PATTERN } from "../durations";
-import { invalidRequest } from "../errors";
+import { DURATION_PATTERN } from "../base/durations";
+import { invalidRequest } from "../model/errors";
 import {
   HISTORY_ITEMS_DEFAULT,
   LEASES_ITEMS_MAX,
   LIST_ITEMS_MAX,
   LOG_ITEMS_DEFAULT,
   LOG_ITEMS_MAX,
-} from "../request-limits";
+} from "../model/limits";
 import { closed, JsonValue, Key, LEASE_PATTERN } from "./schemas";
 
 interface WholeNumber {

@@ -11,8 +11,8 @@ import {
   Type,
 } from "@sinclair/typebox";
 import { NO_EFFECT_REASONS } from "../actors/node-handle";
-import { OUTCOMES } from "../errors";
-import { ROLES } from "../types";
+import { OUTCOMES } from "../model/errors";
+import { ROLES } from "../model/types";
 
 export const closed = { additionalProperties: false } as const;
 /** `about` is a description, or more than that. */

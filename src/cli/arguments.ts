@@ -2,8 +2,8 @@
 import { isUtf8 } from "node:buffer";
 import { readFileSync } from "node:fs";
 import { InvalidArgumentError } from "@commander-js/extra-typings";
+import { describeBadDuration, parseDurationMs } from "../base/durations";
 import { parseEndpoint } from "../client/index";
-import { describeBadDuration, parseDurationMs } from "../durations";
 import { UsageError } from "./exit-codes";
 
 /** `host:port`s by commas. */

@@ -3,7 +3,7 @@
  * group of `balsa`, so that it can use the terminal; its descendants are found by their ancestry.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { isHangupIgnored } from "../hangup";
+import { isHangupIgnored } from "../base/hangup";
 import {
   isDetached,
   isInForeground,

@@ -1,6 +1,7 @@
 /** What a command works with. */
+
+import { escapeControls } from "../base/control-characters";
 import type { Client } from "../client/index";
-import { escapeControls } from "../control-characters";
 import type { ChildOptions } from "./child";
 import type { Paint, Terminal } from "./terminal";
 import { toJson } from "./values";

@@ -1,7 +1,7 @@
 /** What is said of a command that did not do what it was asked, and the exit code for it. */
 import { CommanderError } from "@commander-js/extra-typings";
+import { escapeControls } from "../base/control-characters";
 import { type ClientError, isClientError } from "../client/index";
-import { escapeControls } from "../control-characters";
 import { EXIT, type ExitCode, exitCodeOf, UsageError } from "./exit-codes";
 import { withOptionHint } from "./habits";
 import type { Terminal } from "./terminal";

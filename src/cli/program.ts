@@ -2,10 +2,10 @@
 import tab from "@bomb.sh/tab/commander";
 import { Command, type CommandUnknownOpts } from "@commander-js/extra-typings";
 import type { Command as PlainCommand } from "commander";
+import { escapeControlsInLines } from "../base/control-characters";
+import { readAnswer } from "../base/json-parts";
+import { certificateIn, ownFirst, privateKeyIn, readPem } from "../base/pem";
 import { type Client, type ClientOptions, createClient, isClientError } from "../client/index";
-import { escapeControlsInLines } from "../control-characters";
-import { readAnswer } from "../json-parts";
-import { certificateIn, ownFirst, privateKeyIn, readPem } from "../pem";
 import { assertArgumentsWhole, parseEndpoints, readDuration, readEndpoints } from "./arguments";
 import { addAuth } from "./commands/auth";
 import { addCerts } from "./commands/certs";

@@ -1,6 +1,6 @@
 /** Rows under headings, aligned; on a terminal cut to its width, elsewhere whole. */
 
-import { escapeControls } from "../control-characters";
+import { escapeControls } from "../base/control-characters";
 import type { Paint, Terminal } from "./terminal";
 
 export interface Column<Row> {

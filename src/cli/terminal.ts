@@ -5,7 +5,7 @@ import { createInterface } from "node:readline/promises";
 import { addAbortSignal, Writable } from "node:stream";
 import { isatty } from "node:tty";
 import { styleText } from "node:util";
-import { escapeControlsInLines } from "../control-characters";
+import { escapeControlsInLines } from "../base/control-characters";
 import { EXIT } from "./exit-codes";
 
 export interface Terminal {

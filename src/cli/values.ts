@@ -1,8 +1,8 @@
 /** Values on the command line: as they are read, shown and told in JSON. */
 import { isUtf8 } from "node:buffer";
+import { escapeControls, escapeControlsInLines } from "../base/control-characters";
+import { describeJsonError } from "../base/json-errors";
 import { JsonText, type NewValue, type StoredValue } from "../client/index";
-import { escapeControls, escapeControlsInLines } from "../control-characters";
-import { describeJsonError } from "../json-errors";
 import { UsageError } from "./exit-codes";
 
 export const VALUE_KINDS = ["text", "json", "bytes"] as const;

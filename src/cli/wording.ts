@@ -1,7 +1,7 @@
 /** Text as people read it on a terminal. */
 import type { Terminal } from "./terminal";
 
-export { escapeControls } from "../control-characters";
+export { escapeControls } from "../base/control-characters";
 
 const S = 1_000;
 const MIN = 60 * S;

@@ -1,5 +1,5 @@
 /** Streams a copy of everything, and checks on the way that it is whole. */
-import { crc32 } from "../crc32";
+import { crc32 } from "../base/crc32";
 import type { Backup } from "./answers";
 import type { Attempt, CallOptions } from "./call";
 import type { Calls } from "./calls";

@@ -1,6 +1,6 @@
 /** Requests with certificates of one's own: Bun's `fetch` takes them, in Node `node:https` does. */
 import type { IncomingMessage } from "node:http";
-import { tidyPem, trusting } from "../certificates";
+import { tidyPem, trusting } from "../base/certificates";
 import { isLoopback } from "./proxy";
 import type { Fetch } from "./surroundings";
 

@@ -3,7 +3,7 @@
  * Codes of the API mean what they mean there; six more are the client's own.
  */
 
-import type { Outcome, RequestErrorCode } from "../errors";
+import type { Outcome, RequestErrorCode } from "../model/errors";
 import type { Staleness } from "./answers";
 import type { SchemaIssue } from "./schema";
 

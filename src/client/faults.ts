@@ -1,5 +1,5 @@
 /** Reads off a try that failed which error it is. */
-import { type Outcome, REQUEST_ERROR_CODES, type RequestErrorCode } from "../errors";
+import { type Outcome, REQUEST_ERROR_CODES, type RequestErrorCode } from "../model/errors";
 import type { Staleness } from "./answers";
 import type { Reply } from "./call";
 import { BalsaError, type ClientError, type ClientErrorCode, isClientError } from "./errors";

@@ -10,7 +10,7 @@ export const TIMEOUT_MS_MAX = 300_000;
 /** How long one endpoint is waited for before another is asked. Units: ms. */
 export const TRY_TIMEOUT_MS_DEFAULT = 2_000;
 /** The longest that a node may be told to take for one request. */
-export { TIMEOUT_MS_MAX as TOLD_TIMEOUT_MS_MAX } from "../request-limits";
+export { TIMEOUT_MS_MAX as TOLD_TIMEOUT_MS_MAX } from "../model/limits";
 /**
  * How much less a node is told it has than it has: it is the one to say what became of the request,
  * and its answer needs time to get here. A tenth of the try, at least this, at most half of it.
@@ -38,7 +38,7 @@ export const REOPEN_MS_MAX = 500;
 export const LEASE_TTL_MS_DEFAULT = 10_000;
 /** How long a renewal waits for others that go by the same request. Units: ms. */
 export const RENEWALS_GATHERED_MS = 10;
-export { LEASES_RENEWED_MAX } from "../request-limits";
+export { LEASES_RENEWED_MAX } from "../model/limits";
 /**
  * How long one node is waited for that is to say that a lock is free. One that hangs says nothing,
  * and the lock stays idle meanwhile: no longer than after the crash of a holder. Units: ms.
@@ -46,4 +46,4 @@ export { LEASES_RENEWED_MAX } from "../request-limits";
 export const LOCK_TRY_MS = LEASE_TTL_MS_DEFAULT;
 /** How many keys and prefixes a watch may have. */
 /** The longest that a node may be told to wait for a lock. */
-export { LOCK_WAIT_MS_MAX, WATCH_SPANS_MAX } from "../request-limits";
+export { LOCK_WAIT_MS_MAX, WATCH_SPANS_MAX } from "../model/limits";

@@ -1,5 +1,5 @@
 /** Schemas that validate the values that are read. */
-import type { Outcome } from "../errors";
+import type { Outcome } from "../model/errors";
 import { invalidValue } from "./faults";
 import type { StoredValue } from "./values";
 

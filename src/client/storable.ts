@@ -2,7 +2,7 @@
  * Checks a value before it is sent, because `JSON.stringify` silently changes what JSON cannot
  * hold: NaN becomes null, a Map becomes {}, a function is left out.
  */
-import { JSON_DEPTH_MAX } from "../request-limits";
+import { JSON_DEPTH_MAX } from "../model/limits";
 import type { ClientError } from "./errors";
 import { refused } from "./faults";
 import { JsonText, type JsonValue } from "./values";

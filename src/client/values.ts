@@ -1,5 +1,5 @@
 /** Values as a program has them and as JSON carries them. */
-import { JsonText } from "../json-parts";
+import { JsonText } from "../base/json-parts";
 
 export { JsonText };
 

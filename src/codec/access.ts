@@ -1,7 +1,7 @@
 /** Accounts and their rights as bytes: the same in commands and snapshots. */
-import { type Access, type Account, CLUSTER_RIGHTS, type Proof } from "../access";
-import { ACCOUNT_NAME_MAX, KEY_BYTES_MAX } from "../request-limits";
-import type { AccountId, Key } from "../types";
+import { type Access, type Account, CLUSTER_RIGHTS, type Proof } from "../model/access";
+import { ACCOUNT_NAME_MAX, KEY_BYTES_MAX } from "../model/limits";
+import type { AccountId, Key } from "../model/types";
 import type { Field } from "./byte-writer";
 import {
   boolean,

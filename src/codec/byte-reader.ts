@@ -1,6 +1,6 @@
 /** Reads what `ByteWriter` has written. Nothing is copied unless a method says so. */
-import { crc32 } from "../crc32";
-import type { Key } from "../types";
+import { crc32 } from "../base/crc32";
+import type { Key } from "../model/types";
 import {
   MARK,
   RECORD_HEADER_BYTES,

@@ -7,9 +7,9 @@
  *
  * Source of msgpack: https://github.com/msgpack/msgpack/blob/master/spec.md
  */
-import { assert } from "../assert";
-import { crc32 } from "../crc32";
-import type { Key } from "../types";
+import { assert } from "../base/assert";
+import { crc32 } from "../base/crc32";
+import type { Key } from "../model/types";
 
 /** The bytes from `start` up to, excluding, `end`. */
 export interface Extent {

@@ -20,7 +20,7 @@
  * Targets, relations and kinds of value are numbers: their places in the lists of `txn.ts` and
  * `types.ts`, which never change.
  */
-import { bytesOfKey } from "../key";
+import { bytesOfKey } from "../model/key";
 import {
   COMPARE_TARGETS,
   type Compare,
@@ -28,7 +28,7 @@ import {
   type Operation,
   RELATIONS,
   type Txn,
-} from "../txn";
+} from "../model/txn";
 import {
   type Command,
   clusterId,
@@ -40,7 +40,7 @@ import {
   revision,
   VALUE_KINDS,
   type Value,
-} from "../types";
+} from "../model/types";
 import { decodeAccess, encodeAccess } from "./access";
 import { type ByteReader, readLatin1 } from "./byte-reader";
 import { ByteWriter, type Field } from "./byte-writer";

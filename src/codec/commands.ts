@@ -26,7 +26,7 @@ import {
   type SetCommand,
   VALUE_KINDS,
   type Value,
-} from "../types";
+} from "../model/types";
 import { ByteReader, readUtf8 } from "./byte-reader";
 import { ByteWriter, type Extent, MARK } from "./byte-writer";
 import { decodeCommandV2, encodeCommandV2, VERSION_2 } from "./commands-v2";

@@ -7,7 +7,7 @@ import {
   type Member,
   nodeId,
   type RemovedMember,
-} from "../types";
+} from "../model/types";
 import type { ByteReader } from "./byte-reader";
 import type { Field } from "./byte-writer";
 

@@ -17,7 +17,7 @@ import {
   logIndex,
   type Term,
   term,
-} from "../types";
+} from "../model/types";
 import { asInteger, ByteReader } from "./byte-reader";
 import { ByteWriter, RECORD_HEADER_BYTES } from "./byte-writer";
 import { accountIn, type CommandInPlace, decodeCommand, decodeCommandInPlace } from "./commands";

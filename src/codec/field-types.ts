@@ -2,7 +2,7 @@
  * Types of fields, of which the tables of `messages.ts` are made: each knows how a value is written
  * and how it is read again. Reading throws `MalformedError`.
  */
-import { leaseId } from "../types";
+import { leaseId } from "../model/types";
 import { ByteReader } from "./byte-reader";
 import { ByteWriter, type Field } from "./byte-writer";
 

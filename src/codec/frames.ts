@@ -10,7 +10,7 @@
  * flipped type or length is seen as well as a flipped body. A frame that is not exactly this ends
  * the link that carried it: behind a bad length nothing can be trusted to be the start of a frame.
  */
-import { crc32 } from "../crc32";
+import { crc32 } from "../base/crc32";
 import { ByteReader, MalformedError } from "./byte-reader";
 import { ByteWriter } from "./byte-writer";
 

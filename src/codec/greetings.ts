@@ -1,6 +1,14 @@
 /** Hello and refusal as bytes: the two greetings that open, or end, every connection. */
-import type { Hello, Refusal, RefusalCode } from "../messages";
-import type { ClusterId, DiskId, Incarnation, LogIndex, NodeId, StartId, Term } from "../types";
+import type { Hello, Refusal, RefusalCode } from "../model/messages";
+import type {
+  ClusterId,
+  DiskId,
+  Incarnation,
+  LogIndex,
+  NodeId,
+  StartId,
+  Term,
+} from "../model/types";
 import type { Field } from "./byte-writer";
 import {
   appended,

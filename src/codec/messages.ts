@@ -5,7 +5,12 @@
  * the order of the tables below. Log entries are carried as the bytes of their records.
  */
 import { Packr, RESET_BUFFER_MODE } from "msgpackr";
-import { OUTCOMES, type Outcome, REQUEST_ERROR_CODES, type RequestErrorFacts } from "../errors";
+import {
+  OUTCOMES,
+  type Outcome,
+  REQUEST_ERROR_CODES,
+  type RequestErrorFacts,
+} from "../model/errors";
 import type {
   InstallSnapshot,
   InstallSnapshotReply,
@@ -16,7 +21,7 @@ import type {
   RaftMessage,
   SnapshotProgress,
   StateMark,
-} from "../messages";
+} from "../model/messages";
 import {
   type AccountId,
   type DiskId,
@@ -27,7 +32,7 @@ import {
   ROLES,
   type SnapshotInfo,
   type Term,
-} from "../types";
+} from "../model/types";
 import { ByteReader } from "./byte-reader";
 import { ByteWriter, type Field } from "./byte-writer";
 import { decodeEntries, joinRecords } from "./entries";

@@ -1,6 +1,6 @@
 /** What applying a command answered, as fields of a message. */
-import { TXN_REFUSALS } from "../txn";
-import type { CommandResult, LogIndex, Revision, Term } from "../types";
+import { TXN_REFUSALS } from "../model/txn";
+import type { CommandResult, LogIndex, Revision, Term } from "../model/types";
 import { boolean, integer, lease, list, oneOf, text, word } from "./field-types";
 
 /** Transactions of one command at most. */

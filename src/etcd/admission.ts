@@ -1,6 +1,7 @@
 /** Authenticates a call before its request is parsed, for gRPC and the gateway alike. */
+
+import { NOBODY } from "../model/types";
 import type { AccessService } from "../service/access";
-import { NOBODY } from "../types";
 import type { CallContext } from "./calls";
 import { asEtcd, etcdError } from "./errors";
 import { credentialsIn } from "./service";

@@ -1,6 +1,7 @@
 /** Who calls. Accounts and their rights are managed by `balsa auth`. */
+
+import { NOBODY } from "../model/types";
 import type { AccessService } from "../service/access";
-import { NOBODY } from "../types";
 import type { Calls } from "./calls";
 import { asEtcd, etcdError } from "./errors";
 import { Headers } from "./mapping";

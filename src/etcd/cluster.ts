@@ -1,9 +1,9 @@
 /** Who takes part. */
 import type { MemberStatus, NodeHandle } from "../actors/node-handle";
-import { readReachableAddress } from "../addresses";
+import { readReachableAddress } from "../base/addresses";
+import { type NodeId, nodeId } from "../model/types";
 import type { KeyService } from "../service/keys";
 import type { MemberService } from "../service/members";
-import { type NodeId, nodeId } from "../types";
 import { type CallContext, type Calls, timeLeftMs } from "./calls";
 import { asEtcd, etcdError } from "./errors";
 import { type Headers, NO_KEYS } from "./mapping";

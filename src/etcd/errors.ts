@@ -1,5 +1,5 @@
 /** What etcd says when it refuses something. Its clients compare code and text to the letter. */
-import { RequestError } from "../errors";
+import { RequestError } from "../model/errors";
 import { EtcdError, STATUS } from "./calls";
 
 /** Source: `api/v3rpc/rpctypes/error.go` of etcd-io/etcd. Every text begins with `etcdserver: `. */

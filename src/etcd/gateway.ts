@@ -3,12 +3,12 @@
  * messages sends each as one line, and as one chunk, because some clients read chunk by chunk.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { endIfAssertionFailed } from "../assert";
-import { SMALL_BODY_BYTES_MAX } from "../request-limits";
+import { endIfAssertionFailed } from "../base/assert";
+import { SMALL_BODY_BYTES_MAX } from "../model/limits";
+import { NOBODY } from "../model/types";
 import type { AccessService } from "../service/access";
 import { challengeFor } from "../service/challenge";
 import { seesTotals } from "../service/judges";
-import { NOBODY } from "../types";
 import { admit, isOpenCall } from "./admission";
 import { type CallContext, type Calls, EtcdError, STATUS } from "./calls";
 import { asEtcd, etcdError, etcdErrorOf } from "./errors";

@@ -1,7 +1,7 @@
 /** Keys and values: reads, writes, transactions and compaction. */
-import { keyOfBytes } from "../key";
+import { keyOfBytes } from "../model/key";
+import type { Revision } from "../model/types";
 import type { KeyService, WriteOptions } from "../service/keys";
-import type { Revision } from "../types";
 import { type CallContext, type Calls, timeLeftMs } from "./calls";
 import { asEtcd, etcdError } from "./errors";
 import { fromEtcd, type Headers, NO_KEYS, spanOf, valueFrom } from "./mapping";

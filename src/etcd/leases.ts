@@ -1,12 +1,13 @@
 /** Leases: keys that end unless somebody renews them. */
-import { LEASE_TTL_MS_MAX, LIST_ITEMS_MAX } from "../request-limits";
+
+import { MessageQueue } from "../grpc/message-stream";
+import { LEASE_TTL_MS_MAX, LIST_ITEMS_MAX } from "../model/limits";
+import { NO_LEASE } from "../model/types";
 import type { Services } from "../service/access";
 import type { LeaseService } from "../service/leases";
-import { NO_LEASE } from "../types";
 import { type CallContext, type Calls, timeLeftMs } from "./calls";
 import { asEtcd, etcdError, ifThere } from "./errors";
 import { bytesOf, type Headers, idOfLease, leaseOf } from "./mapping";
-import { MessageQueue } from "./message-stream";
 import type { Draft, Message } from "./protocol/messages";
 
 export const leaseCalls = (

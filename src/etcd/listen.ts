@@ -3,17 +3,17 @@
  * first bytes of a connection select the protocol.
  */
 import type { Server, Socket, SocketHandler, TCPSocketListener, TLSOptions } from "bun";
-import { formatAddress, type HostAndPort } from "../addresses";
-import { StartupError } from "../errors";
-import { BODY_BYTES_MAX } from "../request-limits";
-import { endAfterDelivery, type Pipe, RELAY_HOST, Relay, run, waitAtMost } from "../sockets";
-import type { Address } from "../types";
+import { formatAddress, type HostAndPort } from "../base/addresses";
+import { type AcceptCall, grpcOf, isGrpc } from "../grpc/grpc";
+import { Http2Connection } from "../grpc/h2/connection";
+import { NO_BYTES, PREFACE } from "../grpc/h2/frames";
+import { type HttpHandler, serveHttp } from "../grpc/h2/http-exchange";
+import { StartupError } from "../model/errors";
+import { BODY_BYTES_MAX } from "../model/limits";
+import type { Address } from "../model/types";
+import { endAfterDelivery, type Pipe, RELAY_HOST, Relay, run, waitAtMost } from "../net/sockets";
 import type { Admit } from "./admission";
 import type { Calls } from "./calls";
-import { type AcceptCall, grpcOf, isGrpc } from "./grpc";
-import { Http2Connection } from "./h2/connection";
-import { NO_BYTES, PREFACE } from "./h2/frames";
-import { type HttpHandler, serveHttp } from "./h2/http-exchange";
 
 export interface EtcdPort {
   /** Where it listens, with the port that the system chose if none was asked for. */

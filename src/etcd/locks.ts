@@ -3,12 +3,14 @@
  * those of `etcdctl lock` and of Balsa's own API.
  * Source: `etcdserver/api/v3lock` and `v3election` of etcd-io/etcd.
  */
-import { keyOfBytes } from "../key";
+
+import { MessageQueue } from "../grpc/message-stream";
+import { keyOfBytes } from "../model/key";
+import { type Key, type Revision, revision, type Value } from "../model/types";
+import type { Watch } from "../model/watch";
 import type { HeldLock } from "../service/lock-attempt";
 import type { LockPlace } from "../service/lock-queue";
 import type { LeaderMessage, LockService } from "../service/locks";
-import { type Key, type Revision, revision, type Value } from "../types";
-import type { Watch } from "../watch";
 import { type CallContext, type Calls, EtcdError, STATUS, timeLeftMs } from "./calls";
 import { asEtcd, type EtcdErrorName, etcdError, ifThere } from "./errors";
 import {
@@ -22,7 +24,6 @@ import {
   toEtcd,
   valueFrom,
 } from "./mapping";
-import { MessageQueue } from "./message-stream";
 import type { Draft, Message } from "./protocol/messages";
 
 interface Parts {

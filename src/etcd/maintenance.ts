@@ -1,9 +1,9 @@
 /** What operators ask of a node. */
 import type { NodeHandle } from "../actors/node-handle";
-import { crc32 } from "../crc32";
+import { crc32 } from "../base/crc32";
+import { nodeId } from "../model/types";
 import type { GuardedNode } from "../service/guarded-node";
 import { seesTotals } from "../service/judges";
-import { nodeId } from "../types";
 import { type CallContext, type Calls, timeLeftMs } from "./calls";
 import { asEtcd, etcdError, etcdErrorOf } from "./errors";
 import { type Headers, toEtcd } from "./mapping";

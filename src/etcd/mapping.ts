@@ -2,8 +2,8 @@
 import { isUtf8 } from "node:buffer";
 import type { NodeHandle } from "../actors/node-handle";
 import { readUtf8 } from "../codec/byte-reader";
-import { keyOfBytes } from "../key";
-import type { KeySpan } from "../txn";
+import { keyOfBytes } from "../model/key";
+import type { KeySpan } from "../model/txn";
 import {
   type Key,
   type KeyValue,
@@ -13,7 +13,7 @@ import {
   type Revision,
   revision,
   type Value,
-} from "../types";
+} from "../model/types";
 import type { Draft } from "./protocol/messages";
 
 /** An empty store is at revision 1 for etcd, and at 0 here. */

@@ -1,5 +1,5 @@
 /** Ranges: which keys are read, and what is answered of them. */
-import type { KeyValue } from "../types";
+import type { KeyValue } from "../model/types";
 import { etcdError } from "./errors";
 import { bytesOfValue, keyValueOf, toEtcd } from "./mapping";
 import { type Draft, type Message, UNRECOGNIZED } from "./protocol/messages";

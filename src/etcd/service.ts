@@ -1,9 +1,9 @@
 /** etcd's API on a node: what answers each call, as far as its caller has the rights. */
 import type { NodeHandle } from "../actors/node-handle";
-import { TXN_BYTES_MAX } from "../request-limits";
+import { TXN_BYTES_MAX } from "../model/limits";
+import { NOBODY } from "../model/types";
 import type { AccessService, Caller, Credentials, Services } from "../service/access";
 import { KeyService } from "../service/keys";
-import { NOBODY } from "../types";
 import { authCalls } from "./auth";
 import type { CallContext, Calls, Streaming, Unary } from "./calls";
 import { clusterCalls } from "./cluster";

@@ -1,7 +1,6 @@
 /** Transactions: etcd's conditions, operations and answers as ours. */
-import { RequestError } from "../errors";
-import { keyOfBytes } from "../key";
-import { assertWrittenOnce } from "../service/txn";
+import { RequestError } from "../model/errors";
+import { keyOfBytes } from "../model/key";
 import type {
   Compare,
   Operation,
@@ -10,8 +9,9 @@ import type {
   RangeOperation,
   Relation,
   Txn,
-} from "../txn";
-import type { Revision } from "../types";
+} from "../model/txn";
+import type { Revision } from "../model/types";
+import { assertWrittenOnce } from "../service/txn";
 import { etcdError } from "./errors";
 import { fromEtcd, keyValueOf, leaseOf, NO_KEYS, spanOf, toEtcd, valueFrom } from "./mapping";
 import { type Draft, type Message, UNRECOGNIZED } from "./protocol/messages";

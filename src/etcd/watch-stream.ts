@@ -2,14 +2,15 @@
  * The watches that a client has on one stream. What they tell waits in one queue. It holds little
  * for a client that reads slowly, because each watch goes on from the history once there is room.
  */
-import { mayRead } from "../access";
+
 import { readTimeoutMs } from "../actors/node-handle";
-import { forbidden, RequestError } from "../errors";
+import { mayRead } from "../model/access";
+import { forbidden, RequestError } from "../model/errors";
+import { isNowhere, type KeySpan } from "../model/txn";
+import { type Revision, revision } from "../model/types";
+import type { WatchMessage } from "../model/watch";
 import type { GuardedNode } from "../service/guarded-node";
 import type { WatchService } from "../service/watches";
-import { isNowhere, type KeySpan } from "../txn";
-import { type Revision, revision } from "../types";
-import type { WatchMessage } from "../watch";
 import type { CallContext } from "./calls";
 import { etcdError, etcdErrorOf } from "./errors";
 import { fromEtcd, type Headers, toEtcd } from "./mapping";

@@ -1,7 +1,7 @@
 /** One watch of a stream: what it asks for, how far it has come, and its events as etcd's. */
-import type { KeySpan } from "../txn";
-import { type Key, type Revision, revision } from "../types";
-import type { Watch, WatchedChange, WatchMessage } from "../watch";
+import type { KeySpan } from "../model/txn";
+import { type Key, type Revision, revision } from "../model/types";
+import type { Watch, WatchedChange, WatchMessage } from "../model/watch";
 import { bytesOf, keyValueOf, spanOf, toEtcd } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
 

@@ -1,8 +1,8 @@
 /** Why there was an election the last time, as far as this node could see it. */
 import type { Clock } from "../actors/clock";
-import { leaderSentence } from "../actors/phrases";
+import { leaderSentence } from "../actors/status/phrases";
 import type { RaftContext } from "../machines/raft/types";
-import type { NodeId, Term } from "../types";
+import type { NodeId, Term } from "../model/types";
 import type { Transition } from "./transitions";
 
 /** A leader that this node has come to know. */

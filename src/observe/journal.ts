@@ -7,9 +7,9 @@ import type { Logger } from "../actors/logger";
 import { ByteReader, MalformedError } from "../codec/byte-reader";
 import { RECORD_HEADER_BYTES, recordOf } from "../codec/byte-writer";
 import { packFields, unpackFields } from "../codec/field-types";
-import { encodePreamble, hasPreamble, PREAMBLE_BYTES } from "../store/data-files";
+import { nodeId, term } from "../model/types";
+import { encodePreamble, hasPreamble, PREAMBLE_BYTES } from "../store/directory/data-files";
 import type { File, FileSystem } from "../store/ports";
-import { nodeId, term } from "../types";
 import type { Transition } from "./transitions";
 
 /** Of one segment: about as much as a ring holds. **Units**: bytes. */

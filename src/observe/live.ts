@@ -1,7 +1,7 @@
 /** What a live view of a node needs beside its transitions: its state, and how fast it goes. */
 import type { Clock } from "../actors/clock";
-import type { Reach } from "../actors/peer-reach";
-import type { Situation } from "../actors/situation";
+import type { Reach } from "../actors/members/peer-reach";
+import type { Situation } from "../actors/status/situation";
 import { entriesInFlight, type Progress } from "../machines/raft/progress";
 import type { Facts } from "./machine-track";
 import type { MessageCounts } from "./message-counts";

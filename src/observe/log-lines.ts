@@ -1,7 +1,7 @@
 /** Log lines that a person can read and a program can split: time, level, node, words, facts. */
 import type { LogFacts, Logger, LogLevel } from "../actors/logger";
-import { escapeControls } from "../control-characters";
-import type { NodeId } from "../types";
+import { escapeControls } from "../base/control-characters";
+import type { NodeId } from "../model/types";
 
 const severity: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 };
 

@@ -1,7 +1,7 @@
 /** Counts what goes to each peer and what comes from it, by kind: two additions a message. */
-import type { Transport } from "../actors/transport";
+import type { Transport } from "../actors/links/transport";
 import { KIND_MAX, kindNames, kindOf } from "../codec/messages";
-import type { NodeId } from "../types";
+import type { NodeId } from "../model/types";
 
 /** Since the start, by the name of the kind; and `bytes` of them all. */
 type Counted = Readonly<Record<string, number>>;

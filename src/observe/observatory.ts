@@ -3,15 +3,15 @@
  * A node knows nothing of it but the port through which it is watched.
  */
 import type { Clock } from "../actors/clock";
+import type { Transport } from "../actors/links/transport";
 import type { Logger } from "../actors/logger";
 import type { MachineWatch } from "../actors/machine-watch";
-import type { Situation } from "../actors/situation";
-import type { Transport } from "../actors/transport";
-import type { CertificateTerm } from "../certificates";
-import { notFound } from "../errors";
+import type { Situation } from "../actors/status/situation";
+import type { CertificateTerm } from "../base/certificates";
 import { charts } from "../machines/chart/charts";
 import { type ChartDefinition, defineChart } from "../machines/chart/definition";
 import { drawChart } from "../machines/chart/markdown";
+import { notFound } from "../model/errors";
 import type { FileSystem, Identity, Recovered } from "../store/ports";
 import { Journal } from "./journal";
 import { Live } from "./live";

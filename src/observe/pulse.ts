@@ -3,8 +3,8 @@
  * not moved, and whether time itself stood still or jumped.
  */
 import type { Clock } from "../actors/clock";
-import type { Situation } from "../actors/situation";
-import type { NodeId } from "../types";
+import type { Situation } from "../actors/status/situation";
+import type { NodeId } from "../model/types";
 
 /** Between two looks. **Units**: ms. */
 export const PULSE_MS = 500;

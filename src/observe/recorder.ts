@@ -4,12 +4,12 @@
  */
 import type { Clock } from "../actors/clock";
 import type { Cause, MachineWatch, RaftState } from "../actors/machine-watch";
-import type { AcceptanceContext, AcceptanceEvent } from "../machines/acceptance.machine";
-import type { CompactionContext, CompactionEvent } from "../machines/compaction-setup";
-import type { ConnectionContext, ConnectionEvent } from "../machines/connection.machine";
+import type { AcceptanceContext, AcceptanceEvent } from "../machines/links/acceptance.machine";
+import type { ConnectionContext, ConnectionEvent } from "../machines/links/connection.machine";
 import type { Progress } from "../machines/raft/progress";
 import type { RaftContext, RaftEvent } from "../machines/raft/types";
-import type { NodeId, Term } from "../types";
+import type { CompactionContext, CompactionEvent } from "../machines/snapshots/compaction-setup";
+import type { NodeId, Term } from "../model/types";
 import { type Election, Elections } from "./elections";
 import { type Facts, type Look, MachineTrack, type Told, type Words } from "./machine-track";
 import type { RecentTransitions, Transition } from "./transitions";

@@ -1,6 +1,6 @@
 /** The transitions of a node's machines: what is kept of them, and a watcher's place among them. */
-import { compacted } from "../errors";
-import type { NodeId, Term } from "../types";
+import { compacted } from "../model/errors";
+import type { NodeId, Term } from "../model/types";
 import type { Place, Said } from "./watchers";
 
 export interface Transition {

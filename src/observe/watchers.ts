@@ -3,7 +3,7 @@
  * what is kept, takes what comes after it when it can, and is ended when its place is gone.
  */
 import type { Clock } from "../actors/clock";
-import { overloaded } from "../errors";
+import { overloaded } from "../model/errors";
 
 /** Watchers of a node at a time, of every kind. */
 export const WATCHERS_MAX = 64;

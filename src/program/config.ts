@@ -1,7 +1,8 @@
 /** How a node is started: flags and environment in, one frozen `Config` out. */
-import { formatAddress, type HostAndPort, parseHostAndPort } from "../addresses";
-import type { AllowedOrigins } from "../api/origins";
-import type { Address, Member, NodeId } from "../types";
+
+import type { AllowedOrigins } from "../api/http/origins";
+import { formatAddress, type HostAndPort, parseHostAndPort } from "../base/addresses";
+import type { Address, Member, NodeId } from "../model/types";
 import {
   addEnvironment,
   badFlag,

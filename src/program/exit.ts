@@ -1,7 +1,7 @@
 /** The end of a process that could not start, or must not go on: one line, and an exit code. */
-import { AssertionError } from "../assert";
-import { escapeControls } from "../control-characters";
-import { FatalError, StartupError } from "../errors";
+import { AssertionError } from "../base/assert";
+import { escapeControls } from "../base/control-characters";
+import { FatalError, StartupError } from "../model/errors";
 import { logStreamTo } from "./log-stream";
 
 /** Exit codes (contract): a start that cannot be, and a fault in flight. */

@@ -1,8 +1,8 @@
 /** Flags and their variables in the environment: how they are read, and those of `recover`. */
 import { type ParseArgsConfig, parseArgs } from "node:util";
-import { type HostAndPort, parseHostAndPort, readReachableAddress } from "../addresses";
-import { StartupError } from "../errors";
-import { type Address, type NodeId, nodeId } from "../types";
+import { type HostAndPort, parseHostAndPort, readReachableAddress } from "../base/addresses";
+import { StartupError } from "../model/errors";
+import { type Address, type NodeId, nodeId } from "../model/types";
 
 export interface Flag {
   readonly name: string;

@@ -1,8 +1,8 @@
 /** How a founder learns of its cluster: from the flags that all founders share. */
 import { createHash } from "node:crypto";
-import { assert } from "../assert";
+import { assert } from "../base/assert";
 import { MEMBERS_MAX } from "../machines/raft/change-members";
-import { type ClusterId, clusterId, foundedBy, type Member, type NodeId } from "../types";
+import { type ClusterId, clusterId, foundedBy, type Member, type NodeId } from "../model/types";
 import { badFlag } from "./flags";
 import type { JoinInfo } from "./join";
 

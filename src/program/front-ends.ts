@@ -1,32 +1,32 @@
 /** What a node serves to clients: its API and, where it is asked for, etcd's. */
 
-import { OPERATOR } from "../access";
-import type { CertificateFiles } from "../actors/bun/certificate-files";
-import { limitConnections } from "../actors/bun/client-connections";
-import { bunClock } from "../actors/bun/clock";
-import { FrontDoor } from "../actors/bun/front-door";
 import type { Logger } from "../actors/logger";
 import type { NodeHandle } from "../actors/node-handle";
+import { createApi } from "../api/app";
+import { type ApiSecurity, listenApi } from "../api/listen";
 import {
   formatAddress,
   type HostAndPort,
   isLoopback,
   isWildcard,
   parseHostAndPort,
-} from "../addresses";
-import { createApi } from "../api/app";
-import { type ApiSecurity, listenApi } from "../api/listen";
-import { escapeControls } from "../control-characters";
+} from "../base/addresses";
+import { escapeControls } from "../base/control-characters";
 import { admit } from "../etcd/admission";
 import { Gateway } from "../etcd/gateway";
 import { type EtcdPort, listenEtcd } from "../etcd/listen";
 import { etcdCalls } from "../etcd/service";
+import { OPERATOR } from "../model/access";
+import type { Address, NodeId } from "../model/types";
+import type { CertificateFiles } from "../net/certificate-files";
+import { limitConnections } from "../net/client-connections";
+import { FrontDoor } from "../net/front-door";
 import type { Observatory } from "../observe/observatory";
 import { describeExposure, type Reachability } from "../observe/why/exposure";
+import { bunClock } from "../platform/clock";
 import { AccessService } from "../service/access";
 import type { Audit } from "../service/audited-node";
 import type { SessionSigner } from "../service/sessions";
-import type { Address, NodeId } from "../types";
 import type { Config } from "./config";
 import { describeEnd } from "./exit";
 import { badFlag } from "./flags";

@@ -3,9 +3,9 @@ import { rootCertificates } from "node:tls";
 import { Value } from "@sinclair/typebox/value";
 import type { Logger } from "../actors/logger";
 import { MembersAnswer, type Problem } from "../api/schemas";
-import type { Credentials } from "../certificates";
+import type { Credentials } from "../base/certificates";
 import { authorizationOf } from "../client/authorization";
-import { StartupError } from "../errors";
+import { StartupError } from "../model/errors";
 import {
   type Address,
   type ClusterId,
@@ -14,7 +14,7 @@ import {
   foundedBy,
   type NodeId,
   nodeId,
-} from "../types";
+} from "../model/types";
 
 /** Between two rounds of asking. Units: ms. */
 const ASK_AGAIN_MS = 1000;

@@ -1,10 +1,10 @@
 /** Where a node's peer port listens, and where the others are told to find it. */
 import { recoveredConfigurations } from "../actors/raft-input";
-import { formatAddress, isWildcard, parseHostAndPort } from "../addresses";
-import { StartupError } from "../errors";
+import { formatAddress, isWildcard, parseHostAndPort } from "../base/addresses";
 import { hasBindings } from "../machines/raft/context";
+import { StartupError } from "../model/errors";
+import { type Address, type Member, membersOf, type NodeId } from "../model/types";
 import type { FirstPeerPort, Identity, Recovered } from "../store/ports";
-import { type Address, type Member, membersOf, type NodeId } from "../types";
 import type { Config } from "./config";
 
 /** The peer port of a first start; `configured` is the address that the others know. */

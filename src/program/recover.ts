@@ -2,14 +2,10 @@
  * The way out when a majority is lost for good: one surviving node becomes the only voter of its
  * cluster. Raft has no such rule and can have none: what the others acknowledged goes with them.
  */
-import { AssertionError, assert } from "../assert";
+import { AssertionError, assert } from "../base/assert";
 import { encodeEntry } from "../codec/entries";
-import { type FatalError, StartupError } from "../errors";
 import { REMOVED_MAX } from "../machines/raft/change-members";
-import { readDistrust, removeDistrust } from "../store/distrust";
-import { readIdentity } from "../store/identity";
-import { type OpenedStore, openStore } from "../store/open-store";
-import type { FileSystem, Identity, Recovered } from "../store/ports";
+import { type FatalError, StartupError } from "../model/errors";
 import {
   type Address,
   type Configuration,
@@ -19,7 +15,11 @@ import {
   type NodeId,
   type Term,
   term,
-} from "../types";
+} from "../model/types";
+import { readDistrust, removeDistrust } from "../store/directory/distrust";
+import { readIdentity } from "../store/directory/identity";
+import { type OpenedStore, openStore } from "../store/directory/open-store";
+import type { FileSystem, Identity, Recovered } from "../store/ports";
 import type { RecoverCommand } from "./flags";
 
 /** What is to be done to a stopped node. */

@@ -4,7 +4,7 @@
  * the first one of a container.
  */
 import { readFileSync } from "node:fs";
-import { isHangupIgnored } from "../hangup";
+import { isHangupIgnored } from "../base/hangup";
 
 const STOP_SIGNALS = ["SIGTERM", "SIGINT", "SIGHUP"] as const;
 export type StopSignal = (typeof STOP_SIGNALS)[number];

@@ -1,5 +1,5 @@
 /** The flags of certificates: whose a node shows, and whom it demands of others. */
-import type { CertificatePaths } from "../certificates";
+import type { CertificatePaths } from "../base/certificates";
 import { badFlag, type Flag, flag, readYes } from "./flags";
 
 export interface TlsConfig {

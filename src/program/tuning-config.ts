@@ -1,5 +1,5 @@
 /** The flags of times and sizes: how long a node waits, when it compacts, how much it keeps. */
-import { describeBadDuration, parseDurationMs } from "../durations";
+import { describeBadDuration, parseDurationMs } from "../base/durations";
 import { badFlag, type Flag, flag } from "./flags";
 
 export interface TuningConfig {

@@ -1,9 +1,10 @@
 /** Who sends a request, and the services as that caller may use them. */
-import { type Account, NO_ACCESS } from "../access";
+
 import { type NodeHandle, readTimeoutMs } from "../actors/node-handle";
-import { beforeWrite, unauthenticated } from "../errors";
-import { ACCOUNTS_MAX } from "../request-limits";
-import { type AccountId, NOBODY } from "../types";
+import { type Account, NO_ACCESS } from "../model/access";
+import { beforeWrite, unauthenticated } from "../model/errors";
+import { ACCOUNTS_MAX } from "../model/limits";
+import { type AccountId, NOBODY } from "../model/types";
 import { Accounts } from "./accounts";
 import { type Audit, AuditedNode } from "./audited-node";
 import { GuardedNode } from "./guarded-node";

@@ -1,14 +1,20 @@
 /** Accounts and their rights, as administrators change them. */
-import { type Access, type Account, hasClusterRight, type Proof, type Rights } from "../access";
-import { invalidRequest, notFound, refused } from "../errors";
+import {
+  type Access,
+  type Account,
+  hasClusterRight,
+  type Proof,
+  type Rights,
+} from "../model/access";
+import { invalidRequest, notFound, refused } from "../model/errors";
 import {
   ACCOUNT_NAME_MAX,
   ACCOUNT_PREFIX_BYTES_MAX,
   ACCOUNT_PREFIXES_MAX,
   ACCOUNTS_MAX,
   PASSWORD_LENGTH_MAX,
-} from "../request-limits";
-import { accountId, type Key } from "../types";
+} from "../model/limits";
+import { accountId, type Key } from "../model/types";
 import { decidedAs } from "./decisions";
 import type { GuardedNode } from "./guarded-node";
 import { hashOfPassword, hashOfToken, makeToken } from "./secrets";

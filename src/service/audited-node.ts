@@ -1,9 +1,10 @@
 /** Tells who changes what: each request that may change something, without values. */
-import type { Access, AccessCommand, Account, ReadAccess } from "../access";
+
 import type { ChangeAnswer, NodeHandle, TxnAnswer, TxnOptions } from "../actors/node-handle";
-import { type Outcome, RequestError, type RequestErrorCode } from "../errors";
-import { textOfKey } from "../key";
-import { isWriting, type KeySpan, type Operation, type Txn } from "../txn";
+import type { Access, AccessCommand, Account, ReadAccess } from "../model/access";
+import { type Outcome, RequestError, type RequestErrorCode } from "../model/errors";
+import { textOfKey } from "../model/key";
+import { isWriting, type KeySpan, type Operation, type Txn } from "../model/txn";
 import type {
   AccountId,
   CommandResult,
@@ -14,7 +15,7 @@ import type {
   NodeId,
   Revision,
   RevokeCommand,
-} from "../types";
+} from "../model/types";
 import type { AccountChange } from "./accounts";
 import { GuardedNode } from "./guarded-node";
 

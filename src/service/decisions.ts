@@ -1,5 +1,5 @@
 /** What became of a command: the expected result, or the error that a refusal stands for. */
-import { AssertionError } from "../assert";
+import { AssertionError } from "../base/assert";
 import {
   compacted,
   forbidden,
@@ -7,9 +7,9 @@ import {
   overloaded,
   type RequestError,
   refused,
-} from "../errors";
-import type { TxnRefusal } from "../txn";
-import type { CommandResult, Revision } from "../types";
+} from "../model/errors";
+import type { TxnRefusal } from "../model/txn";
+import type { CommandResult, Revision } from "../model/types";
 
 export type ResultOf<Kind extends CommandResult["kind"]> = Extract<CommandResult, { kind: Kind }>;
 

@@ -5,14 +5,7 @@
  * leader by the leader (`actors/requests/operator-rights.ts`), and reads once this node's copy is
  * as new as the request: so a right that was revoked allows none of them.
  */
-import {
-  type AccessCommand,
-  type Account,
-  ANONYMOUS,
-  mayChange,
-  mayRead,
-  type ReadAccess,
-} from "../access";
+
 import type {
   Backup,
   ChangeAnswer,
@@ -28,10 +21,18 @@ import type {
   TxnOptions,
 } from "../actors/node-handle";
 import { readTimeoutMs } from "../actors/node-handle";
-import { beforeWrite, forbidden, type RequestError, unauthenticated } from "../errors";
-import type { LeaseDetail, LeaseRange, LeaseStatus, RenewalOptions } from "../lease";
-import { LEASE_KEYS_SHOWN } from "../request-limits";
-import { isWriting, type KeySpan, type SpanPart, spanOfPrefix, type Txn } from "../txn";
+import {
+  type AccessCommand,
+  type Account,
+  ANONYMOUS,
+  mayChange,
+  mayRead,
+  type ReadAccess,
+} from "../model/access";
+import { beforeWrite, forbidden, type RequestError, unauthenticated } from "../model/errors";
+import type { LeaseDetail, LeaseRange, LeaseStatus, RenewalOptions } from "../model/lease";
+import { LEASE_KEYS_SHOWN } from "../model/limits";
+import { isWriting, type KeySpan, type SpanPart, spanOfPrefix, type Txn } from "../model/txn";
 import type {
   AccountId,
   CommandResult,
@@ -45,8 +46,8 @@ import type {
   Revision,
   RevokeCommand,
   SnapshotInfo,
-} from "../types";
-import type { Watch, WatchRequest, WatchSink } from "../watch";
+} from "../model/types";
+import type { Watch, WatchRequest, WatchSink } from "../model/watch";
 import type { AccountChange } from "./accounts";
 import {
   administers,

@@ -1,7 +1,13 @@
 /** What a call may demand of an account. */
-import { type Account, hasClusterRight, type JudgedCommand, mayPropose, mayRead } from "../access";
-import { type KeySpan, spanOfPrefix } from "../txn";
-import type { Key } from "../types";
+import {
+  type Account,
+  hasClusterRight,
+  type JudgedCommand,
+  mayPropose,
+  mayRead,
+} from "../model/access";
+import { type KeySpan, spanOfPrefix } from "../model/txn";
+import type { Key } from "../model/types";
 
 /** Whether the rights of an account are enough. */
 export type Judge = (account: Account) => boolean;

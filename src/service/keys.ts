@@ -6,16 +6,16 @@ import type {
   ReadOptions,
   TxnAnswer,
 } from "../actors/node-handle";
-import { invalidRequest, RequestError, refused, timedOut } from "../errors";
-import { keyOfText } from "../key";
+import { invalidRequest, RequestError, refused, timedOut } from "../model/errors";
+import { keyOfText } from "../model/key";
 import {
   IDEMPOTENCY_KEY_BYTES_MAX,
   LIST_BYTES_MAX,
   SMALL_BODY_BYTES_MAX,
   VALUE_BYTES_MAX,
-} from "../request-limits";
-import { isWriting, type KeySpan, type SpanPart, type Txn } from "../txn";
-import type { Condition, Decision, Key, LeaseId, Revision, Value } from "../types";
+} from "../model/limits";
+import { isWriting, type KeySpan, type SpanPart, type Txn } from "../model/txn";
+import type { Condition, Decision, Key, LeaseId, Revision, Value } from "../model/types";
 import { decidedAs, preconditionFailed, type ResultOf } from "./decisions";
 import { assertKeySize, assertPrefixSize, assertValueSize } from "./sizes";
 import {

@@ -1,9 +1,9 @@
 /** Leases for every front end: keys that are set with one end with it. */
 import type { NodeHandle, ReadContext } from "../actors/node-handle";
-import { invalidRequest, refused } from "../errors";
-import type { LeaseDetail, LeaseRange, LeaseStatus, RenewalOptions } from "../lease";
-import { LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN, LIST_ITEMS_MAX } from "../request-limits";
-import { type LeaseId, NO_LEASE } from "../types";
+import { invalidRequest, refused } from "../model/errors";
+import type { LeaseDetail, LeaseRange, LeaseStatus, RenewalOptions } from "../model/lease";
+import { LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN, LIST_ITEMS_MAX } from "../model/limits";
+import { type LeaseId, NO_LEASE } from "../model/types";
 import { decidedAs, type ResultOf } from "./decisions";
 import { assertIdempotencyKey } from "./keys";
 

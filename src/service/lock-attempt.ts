@@ -1,11 +1,18 @@
 /** One request for a lock: its lease, its place in the queue, and its wait for those before it. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeHandle } from "../actors/node-handle";
-import { assert } from "../assert";
-import { invalidRequest, RequestError, type RequestErrorCode, refused } from "../errors";
-import { textOfKey } from "../key";
-import type { Operation, Txn } from "../txn";
-import { type Key, type LeaseId, NO_LEASE, type Revision, revision, type Value } from "../types";
+import { assert } from "../base/assert";
+import { invalidRequest, RequestError, type RequestErrorCode, refused } from "../model/errors";
+import { textOfKey } from "../model/key";
+import type { Operation, Txn } from "../model/txn";
+import {
+  type Key,
+  type LeaseId,
+  NO_LEASE,
+  type Revision,
+  revision,
+  type Value,
+} from "../model/types";
 import { decidedAs } from "./decisions";
 import { assertIdempotencyKey } from "./keys";
 import { type GrantedLease, LeaseService } from "./leases";

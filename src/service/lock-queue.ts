@@ -1,8 +1,8 @@
 /** The keys under a lock's name: which of them are lock entries, and in which order they queue. */
 import type { NodeHandle } from "../actors/node-handle";
-import { refused } from "../errors";
-import { type KeySpan, type Operation, spanOfPrefix } from "../txn";
-import type { Key, KeyValue, Revision } from "../types";
+import { refused } from "../model/errors";
+import { type KeySpan, type Operation, spanOfPrefix } from "../model/txn";
+import type { Key, KeyValue, Revision } from "../model/types";
 import { decidedAs } from "./decisions";
 
 /** The entry of a lock's holder or of a waiter. In an election, its value is the candidate's. */

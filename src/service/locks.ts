@@ -6,11 +6,11 @@
  * are never listed, changed or deleted.
  */
 import type { NodeHandle } from "../actors/node-handle";
-import { invalidRequest, notFound } from "../errors";
-import { KEY_BYTES_MAX } from "../request-limits";
-import type { Operation } from "../txn";
-import { type Key, leaseId, NO_LEASE, type Revision, revision, type Value } from "../types";
-import type { Watch, WatchMessage } from "../watch";
+import { invalidRequest, notFound } from "../model/errors";
+import { KEY_BYTES_MAX } from "../model/limits";
+import type { Operation } from "../model/txn";
+import { type Key, leaseId, NO_LEASE, type Revision, revision, type Value } from "../model/types";
+import type { Watch, WatchMessage } from "../model/watch";
 import { decidedAs } from "./decisions";
 import {
   type HeldLock,

@@ -1,8 +1,8 @@
 /** Changes of membership for every front end: what is wanted, and the member as it stands then. */
 import type { MemberStatus, Members, NodeHandle } from "../actors/node-handle";
-import { readReachableAddress } from "../addresses";
-import { invalidRequest, membershipConflict, notFound } from "../errors";
-import type { Address, LogIndex, NodeId } from "../types";
+import { readReachableAddress } from "../base/addresses";
+import { invalidRequest, membershipConflict, notFound } from "../model/errors";
+import type { Address, LogIndex, NodeId } from "../model/types";
 
 /** What may be changed of a member: one of the two. */
 export interface MemberUpdate {

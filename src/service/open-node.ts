@@ -1,6 +1,6 @@
 /** What every caller may know of a node: how it is, and nothing of what it holds. */
 import type { Holdings, Metric, NodeHandle, NodeVitals } from "../actors/node-handle";
-import type { Address } from "../types";
+import type { Address } from "../model/types";
 
 export class OpenNode {
   constructor(protected readonly node: NodeHandle) {}

@@ -6,10 +6,10 @@
  * the response time does not reveal which names exist.
  */
 import { createHmac, randomBytes } from "node:crypto";
-import type { Account } from "../access";
-import { overloaded } from "../errors";
-import { ACCOUNTS_MAX, PASSWORD_LENGTH_MAX } from "../request-limits";
-import type { AccountId } from "../types";
+import type { Account } from "../model/access";
+import { overloaded } from "../model/errors";
+import { ACCOUNTS_MAX, PASSWORD_LENGTH_MAX } from "../model/limits";
+import type { AccountId } from "../model/types";
 import type { Login } from "./secrets";
 
 /** The minimum duration of a failed check, which limits the rate of checks for one name. */

@@ -7,7 +7,7 @@
  * for making or reading one. A new password revokes tokens, because it changes the account number.
  */
 import { createPublicKey, generateKeyPairSync, sign, verify } from "node:crypto";
-import { type AccountId, accountId } from "../types";
+import { type AccountId, accountId } from "../model/types";
 
 /** How long a token is valid after it was issued, or last used on a node. The same as in etcd. */
 export const SESSION_TTL_MS = 5 * 60_000;

@@ -1,7 +1,7 @@
 /** How large keys and values may be. Every function's **errors**: `RequestError`. */
-import { invalidRequest, refused } from "../errors";
-import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../request-limits";
-import type { Value } from "../types";
+import { invalidRequest, refused } from "../model/errors";
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../model/limits";
+import type { Value } from "../model/types";
 
 export function assertKeySize(bytes: number): void {
   if (bytes === 0) throw invalidRequest("the key is empty; a key has at least one byte");

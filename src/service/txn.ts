@@ -1,13 +1,13 @@
 /** What is checked of a transaction before it is proposed, and writes that need one. */
 import type { TxnAnswer } from "../actors/node-handle";
-import { invalidRequest, refused } from "../errors";
-import { textOfKey } from "../key";
+import { invalidRequest, refused } from "../model/errors";
+import { textOfKey } from "../model/key";
 import {
   TXN_BYTES_MAX,
   TXN_CONDITIONS_MAX,
   TXN_DEPTH_MAX,
   TXN_OPERATIONS_MAX,
-} from "../request-limits";
+} from "../model/limits";
 import {
   type Compare,
   isWithin,
@@ -16,7 +16,7 @@ import {
   type RangeOptions,
   type Relation,
   type Txn,
-} from "../txn";
+} from "../model/txn";
 import {
   type Condition,
   type Key,
@@ -25,7 +25,7 @@ import {
   type Revision,
   revision,
   type Value,
-} from "../types";
+} from "../model/types";
 import { assertKeySize, assertPrefixSize, assertValueSize, sizeOf } from "./sizes";
 
 /** **Errors**: `invalid_request`, `too_large`. */

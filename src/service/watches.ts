@@ -1,8 +1,8 @@
 /** Watches for every front end: what is checked before one begins. */
 import type { NodeHandle } from "../actors/node-handle";
-import { invalidRequest, invalidRevision } from "../errors";
-import { WATCH_SPANS_MAX } from "../request-limits";
-import type { Watch, WatchRequest, WatchSink } from "../watch";
+import { invalidRequest, invalidRevision } from "../model/errors";
+import { WATCH_SPANS_MAX } from "../model/limits";
+import type { Watch, WatchRequest, WatchSink } from "../model/watch";
 import { assertKeySize, assertPrefixSize } from "./sizes";
 
 export class WatchService {

@@ -1,21 +1,21 @@
 /** What the nodes of one simulated cluster share. */
 import type { Clock } from "../actors/clock";
 import type { NodeLimits } from "../actors/limits";
+import type { Transport } from "../actors/links/transport";
 import type { LogFacts, LogLevel } from "../actors/logger";
 import type { MachineWatch } from "../actors/machine-watch";
 import type { NodeActor } from "../actors/node.actor";
 import type { CompactionSettings } from "../actors/snapshots/compaction";
-import type { Transport } from "../actors/transport";
 import type { HistorySettings } from "../actors/upkeep";
 import type { raftMachine } from "../machines/raft/raft.machine";
 import type { RaftTiming } from "../machines/raft/types";
-import type { IdempotencyLimits } from "../store/idempotency";
-import type { KvProjection } from "../store/kv-projection";
+import type { ClusterId, Configuration } from "../model/types";
+import type { OpenedStore } from "../store/directory/open-store";
+import type { IdempotencyLimits } from "../store/kv/idempotency";
+import type { KvProjection } from "../store/kv/kv-projection";
 import type { StoreLimits } from "../store/limits";
-import type { OpenedStore } from "../store/open-store";
 import type { FileSystem, LogStore } from "../store/ports";
-import type { SnapshotStore } from "../store/snapshot-files";
-import type { ClusterId, Configuration } from "../types";
+import type { SnapshotStore } from "../store/snapshots/snapshot-files";
 import type { CommittedChain } from "./log-witness";
 import type { SimulatedNetwork } from "./network";
 import type { SimulatedNode } from "./node";

@@ -7,10 +7,17 @@
 import { defaultLimits } from "../actors/limits";
 import type { CompactionSettings } from "../actors/snapshots/compaction";
 import { defaultHistory } from "../actors/upkeep";
-import { assert } from "../assert";
+import { assert } from "../base/assert";
 import type { RaftContext, RaftTiming } from "../machines/raft/types";
-import { IDEMPOTENCY_LIMITS } from "../store/idempotency";
-import { type Address, clusterId, foundedBy, type LogIndex, type NodeId, nodeId } from "../types";
+import {
+  type Address,
+  clusterId,
+  foundedBy,
+  type LogIndex,
+  type NodeId,
+  nodeId,
+} from "../model/types";
+import { IDEMPOTENCY_LIMITS } from "../store/kv/idempotency";
 import type { ClusterParts, NodeRecipe } from "./cluster-parts";
 import { MessageNetwork } from "./message-network";
 import { homeOf, type NetworkOptions, type Sending, type SimulatedNetwork } from "./network";

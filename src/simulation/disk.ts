@@ -6,7 +6,7 @@
  * randomness or time of its own.
  */
 import type { Clock } from "../actors/clock";
-import { StartupError } from "../errors";
+import { StartupError } from "../model/errors";
 import type { FileSystem } from "../store/ports";
 import type { DiskFault, DiskOperation } from "./disk-faults";
 import { Mount } from "./mount";

@@ -1,8 +1,8 @@
 /** Term and vote as a power loss at this moment would leave them. */
 
-import { HARD_STATE_FILE, slotOffset } from "../store/hard-state";
-import { decodeSlot } from "../store/hard-state-slot";
-import { type HardState, term } from "../types";
+import { type HardState, term } from "../model/types";
+import { HARD_STATE_FILE, slotOffset } from "../store/directory/hard-state";
+import { decodeSlot } from "../store/directory/hard-state-slot";
 import type { SimulatedDisk } from "./disk";
 
 /** No slot is longer. Units: bytes. */

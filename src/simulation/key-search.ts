@@ -8,7 +8,7 @@
  * that speaks of a lower one; an answer that fits and changes nothing is placed without looking
  * back; operations without an answer are tried last, one of each sort, and may be left out.
  */
-import { assert } from "../assert";
+import { assert } from "../base/assert";
 import { mutationRevision, type Operation, revisionSpokenOf } from "./history";
 import { ABSENT_KEY, type KeyState, stepKey } from "./key-model";
 import { isAnswered, sortUnanswered } from "./unanswered";

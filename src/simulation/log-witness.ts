@@ -10,8 +10,6 @@
  */
 
 import { viewOf } from "../codec/byte-reader";
-import type { LogStore } from "../store/ports";
-import type { SnapshotReceiving, SnapshotStore } from "../store/snapshot-files";
 import {
   type LogEntry,
   type LogIndex,
@@ -19,7 +17,9 @@ import {
   type SnapshotInfo,
   type Term,
   term,
-} from "../types";
+} from "../model/types";
+import type { LogStore } from "../store/ports";
+import type { SnapshotReceiving, SnapshotStore } from "../store/snapshots/snapshot-files";
 import { type DiskMark, isSettled, type SimulatedDisk } from "./disk";
 import { overriding } from "./overriding";
 

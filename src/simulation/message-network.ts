@@ -4,10 +4,10 @@
  * one; a cut is noticed only by silence. It stands in for the production links, so that messages
  * may also suffer what no stream would do to them.
  */
-import type { LinkStatus, Peer, Transport } from "../actors/transport";
-import { assert } from "../assert";
-import type { Hello, Refusal } from "../messages";
-import type { NodeId } from "../types";
+import type { LinkStatus, Peer, Transport } from "../actors/links/transport";
+import { assert } from "../base/assert";
+import type { Hello, Refusal } from "../model/messages";
+import type { NodeId } from "../model/types";
 import type { Life } from "./life";
 import { type Endpoint, RESET_DELAY_MS, SimulatedNetwork } from "./network";
 

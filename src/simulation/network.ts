@@ -3,10 +3,10 @@
  * whole messages, which it may also drop, repeat and reorder; `StreamNetwork` carries bytes, under
  * the production links.
  */
-import type { Transport, TransportHandlers } from "../actors/transport";
-import { assert } from "../assert";
-import type { Hello, Refusal } from "../messages";
-import { type Address, type NodeId, nodeId } from "../types";
+import type { Transport, TransportHandlers } from "../actors/links/transport";
+import { assert } from "../base/assert";
+import type { Hello, Refusal } from "../model/messages";
+import { type Address, type NodeId, nodeId } from "../model/types";
 import type { Life } from "./life";
 import { Reachability } from "./reachability";
 import type { Seeded } from "./seeded";

@@ -6,13 +6,20 @@
 
 import type { Logger } from "../actors/logger";
 import { NodeActor } from "../actors/node.actor";
-import { assert } from "../assert";
-import { BufferingLog } from "../store/buffering-log";
-import { KvProjection } from "../store/kv-projection";
-import { type OpenedStore, openStore } from "../store/open-store";
+import { assert } from "../base/assert";
+import {
+  type Address,
+  diskId,
+  indexPlus,
+  type LogEntry,
+  type NodeId,
+  startId,
+} from "../model/types";
+import { type OpenedStore, openStore } from "../store/directory/open-store";
+import { KvProjection } from "../store/kv/kv-projection";
+import { BufferingLog } from "../store/log/buffering-log";
 import type { Identity, LogStore, Recovered } from "../store/ports";
-import type { SnapshotStore } from "../store/snapshot-files";
-import { type Address, diskId, indexPlus, type LogEntry, type NodeId, startId } from "../types";
+import type { SnapshotStore } from "../store/snapshots/snapshot-files";
 import type { ClusterParts } from "./cluster-parts";
 import { SimulatedDisk } from "./disk";
 import { type DiskFault, type DiskOperation, ProcessDiedError } from "./disk-faults";

@@ -1,8 +1,8 @@
 /** What can be watched of a simulated cluster: the ground for invariants, traces and statistics. */
 import { decodePeerMessage, isOfRaft, kindOf } from "../codec/messages";
 import type { RaftContext } from "../machines/raft/types";
-import type { Hello, PeerMessage } from "../messages";
-import type { CommandResult, LogEntry, NodeId } from "../types";
+import type { Hello, PeerMessage } from "../model/messages";
+import type { CommandResult, LogEntry, NodeId } from "../model/types";
 import type { DiskOperation } from "./disk-faults";
 import type { SimulatedNode } from "./node";
 

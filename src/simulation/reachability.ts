@@ -1,5 +1,5 @@
 /** Who reaches whom: a cut direction carries nothing, a clogged one only gathers. */
-import type { NodeId } from "../types";
+import type { NodeId } from "../model/types";
 import type { VirtualClock } from "./virtual-clock";
 
 /** The clock's. Units: ms. */

@@ -3,8 +3,8 @@
  * every call either does something at once or lets time pass.
  */
 import type { ChangeAnswer } from "../actors/node-handle";
-import type { RequestError } from "../errors";
-import { keyOfText } from "../key";
+import type { RequestError } from "../model/errors";
+import { keyOfText } from "../model/key";
 import {
   type Address,
   type CommandResult,
@@ -16,7 +16,7 @@ import {
   nodeId,
   type SetCommand,
   type SnapshotInfo,
-} from "../types";
+} from "../model/types";
 import { Asked, NobodyAnswersError } from "./asked";
 import { type ClusterOptions, SimulatedCluster, simulatedCompaction } from "./cluster";
 import type { SimulatedNode } from "./node";

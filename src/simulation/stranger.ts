@@ -1,11 +1,11 @@
 /** Someone who dials a node, greets it, and talks on without waiting for the answer. */
 import { FramedStream, type FrameHandlers } from "../actors/links/framed-stream";
 import { defaultLinkLimits } from "../actors/links/link-environment";
-import type { ByteStream, StreamHandlers } from "../actors/stream";
+import type { ByteStream, StreamHandlers } from "../actors/links/stream";
 import type { FrameType } from "../codec/frames";
 import { decodeRefusal, encodeHello } from "../codec/greetings";
 import { encodePeerMessage } from "../codec/messages";
-import type { Hello, Refusal } from "../messages";
+import type { Hello, Refusal } from "../model/messages";
 
 /** What nobody must hear. */
 const intrusion = encodePeerMessage({

@@ -1,6 +1,6 @@
 /** One connection, from its dial on: two ends, and a way in each direction once it is through. */
-import type { ByteStream, StreamHandlers } from "../actors/stream";
-import type { NodeId } from "../types";
+import type { ByteStream, StreamHandlers } from "../actors/links/stream";
+import type { NodeId } from "../model/types";
 import type { Life } from "./life";
 import type { Seeded } from "./seeded";
 import { OneWay, type Wire } from "./stream-way";

@@ -4,10 +4,14 @@
  * suffers is chunks, lateness, fullness, silence and its end.
  */
 import { PeerLinks } from "../actors/links/peer-links";
-import type { ByteStream, StreamHandlers, StreamNetwork as StreamPort } from "../actors/stream";
-import type { Transport, TransportHandlers } from "../actors/transport";
-import type { Hello, Refusal } from "../messages";
-import type { Address, NodeId } from "../types";
+import type {
+  ByteStream,
+  StreamHandlers,
+  StreamNetwork as StreamPort,
+} from "../actors/links/stream";
+import type { Transport, TransportHandlers } from "../actors/links/transport";
+import type { Hello, Refusal } from "../model/messages";
+import type { Address, NodeId } from "../model/types";
 import { Life } from "./life";
 import { type Endpoint, NOBODY, SimulatedNetwork } from "./network";
 import type { Seeded } from "./seeded";

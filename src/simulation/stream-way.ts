@@ -3,7 +3,7 @@
  * arrive in order, in chunks whose borders chance draws, as late as the network makes them; what
  * cannot arrive is sent again until it can, or until one of the ends gives the connection up.
  */
-import type { NodeId } from "../types";
+import type { NodeId } from "../model/types";
 import type { Life } from "./life";
 import type { NetworkFaults } from "./network";
 import type { Seeded } from "./seeded";

@@ -1,5 +1,5 @@
 /** Everything that happened in one number: two runs with the same hash were the same run. */
-import { crc32 } from "../crc32";
+import { crc32 } from "../base/crc32";
 import type { SimulatedCluster } from "./cluster";
 import type { ClusterObserver } from "./observer";
 

@@ -1,5 +1,5 @@
-import type { KvProjection } from "../store/kv-projection";
-import type { CommandResult, LogEntry } from "../types";
+import type { CommandResult, LogEntry } from "../model/types";
+import type { KvProjection } from "../store/kv/kv-projection";
 
 /** Tells of each entry that the projection has applied, and what it answered. */
 export function watchProjection(

@@ -1,4 +1,4 @@
-import type { Transport, TransportHandlers } from "../actors/transport";
+import type { Transport, TransportHandlers } from "../actors/links/transport";
 import type { SimulatedNode } from "./node";
 import type { Observers } from "./observer";
 import { overriding } from "./overriding";

@@ -7,7 +7,7 @@
  * "succeed" over lost pages). The one exception is a disk without room for what is kept in memory:
  * that is written again, all of it, before the next sync.
  */
-import type { AccessTable } from "../access";
+import type { AccessTable } from "../model/access";
 import type {
   Address,
   ClusterId,
@@ -23,7 +23,7 @@ import type {
   Revision,
   SnapshotInfo,
   Term,
-} from "../types";
+} from "../model/types";
 
 /** An open file. Positions and lengths are in bytes. */
 export interface File {

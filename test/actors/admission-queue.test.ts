@@ -1,11 +1,11 @@
 import { describe, expect, test } from "bun:test";
-import { Deadlines } from "../../src/actors/deadlines";
 import { defaultLimits } from "../../src/actors/limits";
 import {
   AdmissionQueue,
   type AdmissionQueueOptions,
 } from "../../src/actors/requests/admission-queue";
-import { overloaded, shuttingDown } from "../../src/errors";
+import { Deadlines } from "../../src/actors/requests/deadlines";
+import { overloaded, shuttingDown } from "../../src/model/errors";
 import { StillClock } from "../still-clock";
 
 const NEVER = Number.POSITIVE_INFINITY;

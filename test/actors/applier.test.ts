@@ -3,8 +3,8 @@ import { Applier } from "../../src/actors/applier";
 import { defaultLimits, type NodeLimits } from "../../src/actors/limits";
 import { encodeCommand } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
-import { KvProjection } from "../../src/store/kv-projection";
-import { indexPlus, type LogIndex, logIndex, term } from "../../src/types";
+import { indexPlus, type LogIndex, logIndex, term } from "../../src/model/types";
+import { KvProjection } from "../../src/store/kv/kv-projection";
 import { StillClock } from "../still-clock";
 
 const command = encodeCommand({

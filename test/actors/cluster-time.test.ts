@@ -1,6 +1,6 @@
 /** What ages by the time in the log: neither clocks that are set nor outages may move it. */
 import { describe, expect, test } from "bun:test";
-import { ClusterTime } from "../../src/actors/cluster-time";
+import { ClusterTime } from "../../src/actors/leases/cluster-time";
 import { simulate } from "../../src/simulation";
 
 const HOUR_MS = 3_600_000;

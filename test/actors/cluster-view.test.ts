@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
-import { ClusterView } from "../../src/actors/cluster-view";
-import type { LinkStatus } from "../../src/actors/transport";
-import type { NodeReport } from "../../src/messages";
-import { clusterId, foundedBy, logIndex, type NodeId, nodeId, term } from "../../src/types";
+import type { LinkStatus } from "../../src/actors/links/transport";
+import { ClusterView } from "../../src/actors/members/cluster-view";
+import type { NodeReport } from "../../src/model/messages";
+import { clusterId, foundedBy, logIndex, type NodeId, nodeId, term } from "../../src/model/types";
 import { helloOf } from "../codec/greeting-fixture";
 import { waitingWorld } from "./waiting-world";
 

@@ -1,12 +1,12 @@
 /** Two processes run as one node, each on its copy of the data directory. */
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
+import type { TransportHandlers } from "../../src/actors/links/transport";
 import { NodeActor } from "../../src/actors/node.actor";
-import type { TransportHandlers } from "../../src/actors/transport";
+import { clusterId, diskId, nodeId, startId } from "../../src/model/types";
 import { SimulatedDisk } from "../../src/simulation/disk";
-import { BufferingLog } from "../../src/store/buffering-log";
-import { openStore } from "../../src/store/open-store";
-import { clusterId, diskId, nodeId, startId } from "../../src/types";
+import { openStore } from "../../src/store/directory/open-store";
+import { BufferingLog } from "../../src/store/log/buffering-log";
 import { helloOf } from "../codec/greeting-fixture";
 import { StillClock } from "../still-clock";
 import { founders, ManualClock } from "../store/store-rig";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { DEADLINE_TICK_MS, type Deadline, Deadlines } from "../../src/actors/deadlines";
+import { DEADLINE_TICK_MS, type Deadline, Deadlines } from "../../src/actors/requests/deadlines";
 import { StillClock } from "../still-clock";
 
 /** Deadlines, and the names of those that expired, each with its time. */

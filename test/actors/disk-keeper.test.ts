@@ -1,6 +1,6 @@
 /** What the log of a node tells while its disk fills and is cleared. */
 import { expect, test } from "bun:test";
-import { DiskKeeper, type DiskKeeperOptions } from "../../src/actors/disk-keeper";
+import { DiskKeeper, type DiskKeeperOptions } from "../../src/actors/health/disk-keeper";
 import { defaultLimits } from "../../src/actors/limits";
 import { StillClock } from "../still-clock";
 

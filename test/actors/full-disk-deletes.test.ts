@@ -1,15 +1,15 @@
 /** Which commands a cluster accepts when its disks are full. */
 import { expect, test } from "bun:test";
-import { DiskKeeper, KEPT_BYTES_MAX } from "../../src/actors/disk-keeper";
+import { DiskKeeper, KEPT_BYTES_MAX } from "../../src/actors/health/disk-keeper";
 import { defaultLimits } from "../../src/actors/limits";
 import { encodeCommand } from "../../src/codec/commands";
-import { keyOfText } from "../../src/key";
+import { keyOfText } from "../../src/model/key";
+import { spanOfPrefix } from "../../src/model/txn";
 import { simulate } from "../../src/simulation";
 import { tinyStore } from "../../src/simulation/cluster";
-import { spanOfPrefix } from "../../src/txn";
 import { awaited, handleOf } from "../simulation/awaited";
 import { StillClock } from "../still-clock";
-import { deleteCommand, revisionIs, setCommand, text } from "../store/applied-log";
+import { deleteCommand, revisionIs, setCommand, text } from "../store/kv/applied-log";
 
 const TIMEOUT_MS = 5000;
 const one = (key) => ({ key: keyOfText(key), end: null });

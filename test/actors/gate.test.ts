@@ -1,8 +1,8 @@
 /** Who may speak to this node. */
 import { describe, expect, test } from "bun:test";
-import { Gate, PROTOCOL_VERSION } from "../../src/actors/gate";
+import { Gate, PROTOCOL_VERSION } from "../../src/actors/links/gate";
 import { LEVEL_MAX } from "../../src/actors/upkeep";
-import type { Hello } from "../../src/messages";
+import type { Hello } from "../../src/model/messages";
 import {
   type Configuration,
   clusterId,
@@ -10,7 +10,7 @@ import {
   incarnation,
   nodeId,
   startId,
-} from "../../src/types";
+} from "../../src/model/types";
 import { helloOf } from "../codec/greeting-fixture";
 import { MachineDriver } from "../machines/machine-driver";
 import {

@@ -1,10 +1,10 @@
 /** Members that have all moved at once: where a node dials them, with a leader and without. */
 import { expect, test } from "bun:test";
-import { Deadlines } from "../../src/actors/deadlines";
-import { Membership } from "../../src/actors/membership";
-import type { LinkStatus, Peer } from "../../src/actors/transport";
+import type { LinkStatus, Peer } from "../../src/actors/links/transport";
+import { Membership } from "../../src/actors/members/membership";
+import { Deadlines } from "../../src/actors/requests/deadlines";
 import { configurationOf } from "../../src/machines/raft/context";
-import { type Address, nodeId } from "../../src/types";
+import { type Address, nodeId } from "../../src/model/types";
 import { helloOf } from "../codec/greeting-fixture";
 import { MachineDriver } from "../machines/machine-driver";
 import { hardState, logOf, votersUpTo } from "../machines/raft-words";

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
 import type { HistorySettings } from "../../src/actors/upkeep";
-import { keyOfText } from "../../src/key";
+import { keyOfText } from "../../src/model/key";
 import { SimulatedCluster } from "../../src/simulation/cluster";
 
 const MINUTE_MS = 60_000;

@@ -1,14 +1,11 @@
 /** What arrives on a link: from whom it is taken, and whom it reaches. */
 import { describe, expect, test } from "bun:test";
-import { ClusterTime } from "../../src/actors/cluster-time";
-import { Gate } from "../../src/actors/gate";
-import { Inbox, type InboxOptions } from "../../src/actors/inbox";
-import { RoundClock } from "../../src/actors/round-clock";
+import { ClusterTime } from "../../src/actors/leases/cluster-time";
+import { Gate } from "../../src/actors/links/gate";
+import { Inbox, type InboxOptions } from "../../src/actors/links/inbox";
+import { RoundClock } from "../../src/actors/requests/round-clock";
 import { decodePeerMessage, encodePeerMessage } from "../../src/codec/messages";
-import type { PeerMessage, RaftMessage } from "../../src/messages";
-import { Life } from "../../src/simulation/life";
-import { Seeded } from "../../src/simulation/seeded";
-import { VirtualClock } from "../../src/simulation/virtual-clock";
+import type { PeerMessage, RaftMessage } from "../../src/model/messages";
 import {
   clusterId,
   type DiskId,
@@ -18,7 +15,10 @@ import {
   nodeId,
   startId,
   term,
-} from "../../src/types";
+} from "../../src/model/types";
+import { Life } from "../../src/simulation/life";
+import { Seeded } from "../../src/simulation/seeded";
+import { VirtualClock } from "../../src/simulation/virtual-clock";
 import { helloOf } from "../codec/greeting-fixture";
 import { entries } from "../codec/sample-messages";
 import { MachineDriver } from "../machines/machine-driver";

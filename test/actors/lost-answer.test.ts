@@ -1,8 +1,8 @@
 /** Writes whose answer is lost, with the link that it would come on or with the leader. */
 import { expect, test } from "bun:test";
-import { RequestError } from "../../src/errors";
+import { RequestError } from "../../src/model/errors";
+import type { CommandResult } from "../../src/model/types";
 import { simulate } from "../../src/simulation";
-import type { CommandResult } from "../../src/types";
 import { ledWithMuteDisks } from "./mute-disks";
 
 const TIMEOUT_MS = 5000;

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "bun:test";
+import { MemberChanges } from "../../src/actors/members/member-changes";
+import { OperatorRights } from "../../src/actors/members/operator-rights";
 import type { ChangeAnswer } from "../../src/actors/node-handle";
-import { MemberChanges } from "../../src/actors/requests/member-changes";
-import { OperatorRights } from "../../src/actors/requests/operator-rights";
 import type { ChangeRefusal } from "../../src/machines/raft/types";
-import { logIndex, type MembershipChange, nodeId } from "../../src/types";
+import { logIndex, type MembershipChange, nodeId } from "../../src/model/types";
 import { adding, moving, removing } from "../machines/member-words";
 import { LEADER, OTHER, told, waitingWorld } from "./waiting-world";
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import { Deadlines } from "../../src/actors/deadlines";
-import { MemoryBudget, type Release } from "../../src/actors/memory-budget";
-import { overloaded, RequestError } from "../../src/errors";
+import { Deadlines } from "../../src/actors/requests/deadlines";
+import { MemoryBudget, type Release } from "../../src/actors/requests/memory-budget";
+import { overloaded, RequestError } from "../../src/model/errors";
 import { StillClock } from "../still-clock";
 
 const MIB = 2 ** 20;

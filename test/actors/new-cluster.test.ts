@@ -1,10 +1,10 @@
 /** What clients ask of a cluster before all of its commands are in use. */
 import { expect, test } from "bun:test";
 import type { NodeHandle } from "../../src/actors/node-handle";
-import { keyOfText } from "../../src/key";
+import { keyOfText } from "../../src/model/key";
+import { leaseId, NO_LEASE } from "../../src/model/types";
 import { type Simulation, simulate } from "../../src/simulation";
-import { ACCESS_LEVEL } from "../../src/store/kv-state";
-import { leaseId, NO_LEASE } from "../../src/types";
+import { ACCESS_LEVEL } from "../../src/store/kv/kv-state";
 import { EarlierVersion } from "../simulation/earlier-version";
 
 const key = keyOfText("a");

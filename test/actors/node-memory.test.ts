@@ -3,12 +3,12 @@
 import { heapStats } from "bun:jsc";
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
+import type { Transport } from "../../src/actors/links/transport";
 import { NodeActor } from "../../src/actors/node.actor";
-import type { Transport } from "../../src/actors/transport";
+import { clusterId, diskId, logIndex, nodeId, startId } from "../../src/model/types";
 import { SimulatedDisk } from "../../src/simulation/disk";
-import { BufferingLog } from "../../src/store/buffering-log";
-import { openStore } from "../../src/store/open-store";
-import { clusterId, diskId, logIndex, nodeId, startId } from "../../src/types";
+import { openStore } from "../../src/store/directory/open-store";
+import { BufferingLog } from "../../src/store/log/buffering-log";
 import { founders, ManualClock, makeEntries } from "../store/store-rig";
 
 const ENTRIES = 5000;

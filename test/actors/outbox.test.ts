@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { Outbox } from "../../src/actors/effect-runner";
 import { defaultLimits } from "../../src/actors/limits";
-import { nodeId } from "../../src/types";
+import { nodeId } from "../../src/model/types";
 
 const LEADER = nodeId(2);
 

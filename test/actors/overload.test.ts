@@ -1,9 +1,9 @@
 /** Nodes that have more to write than they take: who waits, who is told so, and when. */
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
-import { RequestError } from "../../src/errors";
+import { RequestError } from "../../src/model/errors";
+import type { CommandResult } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
-import type { CommandResult } from "../../src/types";
 import { ledWithMuteDisks } from "./mute-disks";
 
 type End = CommandResult | RequestError | "refused" | "lost";

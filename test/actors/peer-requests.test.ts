@@ -1,13 +1,13 @@
 import { describe, expect, test } from "bun:test";
-import { Deadlines } from "../../src/actors/deadlines";
+import type { Transport } from "../../src/actors/links/transport";
+import { Deadlines } from "../../src/actors/requests/deadlines";
 import { PeerRequests } from "../../src/actors/requests/peer-requests";
-import type { Transport } from "../../src/actors/transport";
 import { decodePeerMessage } from "../../src/codec/messages";
-import type { PeerAnswer } from "../../src/messages";
+import type { PeerAnswer } from "../../src/model/messages";
+import { logIndex, nodeId, startId } from "../../src/model/types";
 import { Life } from "../../src/simulation/life";
 import { Seeded } from "../../src/simulation/seeded";
 import { VirtualClock } from "../../src/simulation/virtual-clock";
-import { logIndex, nodeId, startId } from "../../src/types";
 
 const LEADER = nodeId(2);
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { duration, formatCount, formatList, formatNodes } from "../../src/actors/phrases";
+import { duration, formatCount, formatList, formatNodes } from "../../src/actors/status/phrases";
 
 test("a duration is as exact as a person wants it", () => {
   const said = [0, 0.4, 612, 999, 1_000, 1_250, 9_960, 14_400, 119_000, 120_000, 7_199_000, 7.2e6];

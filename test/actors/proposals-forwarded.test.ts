@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
-import { noLeader, outOfSpace } from "../../src/errors";
+import { noLeader, outOfSpace } from "../../src/model/errors";
 import { LEADER, OTHER } from "./waiting-world";
 import { resultAt, writing } from "./writing-world";
 

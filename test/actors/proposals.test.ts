@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
-import { outOfSpace } from "../../src/errors";
-import { logIndex, term } from "../../src/types";
+import { outOfSpace } from "../../src/model/errors";
+import { logIndex, term } from "../../src/model/types";
 import { LEADER } from "./waiting-world";
 import { resultAt, TERM, writing } from "./writing-world";
 

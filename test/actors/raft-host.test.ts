@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import { RaftHost } from "../../src/actors/raft-host";
-import { assert } from "../../src/assert";
-import type { FatalError } from "../../src/errors";
+import { assert } from "../../src/base/assert";
 import { defaultWindow } from "../../src/machines/raft/progress";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
-import { logIndex, nodeId } from "../../src/types";
+import type { FatalError } from "../../src/model/errors";
+import { logIndex, nodeId } from "../../src/model/types";
 import { diskOf, hardState, logOf, votersUpTo } from "../machines/raft-words";
 import { StillClock } from "../still-clock";
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { defaultLimits, type NodeLimits } from "../../src/actors/limits";
 import { Reads } from "../../src/actors/requests/reads";
-import { type LogIndex, logIndex } from "../../src/types";
+import { type LogIndex, logIndex } from "../../src/model/types";
 import { LEADER, OTHER, told, waitingWorld } from "./waiting-world";
 
 const TICK_MS = 10;

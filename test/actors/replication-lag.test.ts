@@ -1,7 +1,7 @@
 /** Readiness and watches on nodes that start, lag or lose their leader. */
 import { describe, expect, test } from "bun:test";
+import { ReplicationLag } from "../../src/actors/health/replication-lag";
 import { defaultLimits } from "../../src/actors/limits";
-import { ReplicationLag } from "../../src/actors/replication-lag";
 import { simulate } from "../../src/simulation";
 import { StillClock } from "../still-clock";
 import { inWords, one } from "./watches/watching";

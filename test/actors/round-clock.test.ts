@@ -1,10 +1,10 @@
 /** How old a copy is: what a leader measures, and what its followers may believe. */
 import { describe, expect, test } from "bun:test";
-import { RoundClock } from "../../src/actors/round-clock";
+import { RoundClock } from "../../src/actors/requests/round-clock";
+import { logIndex } from "../../src/model/types";
 import { Life } from "../../src/simulation/life";
 import { Seeded } from "../../src/simulation/seeded";
 import { VirtualClock } from "../../src/simulation/virtual-clock";
-import { logIndex } from "../../src/types";
 
 function started() {
   const virtual = new VirtualClock(new Seeded("rounds"));

@@ -1,14 +1,14 @@
 import { describe, expect, test } from "bun:test";
+import { compareStates, describeComparison } from "../../src/actors/health/state-comparison";
 import { defaultLimits } from "../../src/actors/limits";
-import { compareStates, describeComparison } from "../../src/actors/state-comparison";
 import { encodeCommand } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
-import { FatalError } from "../../src/errors";
-import { keyOfText } from "../../src/key";
+import { FatalError } from "../../src/model/errors";
+import { keyOfText } from "../../src/model/key";
+import { type Command, type LogEntry, logIndex, type NodeId, nodeId } from "../../src/model/types";
 import { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
-import { type Command, type LogEntry, logIndex, type NodeId, nodeId } from "../../src/types";
-import { memoryOf } from "../store/memory-of";
+import { memoryOf } from "../store/kv/memory-of";
 
 /** Members by id, each with a hash for some entries: `{ 1: "aab" }` is two and one of the first. */
 const marksOf = (members: Readonly<Record<number, string>>) =>

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
+import { SyncWatch, type SyncWatchOptions } from "../../src/actors/health/sync-watch";
 import { defaultLimits } from "../../src/actors/limits";
-import { SyncWatch, type SyncWatchOptions } from "../../src/actors/sync-watch";
 import { StillClock } from "../still-clock";
 
 /** A disk that is watched, and the lines that were told of it. */

@@ -1,6 +1,6 @@
 /** What is told of a transfer of leadership, and what becomes of it afterwards. */
 import { describe, expect, test } from "bun:test";
-import type { RequestError } from "../../src/errors";
+import type { RequestError } from "../../src/model/errors";
 import { simulate } from "../../src/simulation";
 
 const outcomeOf = (error: unknown) => (error as RequestError | null)?.facts?.outcome;

@@ -3,10 +3,10 @@ import { describe, expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
 import { defaultHistory, LEVEL_TARGET, Upkeep } from "../../src/actors/upkeep";
 import { decodeCommand } from "../../src/codec/commands";
-import { KvProjection } from "../../src/store/kv-projection";
-import { foundedBy } from "../../src/types";
+import { foundedBy } from "../../src/model/types";
+import { KvProjection } from "../../src/store/kv/kv-projection";
 import { StillClock } from "../still-clock";
-import { AppliedLog } from "../store/applied-log";
+import { AppliedLog } from "../store/kv/applied-log";
 
 const SECOND_MS = 1000;
 

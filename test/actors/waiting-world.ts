@@ -1,10 +1,10 @@
-import { Deadlines } from "../../src/actors/deadlines";
 import { defaultLimits, type NodeLimits } from "../../src/actors/limits";
+import { Deadlines } from "../../src/actors/requests/deadlines";
 import { PeerRequests } from "../../src/actors/requests/peer-requests";
 import { decodePeerMessage } from "../../src/codec/messages";
-import { RequestError } from "../../src/errors";
-import type { PeerAnswer, PeerRequest } from "../../src/messages";
-import { type NodeId, nodeId, startId } from "../../src/types";
+import { RequestError } from "../../src/model/errors";
+import type { PeerAnswer, PeerRequest } from "../../src/model/messages";
+import { type NodeId, nodeId, startId } from "../../src/model/types";
 import { StillClock } from "../still-clock";
 
 export const LEADER = nodeId(2);

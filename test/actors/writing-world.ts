@@ -1,7 +1,7 @@
 import type { NodeLimits } from "../../src/actors/limits";
 import { type Proposal, Proposals } from "../../src/actors/requests/proposals";
-import type { RequestError } from "../../src/errors";
-import { type CommandResult, logIndex, revision, term } from "../../src/types";
+import type { RequestError } from "../../src/model/errors";
+import { type CommandResult, logIndex, revision, term } from "../../src/model/types";
 import { told, waitingWorld } from "./waiting-world";
 
 export const TERM = term(1);

@@ -1,8 +1,8 @@
 /** Accounts over HTTP. */
 import { expect, test } from "bun:test";
-import { noLeader } from "../../src/errors";
+import { noLeader } from "../../src/model/errors";
+import type { Key } from "../../src/model/types";
 import type { AuditRecord } from "../../src/service/audited-node";
-import type { Key } from "../../src/types";
 import { bearer, forgetAccounts, guardedApi } from "./accounts";
 import { type Answer, apiOnMap } from "./asking";
 

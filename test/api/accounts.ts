@@ -1,6 +1,6 @@
 /** An API with accounts, on a node in a map. */
 import { expect } from "bun:test";
-import { NO_ACCESS } from "../../src/access";
+import { NO_ACCESS } from "../../src/model/access";
 import type { Audit } from "../../src/service/audited-node";
 import { apiOnMap } from "./asking";
 import type { MapNode } from "./map-node";

@@ -2,10 +2,10 @@
 import { expect } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
 import { createApi } from "../../src/api/app";
-import type { CertificateName } from "../../src/api/callers";
-import type { AllowedOrigins } from "../../src/api/origins";
+import type { CertificateName } from "../../src/api/http/callers";
+import type { AllowedOrigins } from "../../src/api/http/origins";
+import { TxnAnswer } from "../../src/api/keys/txn-schemas";
 import { Problem } from "../../src/api/schemas";
-import { TxnAnswer } from "../../src/api/txn-schemas";
 import { AccessService } from "../../src/service/access";
 import type { Audit } from "../../src/service/audited-node";
 import { stillObservatory } from "../observe/still-situation";

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
 import { LogAnswer, StatusAnswer } from "../../src/api/schemas";
-import { logIndex } from "../../src/types";
+import { logIndex } from "../../src/model/types";
 import { apiOnMap, invalidRequest } from "./asking";
 
 describe("the log", () => {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { revision } from "../../src/types";
+import { revision } from "../../src/model/types";
 import { apiOnMap, invalidRequest } from "./asking";
 
 describe("conditions", () => {

@@ -1,7 +1,7 @@
 /** A process that ends as a node does. An assertion in its API fails at the place it is told. */
 import { createApi } from "../../src/api/app";
 import { listenApi } from "../../src/api/listen";
-import { assert } from "../../src/assert";
+import { assert } from "../../src/base/assert";
 import { exitWith } from "../../src/program/exit";
 import { AccessService } from "../../src/service/access";
 import { stillObservatory } from "../observe/still-situation";

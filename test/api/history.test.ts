@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
-import { HistoryAnswer } from "../../src/api/history-schemas";
+import { HistoryAnswer } from "../../src/api/keys/history-schemas";
 import { CompactAnswer } from "../../src/api/schemas";
 import { apiOnMap, invalidRequest } from "./asking";
 

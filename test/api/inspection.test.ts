@@ -9,10 +9,13 @@ import {
   LiveAnswer,
   TransitionsAnswer,
   WhyAnswer,
-} from "../../src/api/inspection-schemas";
-import { acceptanceMachine, defaultAcceptanceTimings } from "../../src/machines/acceptance.machine";
+} from "../../src/api/monitoring/schemas";
+import {
+  acceptanceMachine,
+  defaultAcceptanceTimings,
+} from "../../src/machines/links/acceptance.machine";
+import { nodeId } from "../../src/model/types";
 import { TRANSITIONS_MAX } from "../../src/observe/transitions";
-import { nodeId } from "../../src/types";
 import { apiOnMap, invalidRequest } from "./asking";
 
 const faultsIn = (schema: TSchema, json: unknown) =>

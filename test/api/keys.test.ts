@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { keyOfText } from "../../src/key";
+import { keyOfText } from "../../src/model/key";
 import { apiOnMap, invalidRequest } from "./asking";
 
 const KEYS: Readonly<Record<string, string>> = {

@@ -8,7 +8,7 @@ import {
   LockBody,
   LockQueueAnswer,
   RenewedAnswer,
-} from "../../src/api/coordination-schemas";
+} from "../../src/api/coordination/schemas";
 import { apiOnMap, transact } from "./asking";
 
 /** Asks for JSON of a schema. */

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { connect, createServer } from "node:net";
 import { networkInterfaces } from "node:os";
 import { listenApi } from "../../src/api/listen";
-import { StartupError } from "../../src/errors";
+import { StartupError } from "../../src/model/errors";
 import { apiOnMap } from "./asking";
 import { sendAndClose, serve } from "./serving";
 

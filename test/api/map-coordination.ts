@@ -1,10 +1,10 @@
 /** Watches and leases of a node in a map. Its time stands still unless a test lets it pass. */
-import { bunClock } from "../../src/actors/bun/clock";
+
 import { defaultLimits } from "../../src/actors/limits";
 import type { ReadOptions } from "../../src/actors/node-handle";
 import { Watches } from "../../src/actors/watches/watches";
-import { compacted, RequestError } from "../../src/errors";
-import type { LeaseDetail, LeaseRange, LeaseStatus } from "../../src/lease";
+import { compacted, RequestError } from "../../src/model/errors";
+import type { LeaseDetail, LeaseRange, LeaseStatus } from "../../src/model/lease";
 import {
   type AccountId,
   type Command,
@@ -13,8 +13,9 @@ import {
   type LeaseId,
   type RevokeCommand,
   revision,
-} from "../../src/types";
-import type { Watch, WatchRequest, WatchSink } from "../../src/watch";
+} from "../../src/model/types";
+import type { Watch, WatchRequest, WatchSink } from "../../src/model/watch";
+import { bunClock } from "../../src/platform/clock";
 import { MapState } from "./map-state";
 
 export class MapCoordination extends MapState {

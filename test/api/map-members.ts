@@ -1,6 +1,6 @@
 /** Membership in a list: what an API can see of it, without any Raft. */
 import type { ChangeAnswer, MemberStatus, Members } from "../../src/actors/node-handle";
-import { membershipConflict, notFound } from "../../src/errors";
+import { membershipConflict, notFound } from "../../src/model/errors";
 import {
   type Address,
   clusterId,
@@ -8,7 +8,7 @@ import {
   type MembershipChange,
   type NodeId,
   nodeId,
-} from "../../src/types";
+} from "../../src/model/types";
 
 const founder = (number: number): MemberStatus => ({
   id: nodeId(number),

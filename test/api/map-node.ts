@@ -14,9 +14,8 @@ import type {
   TxnAnswer,
   TxnOptions,
 } from "../../src/actors/node-handle";
-import { compacted, notEnabled, overloaded } from "../../src/errors";
-import { HISTORY_LEVEL } from "../../src/store/kv-state";
-import { isWriting, type KeySpan, type SpanPart, type Txn } from "../../src/txn";
+import { compacted, notEnabled, overloaded } from "../../src/model/errors";
+import { isWriting, type KeySpan, type SpanPart, type Txn } from "../../src/model/txn";
 import {
   type AccountId,
   type Command,
@@ -34,7 +33,8 @@ import {
   type Revision,
   type SnapshotInfo,
   term,
-} from "../../src/types";
+} from "../../src/model/types";
+import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
 import { MapCoordination } from "./map-coordination";
 import { MapMembers } from "./map-members";
 

@@ -1,12 +1,15 @@
 /** The state of a node in a map: folds entries as a node does, and shows its keys as a map. */
-import type { AccessCommand, AccessTable } from "../../src/access";
+
 import { EntryOutcomes } from "../../src/actors/applier";
 import { encodeCommandOf } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
-import { compacted, invalidRevision, RequestError, type RequestErrorFacts } from "../../src/errors";
-import { IDEMPOTENCY_LIMITS } from "../../src/store/idempotency";
-import { KvProjection } from "../../src/store/kv-projection";
-import { KvState, LONG_LEASE_LEVEL } from "../../src/store/kv-state";
+import type { AccessCommand, AccessTable } from "../../src/model/access";
+import {
+  compacted,
+  invalidRevision,
+  RequestError,
+  type RequestErrorFacts,
+} from "../../src/model/errors";
 import {
   type AccountId,
   type Command,
@@ -20,7 +23,10 @@ import {
   NOBODY,
   type Revision,
   term,
-} from "../../src/types";
+} from "../../src/model/types";
+import { IDEMPOTENCY_LIMITS } from "../../src/store/kv/idempotency";
+import { KvProjection } from "../../src/store/kv/kv-projection";
+import { KvState, LONG_LEASE_LEVEL } from "../../src/store/kv/kv-state";
 
 export class MapState {
   readonly items = new Map<string, KeyValue>();

@@ -7,7 +7,7 @@ import {
   outOfSpace,
   overloaded,
   timedOut,
-} from "../../src/errors";
+} from "../../src/model/errors";
 import { apiOnMap, invalidRequest } from "./asking";
 
 const MEMBERS = "/v1/cluster/members";

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
-import { HistoryAnswer, WatchedRevision } from "../../src/api/history-schemas";
+import { HistoryAnswer, WatchedRevision } from "../../src/api/keys/history-schemas";
+import { TxnAnswer, TxnDescription } from "../../src/api/keys/txn-schemas";
 import { CompactBody } from "../../src/api/request-schemas";
 import { CompactAnswer } from "../../src/api/schemas";
-import { TxnAnswer, TxnDescription } from "../../src/api/txn-schemas";
 import { apiOnMap } from "./asking";
 
 interface Operation {

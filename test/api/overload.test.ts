@@ -1,6 +1,6 @@
 /** A node that has no room for writes: what its API does with them. */
 import { describe, expect, test } from "bun:test";
-import { overloaded } from "../../src/errors";
+import { overloaded } from "../../src/model/errors";
 import { apiOnMap } from "./asking";
 
 const problem = {

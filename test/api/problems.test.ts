@@ -9,7 +9,7 @@ import {
   type RequestError,
   shuttingDown,
   timedOut,
-} from "../../src/errors";
+} from "../../src/model/errors";
 import { apiOnMap, invalidRequest } from "./asking";
 
 const problem = (status: number, code: string, title: string) => ({

@@ -2,9 +2,9 @@ import { describe, expect, test } from "bun:test";
 import { HasTransform, Value } from "@sinclair/typebox/value";
 import { ListQuery, ReadQuery, SetQuery, TimeoutQuery } from "../../src/api/request-schemas";
 import { KeyValueAnswer, ListAnswer } from "../../src/api/schemas";
-import { keyOfText } from "../../src/key";
-import { PIECE_LENGTH } from "../../src/request-limits";
-import { revision } from "../../src/types";
+import { keyOfText } from "../../src/model/key";
+import { PIECE_LENGTH } from "../../src/model/limits";
+import { revision } from "../../src/model/types";
 import { type Ask, apiOnMap, invalidRequest } from "./asking";
 import type { MapNode } from "./map-node";
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { outOfSpace, timedOut } from "../../src/errors";
+import { outOfSpace, timedOut } from "../../src/model/errors";
 import { apiOnMap } from "./asking";
 
 describe("POST /v1/snapshot", () => {

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { connect as connectSecurely } from "node:tls";
-import { FrontDoor } from "../../src/actors/bun/front-door";
+import { FrontDoor } from "../../src/net/front-door";
 import { credentialsOf } from "../certificates";
 import { serve } from "./serving";
 

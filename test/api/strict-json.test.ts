@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { parseStrictJson } from "../../src/api/strict-json";
-import { RequestError } from "../../src/errors";
+import { parseStrictJson } from "../../src/api/http/strict-json";
+import { RequestError } from "../../src/model/errors";
 import { seededRandom } from "../seeded-random";
 
 describe("a number", () => {

@@ -1,6 +1,6 @@
 /** What a transaction may not say or exceed. */
 import { describe, expect, test } from "bun:test";
-import { logIndex, revision, term } from "../../src/types";
+import { logIndex, revision, term } from "../../src/model/types";
 import { apiOnMap, invalidRequest, transact } from "./asking";
 
 /** No number of JavaScript is exact there. */

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
-import { TxnDescription } from "../../src/api/txn-schemas";
-import { keyOfBytes } from "../../src/key";
+import { TxnDescription } from "../../src/api/keys/txn-schemas";
+import { keyOfBytes } from "../../src/model/key";
 import { apiOnMap, transact } from "./asking";
 
 /** `a` at revision 1, `b` at 2 and 3, `tmp/1` and `tmp/2` at 4 and 5. */

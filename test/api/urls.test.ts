@@ -1,7 +1,7 @@
 /** What a served API makes of the characters in a URL. */
 import { describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
-import { textOfKey } from "../../src/key";
+import { textOfKey } from "../../src/model/key";
 import { sendAndClose, serve } from "./serving";
 
 describe("a URL", () => {

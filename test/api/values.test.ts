@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import type { Value } from "../../src/types";
+import type { Value } from "../../src/model/types";
 import { apiOnMap, invalidRequest } from "./asking";
 
 const MIB = 1024 * 1024;

@@ -1,10 +1,10 @@
 /** Watches as streams: what is asked of the node, and how its messages are worded. */
 import { expect, test } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
-import { WatchedRevision } from "../../src/api/history-schemas";
-import { invalidRequest } from "../../src/errors";
-import { keyOfBytes, keyOfText } from "../../src/key";
-import { spanOfPrefix } from "../../src/txn";
+import { WatchedRevision } from "../../src/api/keys/history-schemas";
+import { invalidRequest } from "../../src/model/errors";
+import { keyOfBytes, keyOfText } from "../../src/model/key";
+import { spanOfPrefix } from "../../src/model/txn";
 import { apiOnMap } from "./asking";
 
 const item = (key, text, modRevision) => ({

@@ -7,7 +7,7 @@ import { type ImportArrow, importsOf } from "./imports";
 import { isReference } from "./purity";
 import { type Rule, type Source, type Violation, violationAt, walk } from "./source";
 
-export const PAGE = "src/api/dashboard/page/";
+export const PAGE = "src/dashboard/";
 
 /** What may be bundled into the page. */
 const PACKAGES = new Set([
@@ -27,19 +27,19 @@ const FOLDERS: Readonly<Record<string, readonly string[]>> = {
 /** The one file that knows how the API words its answers. */
 const ANSWERS = `${PAGE}answers`;
 const SCHEMAS = new Set([
-  "src/api/access-schemas",
+  "src/api/accounts/schemas",
   "src/api/schemas",
-  "src/api/coordination-schemas",
-  "src/api/history-schemas",
-  "src/api/inspection-schemas",
+  "src/api/coordination/schemas",
+  "src/api/keys/history-schemas",
+  "src/api/monitoring/schemas",
 ]);
 
 const NODE_NAMES = new Set(["Bun", "process", "Buffer", "require"]);
 /** What must run in a browser, too: the core, the cluster simulated in it, and what they import. */
-const CORE = /^src\/(machines|codec|store|simulation|actors(?!\/bun\/))\//;
-const LEAF = /^src\/(types|messages|errors|key|txn|assert|crc32|durations|json-parts)\.ts$/;
+const CORE = /^src\/(machines|codec|store|simulation|actors|model)\//;
+const LEAF = /^src\/base\/(assert|crc32|durations|json-parts)\.ts$/;
 /** Reads stored JSON as it is written, for the page and the command line. */
-const JSON_PARTS = "src/json-parts";
+const JSON_PARTS = "src/base/json-parts";
 const BROWSER_NAMES = new Set([
   "Date",
   "EventSource",

@@ -16,32 +16,19 @@ const RANKS: readonly (readonly string[])[] = [
   ["leaves"],
 ];
 
-/** The files directly under `src`, and the room each belongs to. */
-const ROOM_OF_FILE: Readonly<Record<string, string>> = {
-  main: "program",
-  balsa: "program",
-  access: "leaves",
-  types: "leaves",
-  messages: "leaves",
-  addresses: "leaves",
-  errors: "leaves",
-  key: "leaves",
-  "request-limits": "leaves",
-  txn: "leaves",
-  watch: "leaves",
-  lease: "leaves",
-  assert: "leaves",
-  certificates: "leaves",
-  pem: "leaves",
-  "cluster-id": "leaves",
-  crc32: "leaves",
-  durations: "leaves",
-  hangup: "leaves",
-  "json-parts": "leaves",
-  "json-errors": "leaves",
-  "control-characters": "leaves",
-  sockets: "leaves",
+/** The files directly under `src`, and the layer of each. */
+const ROOM_OF_FILE: Readonly<Record<string, string>> = { main: "program", balsa: "program" };
+/** Folders that are checked as a part of another layer. */
+const ROOM_OF_FOLDER: Readonly<Record<string, string>> = {
+  base: "leaves",
+  model: "leaves",
+  dashboard: "api",
+  grpc: "etcd",
+  net: "actors",
+  platform: "actors",
 };
+
+const RUNTIME = /^src\/(net|platform)\//;
 
 const withoutEnding = (path: string) => path.replace(/\.tsx?$/, "");
 
@@ -53,7 +40,7 @@ function roomOf(path: string): string | null {
   if (path === "package.json") return "program";
   const [top, first = "", ...rest] = withoutEnding(path).split("/");
   if (top !== "src") return null;
-  const room = rest.length > 0 ? first : (ROOM_OF_FILE[first] ?? "");
+  const room = rest.length > 0 ? (ROOM_OF_FOLDER[first] ?? first) : (ROOM_OF_FILE[first] ?? "");
   return rankOf(room) >= 0 ? room : null;
 }
 
@@ -107,9 +94,9 @@ export function importsOf(source: Source): readonly ImportArrow[] {
 function whyForbidden(source: Source, from: string, target: string): string | null {
   const to = roomOf(target);
   if (to === null) return `${target} is in no room of src`;
-  if (target.startsWith("src/actors/bun/")) {
-    const allowed = from === "program" || source.path.startsWith("src/actors/bun/");
-    if (!allowed) return "actors/bun is imported only by the program; use the port in actors";
+  if (target === "src/net/sockets" && (from === "api" || from === "etcd")) return null;
+  if (RUNTIME.test(target) && from !== "program" && !RUNTIME.test(source.path)) {
+    return "only the program imports net and platform; use the interface in actors";
   }
   if (from === to) return null;
   if (rankOf(from) >= rankOf(to)) return `${from} must not see ${to}: imports go downwards only`;

@@ -13,8 +13,8 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { sized } from "../../src/cli/wording";
-import { noLeader } from "../../src/errors";
-import { foldOf, snapshotOf } from "../store/snapshot-rig";
+import { noLeader } from "../../src/model/errors";
+import { foldOf, snapshotOf } from "../store/snapshots/snapshot-rig";
 import { Typist } from "./command-line";
 
 describe("backup", () => {

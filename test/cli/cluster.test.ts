@@ -1,7 +1,7 @@
 /** status, log, members, transfer, snapshot. */
 import { describe, expect, test } from "bun:test";
-import { compacted } from "../../src/errors";
-import { logIndex } from "../../src/types";
+import { compacted } from "../../src/model/errors";
+import { logIndex } from "../../src/model/types";
 import { Typist } from "./command-line";
 
 describe("status", () => {

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { ClientError, createClient, type StandardSchema } from "../../src/client";
 import { IDEMPOTENCY_KEY_PATTERN } from "../../src/service/keys";
-import { foldOf, snapshotOf } from "../store/snapshot-rig";
+import { foldOf, snapshotOf } from "../store/snapshots/snapshot-rig";
 import { FakeNetwork } from "./fake-network";
 
 function clientOnMap() {

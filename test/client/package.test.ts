@@ -48,16 +48,16 @@ describe("bundled", () => {
 
   test("it brings nothing of the server", () => {
     const brought = files.map((file) =>
-      file.replace(/.*?(node_modules\/(@[^/]+\/)?[^/]+|src\/[^/]+).*/, "$1"),
+      file.replace(/.*?(node_modules\/(@[^/]+\/)?[^/]+|src\/client|src\/.+).*/, "$1"),
     );
     expect(new Set(brought)).toEqual(
       new Set([
         "src/client",
-        "src/certificates.ts",
-        "src/crc32.ts",
-        "src/errors.ts",
-        "src/json-parts.ts",
-        "src/request-limits.ts",
+        "src/base/certificates.ts",
+        "src/base/crc32.ts",
+        "src/model/errors.ts",
+        "src/base/json-parts.ts",
+        "src/model/limits.ts",
         "node_modules/eventsource-parser",
       ]),
     );

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { type Client, createClient, type Surroundings } from "../../src/client";
 import { apiOnMap } from "../api/asking";
-import { foldOf, snapshotOf } from "../store/snapshot-rig";
+import { foldOf, snapshotOf } from "../store/snapshots/snapshot-rig";
 import { answerOf, type Behaviour, FakeNetwork } from "./fake-network";
 import { A, B, C, clientOf, noLeader } from "./three-endpoints";
 

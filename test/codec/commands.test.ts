@@ -8,8 +8,8 @@ import {
   encodeCommand,
   encodeCommandOf,
 } from "../../src/codec/commands";
-import { keyOfText } from "../../src/key";
-import { accountId, type KeyCommand, NOBODY, revision, type Value } from "../../src/types";
+import { keyOfText } from "../../src/model/key";
+import { accountId, type KeyCommand, NOBODY, revision, type Value } from "../../src/model/types";
 import { seededRandom } from "../seeded-random";
 
 const text = (value: string): Value => ({ kind: "text", text: value });

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "bun:test";
 import { Packr } from "msgpackr";
+import { crc32, crc32ByTable } from "../../src/base/crc32";
 import { ByteReader, MalformedError } from "../../src/codec/byte-reader";
 import { RECORD_HEADER_BYTES, recordOf } from "../../src/codec/byte-writer";
 import { COMMAND_OVERHEAD_BYTES, decodeEntries, encodeEntry } from "../../src/codec/entries";
-import { crc32, crc32ByTable } from "../../src/crc32";
-import { diskId, type EntryDraft, foundedBy, logIndex, nodeId, term } from "../../src/types";
+import { diskId, type EntryDraft, foundedBy, logIndex, nodeId, term } from "../../src/model/types";
 
 const place = { index: logIndex(2 ** 33), term: term(7), timeMs: 1_700_000_000_123 };
 const drafts: readonly EntryDraft[] = [

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { crc32 } from "../../src/base/crc32";
 import { MalformedError } from "../../src/codec/byte-reader";
 import {
   controlBytesReserve,
@@ -8,7 +9,6 @@ import {
   FrameWriter,
   frameHeaderBytes,
 } from "../../src/codec/frames";
-import { crc32 } from "../../src/crc32";
 import { seededRandom } from "../seeded-random";
 
 interface Frame {

@@ -1,5 +1,13 @@
-import type { Hello } from "../../src/messages";
-import { clusterId, diskId, incarnation, logIndex, nodeId, startId, term } from "../../src/types";
+import type { Hello } from "../../src/model/messages";
+import {
+  clusterId,
+  diskId,
+  incarnation,
+  logIndex,
+  nodeId,
+  startId,
+  term,
+} from "../../src/model/types";
 
 /** A complete greeting of node `id`. */
 export const helloOf = (id: number, differences: Partial<Hello> = {}): Hello => ({

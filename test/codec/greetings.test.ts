@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { MalformedError } from "../../src/codec/byte-reader";
 import { decodeHello, decodeRefusal, encodeHello, encodeRefusal } from "../../src/codec/greetings";
-import { logIndex, term } from "../../src/types";
+import { logIndex, term } from "../../src/model/types";
 import { helloOf } from "./greeting-fixture";
 import { foreign } from "./sample-messages";
 

@@ -1,7 +1,7 @@
 /** Round trips of 64-bit fields through every codec, with seeded numbers of every bit length. */
 import { describe, expect, test } from "bun:test";
 import { pack, unpack } from "msgpackr";
-import { readLease } from "../../src/api/requests";
+import { readLease } from "../../src/api/http/requests";
 import { MalformedError } from "../../src/codec/byte-reader";
 import { MARK } from "../../src/codec/byte-writer";
 import { decodeCommand, encodeCommandOf } from "../../src/codec/commands";
@@ -9,17 +9,17 @@ import { decodePeerMessage, encodePeerMessage } from "../../src/codec/messages";
 import { idOfLease, leaseOf } from "../../src/etcd/mapping";
 import { fromJson, toJson } from "../../src/etcd/protocol/json";
 import { fieldsOf } from "../../src/etcd/protocol/messages";
-import { decode, encode } from "../../src/etcd/protocol/protobuf";
 import { MESSAGES } from "../../src/etcd/protocol/tables";
+import { decode, encode } from "../../src/grpc/protobuf";
+import { leaseId } from "../../src/model/types";
 import { simulate } from "../../src/simulation";
-import { KvProjection } from "../../src/store/kv-projection";
-import { LONG_LEASE_LEVEL } from "../../src/store/kv-state";
-import { loadSnapshot } from "../../src/store/snapshot-loader";
-import { leaseId } from "../../src/types";
+import { KvProjection } from "../../src/store/kv/kv-projection";
+import { LONG_LEASE_LEVEL } from "../../src/store/kv/kv-state";
+import { loadSnapshot } from "../../src/store/snapshots/snapshot-loader";
 import { seededRandom } from "../seeded-random";
 import { awaited, handleOf } from "../simulation/awaited";
-import { AppliedLog, text } from "../store/applied-log";
-import { itemsOf, snapshotOf, sourceOf } from "../store/snapshot-rig";
+import { AppliedLog, text } from "../store/kv/applied-log";
+import { itemsOf, snapshotOf, sourceOf } from "../store/snapshots/snapshot-rig";
 
 const { below } = seededRandom("long numbers");
 

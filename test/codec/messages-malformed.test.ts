@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { MalformedError } from "../../src/codec/byte-reader";
 import { decodeHello, decodeRefusal, encodeHello } from "../../src/codec/greetings";
 import { decodePeerMessage, encodePeerMessage } from "../../src/codec/messages";
-import type { PeerMessage } from "../../src/messages";
+import type { PeerMessage } from "../../src/model/messages";
 import { seededRandom } from "../seeded-random";
 import { helloOf } from "./greeting-fixture";
 import { appendEntries, bytesOf, entries, foreign, messages, plain } from "./sample-messages";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { decodePeerMessage, encodePeerMessage } from "../../src/codec/messages";
-import { term } from "../../src/types";
+import { term } from "../../src/model/types";
 import released from "../released/30e57bf.messages.txt" with { type: "text" };
 import { appendEntries, entries, messages, plain } from "./sample-messages";
 

@@ -1,7 +1,7 @@
 import { Packr } from "msgpackr";
 import { encodeEntry } from "../../src/codec/entries";
-import type { AppendEntries, PeerAnswer, PeerMessage, RaftMessage } from "../../src/messages";
-import { diskId, type LogEntry, leaseId, logIndex, revision, term } from "../../src/types";
+import type { AppendEntries, PeerAnswer, PeerMessage, RaftMessage } from "../../src/model/messages";
+import { diskId, type LogEntry, leaseId, logIndex, revision, term } from "../../src/model/types";
 
 export const foreign = new Packr({ useRecords: false });
 export const bytesOf = (...values: number[]) => new Uint8Array(values);

@@ -1,10 +1,10 @@
 /** Accounts by etcd's API: every call has a rule, and users sign in as etcd's clients do. */
 import { expect, test } from "bun:test";
-import { OPERATOR, type Rights } from "../../src/access";
 import { type CallContext, EtcdError, STATUS } from "../../src/etcd/calls";
 import { METHODS, type MethodPath } from "../../src/etcd/protocol/methods";
+import { OPERATOR, type Rights } from "../../src/model/access";
+import { type Key, nodeId } from "../../src/model/types";
 import { AccessService } from "../../src/service/access";
-import { type Key, nodeId } from "../../src/types";
 import { forgetAccounts } from "../api/accounts";
 import { bytes, complete, contextOf, etcdOnMap, textOf } from "./calling";
 

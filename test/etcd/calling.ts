@@ -2,8 +2,8 @@
 import { type CallContext, type Calls, EtcdError } from "../../src/etcd/calls";
 import type { Draft, MessageName } from "../../src/etcd/protocol/messages";
 import { METHODS } from "../../src/etcd/protocol/methods";
-import { decode, encode } from "../../src/etcd/protocol/protobuf";
 import { etcdCalls } from "../../src/etcd/service";
+import { decode, encode } from "../../src/grpc/protobuf";
 import { AccessService } from "../../src/service/access";
 import { MapNode } from "../api/map-node";
 

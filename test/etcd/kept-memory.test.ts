@@ -1,10 +1,10 @@
 /** What a client sends must not pile up in a node. */
 import { expect, spyOn, test } from "bun:test";
-import { DEFAULT_WINDOW, FRAME } from "../../src/etcd/h2/frames";
 import { UNREAD_ANSWERS_MAX } from "../../src/etcd/watch-stream";
-import { NOBODY } from "../../src/types";
+import { DEFAULT_WINDOW, FRAME } from "../../src/grpc/h2/frames";
+import { NOBODY } from "../../src/model/types";
+import { FrameClient, settle } from "../grpc/frame-client";
 import { complete, contextOf, etcdOnMap } from "./calling";
-import { FrameClient, settle } from "./frame-client";
 
 test("an overlong name or password is refused before the node remembers it", async () => {
   const { access, refusal } = etcdOnMap();

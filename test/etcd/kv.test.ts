@@ -1,6 +1,6 @@
 /** Keys and values as etcd's clients expect them, by the numbers and texts of etcd itself. */
 import { describe, expect, test } from "bun:test";
-import { keyOfText } from "../../src/key";
+import { keyOfText } from "../../src/model/key";
 import { bytes, etcdOnMap, kvText, kvTexts } from "./calling";
 
 /** a at revision 2 and 5, b at 3, c at 4. */

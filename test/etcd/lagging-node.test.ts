@@ -1,7 +1,7 @@
 /** What etcd's clients and probes see on a node that lags behind the leader. */
 import { afterEach, expect, jest, test } from "bun:test";
-import { timedOut } from "../../src/errors";
 import { answerProbe } from "../../src/etcd/probes";
+import { timedOut } from "../../src/model/errors";
 import { bytes, complete, contextOf, etcdOnMap } from "./calling";
 
 const LAGGING = { code: 14, message: "etcdserver: this member lags behind the leader" };

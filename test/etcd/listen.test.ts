@@ -2,9 +2,9 @@ import { afterEach, describe, expect, test } from "bun:test";
 import { connect, type SecureClientSessionOptions } from "node:http2";
 import type { Calls } from "../../src/etcd/calls";
 import { type EtcdPort, type EtcdPortOptions, listenEtcd } from "../../src/etcd/listen";
-import { encode } from "../../src/etcd/protocol/protobuf";
+import { encode } from "../../src/grpc/protobuf";
 import { credentialsOf, ours, theirs } from "../certificates";
-import { framed, put } from "./frame-client";
+import { framed, put } from "../grpc/frame-client";
 
 /** Tells a client the name in its certificate. */
 const calls: Calls = {

@@ -6,8 +6,8 @@ import {
   MalformedMessage,
   type MessageName,
 } from "../../src/etcd/protocol/messages";
-import { DEPTH_MAX, decode, encode } from "../../src/etcd/protocol/protobuf";
 import { ENUMS, MESSAGES } from "../../src/etcd/protocol/tables";
+import { DEPTH_MAX, decode, encode } from "../../src/grpc/protobuf";
 import { type SeededRandom, seededRandom } from "../seeded-random";
 
 const bytes = (text: string) => new Uint8Array(Buffer.from(text));

@@ -1,10 +1,10 @@
 /** Whatever a client asks, leaves unread and takes back, a connection forgets its calls. */
 import { expect, test } from "bun:test";
-import { ERROR, FRAME, SETTING } from "../../src/etcd/h2/frames";
-import { encode } from "../../src/etcd/protocol/protobuf";
+import { ERROR, FRAME, SETTING } from "../../src/grpc/h2/frames";
+import { encode } from "../../src/grpc/protobuf";
+import { FrameClient, framed, put, setting, settle, uint32 } from "../grpc/frame-client";
 import { seededRandom } from "../seeded-random";
 import { bytes, etcdOnMap } from "./calling";
-import { FrameClient, framed, put, setting, settle, uint32 } from "./frame-client";
 
 const STEPS = 200;
 const span = { key: bytes("k"), range_end: bytes("l") };

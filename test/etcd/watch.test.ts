@@ -2,8 +2,8 @@
 import { afterEach, describe, expect, spyOn, test } from "bun:test";
 import type { Draft } from "../../src/etcd/protocol/messages";
 import { WatchedKeys } from "../../src/etcd/watched-keys";
-import { type Key, revision } from "../../src/types";
-import type { WatchSink } from "../../src/watch";
+import { type Key, revision } from "../../src/model/types";
+import type { WatchSink } from "../../src/model/watch";
 import { bytes, complete, contextOf, etcdOnMap, kvText, textOf } from "./calling";
 
 type Answer = Draft<"WatchResponse">;

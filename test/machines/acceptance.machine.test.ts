@@ -3,7 +3,7 @@ import {
   type AcceptanceEffect,
   acceptanceMachine,
   defaultAcceptanceTimings,
-} from "../../src/machines/acceptance.machine";
+} from "../../src/machines/links/acceptance.machine";
 import { unhandledEvents, unknownNames } from "./chart";
 import { runMachine } from "./run-machine";
 

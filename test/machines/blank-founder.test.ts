@@ -4,10 +4,10 @@
  * gone.
  */
 import { describe, expect, test } from "bun:test";
-import { shapeBehind } from "../../src/machines/log-shape";
+import { shapeBehind } from "../../src/machines/raft/log-shape";
 import type { RaftEffect } from "../../src/machines/raft/types";
-import type { OutgoingRaftMessage } from "../../src/messages";
-import { nodeId, term } from "../../src/types";
+import type { OutgoingRaftMessage } from "../../src/model/messages";
+import { nodeId, term } from "../../src/model/types";
 import { campaign, MachineDriver, preCampaign } from "./machine-driver";
 import {
   appendRun,

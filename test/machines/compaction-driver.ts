@@ -1,14 +1,14 @@
 /** Drives one compaction machine by hand: each deed gives back what the host was asked for. */
 import { expect } from "bun:test";
-import { compactionMachine } from "../../src/machines/compaction.machine";
+import { compactionMachine } from "../../src/machines/snapshots/compaction.machine";
 import type {
   CompactionEffect,
   CompactionEvent,
   CompactionInput,
   CompactionOutcome,
   TakenSnapshot,
-} from "../../src/machines/compaction-setup";
-import { logIndex } from "../../src/types";
+} from "../../src/machines/snapshots/compaction-setup";
+import { logIndex } from "../../src/model/types";
 import { runMachine } from "./run-machine";
 
 export const settings: CompactionInput = {

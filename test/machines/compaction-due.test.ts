@@ -5,8 +5,8 @@ import {
   dueIndexAfter,
   entriesBetween,
   writingBytes,
-} from "../../src/machines/compaction-setup";
-import { logIndex } from "../../src/types";
+} from "../../src/machines/snapshots/compaction-setup";
+import { logIndex } from "../../src/model/types";
 import { seededRandom } from "../seeded-random";
 import { begins, finish, start, taken } from "./compaction-driver";
 

@@ -1,8 +1,11 @@
 /** When a node takes snapshots: each event in each state, and all it asks its host for. */
 import { describe, expect, test } from "bun:test";
 import { createActor } from "xstate";
-import { compactionMachine } from "../../src/machines/compaction.machine";
-import { ALIGN_DELAY_MS, NO_ROOM_DELAY_MS_MIN } from "../../src/machines/compaction-setup";
+import { compactionMachine } from "../../src/machines/snapshots/compaction.machine";
+import {
+  ALIGN_DELAY_MS,
+  NO_ROOM_DELAY_MS_MIN,
+} from "../../src/machines/snapshots/compaction-setup";
 import {
   after,
   begins,

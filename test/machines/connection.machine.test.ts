@@ -3,7 +3,7 @@ import {
   type ConnectionEvent,
   connectionMachine,
   defaultConnectionTimings,
-} from "../../src/machines/connection.machine";
+} from "../../src/machines/links/connection.machine";
 import { helloOf } from "../codec/greeting-fixture";
 import { unhandledEvents, unknownNames } from "./chart";
 import { runMachine } from "./run-machine";

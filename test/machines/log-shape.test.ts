@@ -12,8 +12,8 @@ import {
   shapeBehind,
   termAt,
   truncateFrom,
-} from "../../src/machines/log-shape";
-import { logIndex, term } from "../../src/types";
+} from "../../src/machines/raft/log-shape";
+import { logIndex, term } from "../../src/model/types";
 import { type SeededRandom, seededRandom } from "../seeded-random";
 import { appendRun } from "./raft-words";
 

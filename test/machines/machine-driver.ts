@@ -9,7 +9,7 @@ import {
   type InspectionEvent,
   type StateValue,
 } from "xstate";
-import type { LogShape } from "../../src/machines/log-shape";
+import type { LogShape } from "../../src/machines/raft/log-shape";
 import { defaultWindow, type WindowLimits } from "../../src/machines/raft/progress";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
 import type {
@@ -19,7 +19,7 @@ import type {
   RaftEvent,
   RaftTiming,
 } from "../../src/machines/raft/types";
-import type { RaftMessage } from "../../src/messages";
+import type { RaftMessage } from "../../src/model/messages";
 import {
   type Configuration,
   type ConfigurationEntry,
@@ -30,7 +30,7 @@ import {
   nodeId,
   type SnapshotInfo,
   term,
-} from "../../src/types";
+} from "../../src/model/types";
 import { StillClock } from "../still-clock";
 import {
   type At,

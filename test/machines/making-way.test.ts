@@ -3,7 +3,7 @@
 import { describe, expect, test } from "bun:test";
 import { quorumHasRoom } from "../../src/machines/raft/context";
 import { HAND_OVER_REST_CHECKS } from "../../src/machines/raft/full-disks";
-import { nodeId } from "../../src/types";
+import { nodeId } from "../../src/model/types";
 import { campaign, elect, MachineDriver, preCampaign, timing } from "./machine-driver";
 import {
   accepted,

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { MEMBERS_MAX, REMOVED_MAX } from "../../src/machines/raft/change-members";
 import type { ChangeRefusal } from "../../src/machines/raft/types";
-import { type MembershipChange, nodeId } from "../../src/types";
+import { type MembershipChange, nodeId } from "../../src/model/types";
 import { elect, MachineDriver } from "./machine-driver";
 import {
   adding,

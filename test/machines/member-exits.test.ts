@@ -1,6 +1,6 @@
 /** Leaders that leave or hand over, and what they no longer change of their own accord. */
 import { expect, test } from "bun:test";
-import { nodeId } from "../../src/types";
+import { nodeId } from "../../src/model/types";
 import { timing } from "./machine-driver";
 import { ask, check, leaderOf, learner, removing, three, withLearner } from "./member-words";
 import { accepted, sends, timeoutNow, votersUpTo } from "./raft-words";

@@ -7,7 +7,7 @@ import {
   logIndex,
   type MembershipChange,
   nodeId,
-} from "../../src/types";
+} from "../../src/model/types";
 import { elect, MachineDriver, timing } from "./machine-driver";
 import { accepted, diskOf, votersUpTo } from "./raft-words";
 

@@ -4,8 +4,8 @@
  */
 import { describe, expect, test } from "bun:test";
 import { becomeLeader } from "../../src/machines/raft/leadership";
-import type { RaftMessage } from "../../src/messages";
-import { type Configuration, diskId, foundedBy } from "../../src/types";
+import type { RaftMessage } from "../../src/model/messages";
+import { type Configuration, diskId, foundedBy } from "../../src/model/types";
 import { campaign, elect, MachineDriver, preCampaign, timing } from "./machine-driver";
 import {
   accepted,

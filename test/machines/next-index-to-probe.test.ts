@@ -1,7 +1,7 @@
 /** Where a leader looks next after a rejection, in a whole log and in a compacted one. */
 import { describe, expect, test } from "bun:test";
-import { compact, nextIndexToProbe, shapeBehind } from "../../src/machines/log-shape";
-import { logIndex, term } from "../../src/types";
+import { compact, nextIndexToProbe, shapeBehind } from "../../src/machines/raft/log-shape";
+import { logIndex, term } from "../../src/model/types";
 import { logOf } from "./raft-words";
 
 const rejection = (prev: number, [index, of]: readonly [number, number | null]) => ({

@@ -1,8 +1,8 @@
 /** What XState keeps silent about, and what a chart can forget: walked over Raft's own charts. */
 import { describe, expect, test } from "bun:test";
 import { type AnyStateMachine, and, createMachine, not } from "xstate";
-import { compactionMachine } from "../../src/machines/compaction.machine";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
+import { compactionMachine } from "../../src/machines/snapshots/compaction.machine";
 import { eventsOf, statesOf, unhandledEvents, unknownNames } from "./chart";
 import { unknownActors, unknownGuardsWithin, unusedNames } from "./chart-names";
 

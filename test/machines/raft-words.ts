@@ -1,7 +1,7 @@
 /** Short words for tests of the Raft machine: logs, messages and effects, in plain numbers. */
-import { append, emptyLogShape, type LogShape } from "../../src/machines/log-shape";
+import { append, emptyLogShape, type LogShape } from "../../src/machines/raft/log-shape";
 import type { RaftEffect } from "../../src/machines/raft/types";
-import type { OutgoingRaftMessage, RaftMessage } from "../../src/messages";
+import type { OutgoingRaftMessage, RaftMessage } from "../../src/model/messages";
 import {
   type Configuration,
   type DiskId,
@@ -15,7 +15,7 @@ import {
   type SnapshotInfo,
   type Term,
   term,
-} from "../../src/types";
+} from "../../src/model/types";
 
 /** The log with entries of one term behind its last one. */
 export const appendRun = (

@@ -5,7 +5,7 @@ import { readmePath, withCharts } from "../../scripts/chart";
 import { charts } from "../../src/machines/chart/charts";
 import { drawChart, tabulateChart } from "../../src/machines/chart/markdown";
 import type { RaftEffect } from "../../src/machines/raft/types";
-import type { RaftMessage } from "../../src/messages";
+import type { RaftMessage } from "../../src/model/messages";
 
 const page = await Bun.file(readmePath).text();
 

@@ -1,6 +1,6 @@
 /** What the tests of §7 share: a follower, a snapshot on its way to it, and its end. */
 import { expect } from "bun:test";
-import { type ConfigurationEntry, logIndex, type SnapshotInfo } from "../../src/types";
+import { type ConfigurationEntry, logIndex, type SnapshotInfo } from "../../src/model/types";
 import { MachineDriver, type NodeFacts } from "./machine-driver";
 import {
   chunkReply,

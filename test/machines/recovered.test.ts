@@ -1,6 +1,6 @@
 /** A node that was recovered alone, and others of its cluster that live on unbeknown to it. */
 import { expect, test } from "bun:test";
-import { logIndex, nodeId } from "../../src/types";
+import { logIndex, nodeId } from "../../src/model/types";
 import { MachineDriver } from "./machine-driver";
 import { appendEntries, diskOf, entriesFrom, hardState, logOf, votersUpTo } from "./raft-words";
 

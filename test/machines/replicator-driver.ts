@@ -1,10 +1,11 @@
 /** Drives the progress of one peer, with what its leader has beside it. */
+
+import { tellPeers } from "../../src/machines/raft/leader";
 import {
   emptyLogShape,
   type LogShape,
   SIZE_MARK_SPACING_BYTES,
-} from "../../src/machines/log-shape";
-import { tellPeers } from "../../src/machines/raft/leader";
+} from "../../src/machines/raft/log-shape";
 import {
   beginProgress,
   defaultWindow,
@@ -13,7 +14,7 @@ import {
 } from "../../src/machines/raft/progress";
 import type { ProgressEvents } from "../../src/machines/raft/replicator";
 import type { RaftContext, RaftEffect } from "../../src/machines/raft/types";
-import { logIndex, nodeId, type SnapshotInfo, term } from "../../src/types";
+import { logIndex, nodeId, type SnapshotInfo, term } from "../../src/model/types";
 import { appendRun } from "./raft-words";
 
 /** An AppendEntries: behind which index, and with which entries (null: none). */

@@ -1,7 +1,7 @@
 /** A transfer whose peer says that it holds less than it had said before (Raft §7). */
 import { describe, expect, test } from "bun:test";
-import { compact } from "../../src/machines/log-shape";
-import { logIndex } from "../../src/types";
+import { compact } from "../../src/machines/raft/log-shape";
+import { logIndex } from "../../src/model/types";
 import { logOf, snapshotAt } from "./raft-words";
 import { ReplicatorDriver, type Sent } from "./replicator-driver";
 

@@ -3,8 +3,8 @@
  * peer forgets what it had. Whatever happens, once it ends the peer has the whole, in order.
  */
 import { expect, test } from "bun:test";
-import { compact } from "../../src/machines/log-shape";
-import { logIndex } from "../../src/types";
+import { compact } from "../../src/machines/raft/log-shape";
+import { logIndex } from "../../src/model/types";
 import { type SeededRandom, seededRandom } from "../seeded-random";
 import { logOf, snapshotAt } from "./raft-words";
 import { ReplicatorDriver, type Sent } from "./replicator-driver";

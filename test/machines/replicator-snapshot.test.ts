@@ -1,8 +1,8 @@
 /** A peer that lacks what the log no longer holds: it is sent a snapshot (Raft §7). */
 import { describe, expect, test } from "bun:test";
-import { compact, type LogShape, shapeBehind } from "../../src/machines/log-shape";
+import { compact, type LogShape, shapeBehind } from "../../src/machines/raft/log-shape";
 import { QUIET_BEATS_MAX, SILENT_BEATS_MAX } from "../../src/machines/raft/snapshot-transfer";
-import { logIndex } from "../../src/types";
+import { logIndex } from "../../src/model/types";
 import { logOf, snapshotAt } from "./raft-words";
 import { logOfMarks, ReplicatorDriver, type Sent } from "./replicator-driver";
 

@@ -4,7 +4,7 @@ import {
   emptyLogShape,
   type LogShape,
   SIZE_MARK_SPACING_BYTES,
-} from "../../src/machines/log-shape";
+} from "../../src/machines/raft/log-shape";
 import { entriesInFlight } from "../../src/machines/raft/progress";
 import { logOf } from "./raft-words";
 import { logOfMarks, ReplicatorDriver } from "./replicator-driver";

@@ -14,9 +14,9 @@ import { describe, expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
 import { raftInput } from "../../src/actors/raft-input";
 import type { Forgotten } from "../../src/machines/raft/types";
-import type { OpenedStore } from "../../src/store/open-store";
-import { clusterId, diskId, incarnation, logIndex, nodeId, term } from "../../src/types";
-import { roomy, SEGMENT } from "../store/damaged-log";
+import { clusterId, diskId, incarnation, logIndex, nodeId, term } from "../../src/model/types";
+import type { OpenedStore } from "../../src/store/directory/open-store";
+import { roomy, SEGMENT } from "../store/log/damaged-log";
 import { founders, StoreRig } from "../store/store-rig";
 import { elect, MachineDriver, timing } from "./machine-driver";
 import {

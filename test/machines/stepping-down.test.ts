@@ -1,7 +1,7 @@
 /** Every way out of `leader`, with answers pending that arrive after it. */
 import { describe, expect, test } from "bun:test";
 import type { RaftEffect } from "../../src/machines/raft/types";
-import type { RaftMessage } from "../../src/messages";
+import type { RaftMessage } from "../../src/model/messages";
 import { elect, MachineDriver, type Step, timing } from "./machine-driver";
 import {
   accepted,

@@ -1,6 +1,6 @@
 /** How a story tells of messages and entries. */
-import type { RaftMessage } from "../../src/messages";
-import type { LogEntry } from "../../src/types";
+import type { RaftMessage } from "../../src/model/messages";
+import type { LogEntry } from "../../src/model/types";
 
 export type Names = (id: number) => string;
 

@@ -2,11 +2,11 @@
  * A few Raft machines and what is said between them, told as text. Messages wait in one queue until
  * the script delivers or loses them; disks are done at once. Nothing here is random.
  */
-import { SIZE_MARK_SPACING_BYTES } from "../../src/machines/log-shape";
+import { SIZE_MARK_SPACING_BYTES } from "../../src/machines/raft/log-shape";
 import { defaultWindow } from "../../src/machines/raft/progress";
 import type { RaftEffect } from "../../src/machines/raft/types";
-import type { OutgoingRaftMessage, RaftMessage } from "../../src/messages";
-import { type HardState, indexPlus, type LogEntry } from "../../src/types";
+import type { OutgoingRaftMessage, RaftMessage } from "../../src/model/messages";
+import { type HardState, indexPlus, type LogEntry } from "../../src/model/types";
 import { MachineDriver, preCampaign, type Step, timing } from "./machine-driver";
 import { command, entryAt, hardState, logOfEntries, votersUpTo } from "./raft-words";
 import { describeMessage, type Names, termsOf } from "./story-words";

@@ -1,9 +1,9 @@
 /** Situations that are made up, to be explained. */
-import type { Situation } from "../../src/actors/situation";
+import type { Situation } from "../../src/actors/status/situation";
 import type { Progress } from "../../src/machines/raft/progress";
 import type { RaftContext } from "../../src/machines/raft/types";
+import { logIndex, type NodeId, nodeId } from "../../src/model/types";
 import type { Evidence } from "../../src/observe/why/evidence";
-import { logIndex, type NodeId, nodeId } from "../../src/types";
 import { stillContext, stillSituation } from "./still-situation";
 
 /** A follower to whom all is well, but for what is said here. */

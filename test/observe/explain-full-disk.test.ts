@@ -1,7 +1,7 @@
 /** What is said of a full disk: of the leader's own, and of a follower's. */
 import { describe, expect, test } from "bun:test";
+import { incarnation, logIndex, nodeId, term } from "../../src/model/types";
 import { explain } from "../../src/observe/why/why";
-import { incarnation, logIndex, nodeId, term } from "../../src/types";
 import { diskOf } from "../machines/raft-words";
 import { evidence, leading } from "./evidence";
 import { stillSituation } from "./still-situation";

@@ -1,14 +1,14 @@
 /** The sentences one by one, from situations that are made up. */
 import { describe, expect, test } from "bun:test";
-import type { Reach } from "../../src/actors/peer-reach";
-import type { Situation } from "../../src/actors/situation";
+import type { Reach } from "../../src/actors/members/peer-reach";
+import type { Situation } from "../../src/actors/status/situation";
 import { beginProgress, type ProgressState } from "../../src/machines/raft/progress";
 import type { RaftContext } from "../../src/machines/raft/types";
+import { logIndex, nodeId, term } from "../../src/model/types";
 import type { Progress } from "../../src/observe/pulse";
 import type { Evidence } from "../../src/observe/why/evidence";
 import { BEHIND_ENTRIES_MIN } from "../../src/observe/why/followers";
 import { CLOCK_TROUBLE_TOLD_MS, explain } from "../../src/observe/why/why";
-import { logIndex, nodeId, term } from "../../src/types";
 import { logOf, votersUpTo } from "../machines/raft-words";
 import { evidence, leading } from "./evidence";
 import { stillContext, stillSituation } from "./still-situation";

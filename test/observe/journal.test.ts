@@ -1,5 +1,6 @@
 /** The diary of a node: it outlives restarts, is bounded, and never in anybody's way. */
 import { describe, expect, test } from "bun:test";
+import { nodeId, term } from "../../src/model/types";
 import {
   encodeTransition,
   Journal,
@@ -8,8 +9,7 @@ import {
 } from "../../src/observe/journal";
 import type { Transition } from "../../src/observe/transitions";
 import { SimulatedDisk } from "../../src/simulation/disk";
-import { encodePreamble } from "../../src/store/data-files";
-import { nodeId, term } from "../../src/types";
+import { encodePreamble } from "../../src/store/directory/data-files";
 import { StillClock } from "../still-clock";
 
 const at = (seq: number, change: Partial<Transition> = {}): Transition => ({

@@ -1,10 +1,10 @@
 /** What is told of the links: how they begin and end, not their pings and retries. */
 import { expect, test } from "bun:test";
 import { PeerLinks } from "../../src/actors/links/peer-links";
-import type { Refusal } from "../../src/messages";
+import type { Refusal } from "../../src/model/messages";
+import { nodeId, term } from "../../src/model/types";
 import { Recorder } from "../../src/observe/recorder";
 import { RecentTransitions } from "../../src/observe/transitions";
-import { nodeId, term } from "../../src/types";
 import { addressOf, Node, world } from "../actors/links/world";
 import { helloOf } from "../codec/greeting-fixture";
 

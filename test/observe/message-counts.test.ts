@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import type { Transport, TransportHandlers } from "../../src/actors/transport";
+import type { Transport, TransportHandlers } from "../../src/actors/links/transport";
 import { encodePeerMessage } from "../../src/codec/messages";
+import { nodeId } from "../../src/model/types";
 import { MessageCounts } from "../../src/observe/message-counts";
-import { nodeId } from "../../src/types";
 import { helloOf } from "../codec/greeting-fixture";
 import { messages as sampleMessages } from "../codec/sample-messages";
 

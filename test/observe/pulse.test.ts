@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
+import { logIndex } from "../../src/model/types";
 import { PULSE_MS, Pulse } from "../../src/observe/pulse";
-import { logIndex } from "../../src/types";
 import { StillClock } from "../still-clock";
 import { stillSituation } from "./still-situation";
 

@@ -1,6 +1,6 @@
 /** What the log says of a node's condition is what the diagnosis and errors say of it. */
 import { expect, test } from "bun:test";
-import type { NodeId } from "../../src/types";
+import type { NodeId } from "../../src/model/types";
 import { WatchedCluster } from "./watched-cluster";
 
 /** Three nodes, and the last line that each has logged about its leader or its disk. */

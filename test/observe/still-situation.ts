@@ -1,10 +1,8 @@
 /** A node of three that stands still, and an observatory on it: for those who change one thing. */
-import type { Situation } from "../../src/actors/situation";
+import type { Situation } from "../../src/actors/status/situation";
 import { initialContext } from "../../src/machines/raft/context";
 import { defaultWindow } from "../../src/machines/raft/progress";
 import type { RaftContext } from "../../src/machines/raft/types";
-import { Observatory, type ObservatoryOptions } from "../../src/observe/observatory";
-import type { Recovered } from "../../src/store/ports";
 import {
   clusterId,
   foundedBy,
@@ -13,7 +11,9 @@ import {
   nodeId,
   revision,
   term,
-} from "../../src/types";
+} from "../../src/model/types";
+import { Observatory, type ObservatoryOptions } from "../../src/observe/observatory";
+import type { Recovered } from "../../src/store/ports";
 import { diskOf, hardState, logOf, votersUpTo } from "../machines/raft-words";
 import { StillClock } from "../still-clock";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
+import { nodeId, term } from "../../src/model/types";
 import { RecentTransitions, type Transition } from "../../src/observe/transitions";
-import { nodeId, term } from "../../src/types";
 
 const at = (seq: number): Transition => ({
   seq,

@@ -1,5 +1,6 @@
 /** A simulated cluster that is looked at as in production, through an observatory on each node. */
-import { assert } from "../../src/assert";
+import { assert } from "../../src/base/assert";
+import type { NodeId } from "../../src/model/types";
 import { Observatory } from "../../src/observe/observatory";
 import type { Transition } from "../../src/observe/transitions";
 import type { Why } from "../../src/observe/why/why";
@@ -9,7 +10,6 @@ import {
   type SimulationOptions,
   simulate,
 } from "../../src/simulation";
-import type { NodeId } from "../../src/types";
 
 export class WatchedCluster {
   readonly sim: Simulation;

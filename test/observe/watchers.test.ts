@@ -1,5 +1,6 @@
 /** Places among the transitions, and those who hold them. */
 import { describe, expect, test } from "bun:test";
+import { nodeId, term } from "../../src/model/types";
 import {
   RecentTransitions,
   type Transition,
@@ -8,7 +9,6 @@ import {
   type Wanted,
 } from "../../src/observe/transitions";
 import { BEAT_MS, type Said, Watchers } from "../../src/observe/watchers";
-import { nodeId, term } from "../../src/types";
 import { StillClock } from "../still-clock";
 
 const at = (seq: number, machine = "raft"): Transition => ({

@@ -1,5 +1,5 @@
 /** Preloaded, it lets an assertion fail in every request for the diagnosis of a node. */
-import { assert } from "../../src/assert";
+import { assert } from "../../src/base/assert";
 import { Observatory } from "../../src/observe/observatory";
 
 Observatory.prototype.why = () => {

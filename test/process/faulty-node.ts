@@ -3,13 +3,14 @@
  * log, an assumption about the state that committed entries make, the value of a key in memory, or
  * the next value that is written.
  */
-import { DataDirectory } from "../../src/actors/bun/files";
-import { assert } from "../../src/assert";
-import { keyOfText } from "../../src/key";
+
+import { assert } from "../../src/base/assert";
 import { main } from "../../src/main";
-import { KvProjection } from "../../src/store/kv-projection";
-import { KvState } from "../../src/store/kv-state";
-import { memoryOf } from "../store/memory-of";
+import { keyOfText } from "../../src/model/key";
+import { DataDirectory } from "../../src/platform/files";
+import { KvProjection } from "../../src/store/kv/kv-projection";
+import { KvState } from "../../src/store/kv/kv-state";
+import { memoryOf } from "../store/kv/memory-of";
 
 /** The key whose value changes in memory. */
 const SPOILED_KEY = "spoiled";

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import { StartupError } from "../../src/errors";
+import { StartupError } from "../../src/model/errors";
+import { nodeId } from "../../src/model/types";
 import { FLAGS, readInvocation, withSingleNode } from "../../src/program/config";
-import { nodeId } from "../../src/types";
 import { readPage } from "../markdown";
 
 const CLUSTER = "1=127.0.0.1:9081,2=127.0.0.1:9082,3=127.0.0.1:9083";

@@ -1,7 +1,7 @@
 /** The last line of a process that ends by a fault. */
 import { describe, expect, test } from "bun:test";
-import { AssertionError, assert } from "../../src/assert";
-import { FatalError, StartupError } from "../../src/errors";
+import { AssertionError, assert } from "../../src/base/assert";
+import { FatalError, StartupError } from "../../src/model/errors";
 import { describeEnd } from "../../src/program/exit";
 
 const messages: readonly (readonly [what: string, message: string])[] = [

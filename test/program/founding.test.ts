@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { MEMBERS_MAX } from "../../src/machines/raft/change-members";
+import { nodeId } from "../../src/model/types";
 import { joinInfoOfFounder } from "../../src/program/founding";
-import { nodeId } from "../../src/types";
 
 /** The first of `count` founders. */
 const founderOf = (count: number, isFirstStart: boolean) => {

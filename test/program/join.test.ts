@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, test } from "bun:test";
 import type { MembersAnswer } from "../../src/api/schemas";
-import { StartupError } from "../../src/errors";
+import { StartupError } from "../../src/model/errors";
+import { clusterId, foundedBy, nodeId } from "../../src/model/types";
 import { askMembers, awaitMembership } from "../../src/program/join";
-import { clusterId, foundedBy, nodeId } from "../../src/types";
 import { credentialsOf } from "../certificates";
 
 type View = typeof MembersAnswer.static;

@@ -3,9 +3,9 @@ import { afterAll, expect, test } from "bun:test";
 import { closeSync, constants, mkdtempSync, openSync, readSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { nodeId } from "../../src/model/types";
 import { logLines } from "../../src/observe/log-lines";
 import { LogStream, WAITING_BYTES_MAX } from "../../src/program/log-stream";
-import { nodeId } from "../../src/types";
 import { projectRoot } from "../architecture/source";
 import { EVENT_MS_MAX } from "../patience";
 

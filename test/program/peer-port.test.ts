@@ -1,12 +1,4 @@
 import { describe, expect, test } from "bun:test";
-import { readInvocation } from "../../src/program/config";
-import {
-  announcedAddress,
-  firstPeerPort,
-  givenAddresses,
-  listenAddress,
-} from "../../src/program/peer-port";
-import type { FirstPeerPort } from "../../src/store/ports";
 import {
   clusterId,
   diskId,
@@ -16,7 +8,15 @@ import {
   type Member,
   nodeId,
   term,
-} from "../../src/types";
+} from "../../src/model/types";
+import { readInvocation } from "../../src/program/config";
+import {
+  announcedAddress,
+  firstPeerPort,
+  givenAddresses,
+  listenAddress,
+} from "../../src/program/peer-port";
+import type { FirstPeerPort } from "../../src/store/ports";
 
 function configOf(...flags: string[]) {
   const invocation = readInvocation(["--id", "2", ...flags], {});

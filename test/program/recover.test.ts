@@ -1,8 +1,6 @@
 /** One node is left of three: it becomes the only voter, with all that its log holds. */
 import { describe, expect, test } from "bun:test";
 import { encodeEntry } from "../../src/codec/entries";
-import { carryOut, planRecovery } from "../../src/program/recover";
-import type { OpenedStore } from "../../src/store/open-store";
 import {
   type Configuration,
   diskId,
@@ -12,9 +10,11 @@ import {
   nodeId,
   type RemovedMember,
   term,
-} from "../../src/types";
+} from "../../src/model/types";
+import { carryOut, planRecovery } from "../../src/program/recover";
+import type { OpenedStore } from "../../src/store/directory/open-store";
 import { randomFrom } from "../seeded-random";
-import { SEGMENT } from "../store/damaged-log";
+import { SEGMENT } from "../store/log/damaged-log";
 import { founders, StoreRig } from "../store/store-rig";
 
 const DISK = diskId("d");

@@ -1,12 +1,12 @@
 /** Rights that end while a request is under way, on a node that has not heard of it. */
 import { expect, test } from "bun:test";
-import { AccessTable, type Account } from "../../src/access";
-import { forbidden, noLeader, type RequestError } from "../../src/errors";
+import { AccessTable, type Account } from "../../src/model/access";
+import { forbidden, noLeader, type RequestError } from "../../src/model/errors";
+import { spanOfPrefix } from "../../src/model/txn";
+import { accountId, type Key, logIndex, nodeId, revision } from "../../src/model/types";
 import { AccessService } from "../../src/service/access";
 import { GuardedNode } from "../../src/service/guarded-node";
 import { MemberService } from "../../src/service/members";
-import { spanOfPrefix } from "../../src/txn";
-import { accountId, type Key, logIndex, nodeId, revision } from "../../src/types";
 import { MapNode } from "../api/map-node";
 
 const ID = accountId(1);

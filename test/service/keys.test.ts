@@ -1,9 +1,9 @@
 /** The key service by itself: plain values in, plain results or typed errors out. */
 import { describe, expect, test } from "bun:test";
-import { RequestError, type RequestErrorCode } from "../../src/errors";
-import { keyOfBytes, keyOfText } from "../../src/key";
+import { RequestError, type RequestErrorCode } from "../../src/model/errors";
+import { keyOfBytes, keyOfText } from "../../src/model/key";
+import { type Key, revision, type Value } from "../../src/model/types";
 import { KeyService, keyFromText, prefixFromText, type WriteOptions } from "../../src/service/keys";
-import { type Key, revision, type Value } from "../../src/types";
 import { MapNode } from "../api/map-node";
 
 function service() {

@@ -2,10 +2,10 @@
 import { drainMicrotasks } from "bun:jsc";
 import { expect, test } from "bun:test";
 import { configurationOf } from "../../src/machines/raft/context";
+import { NOBODY } from "../../src/model/types";
 import { GuardedNode } from "../../src/service/guarded-node";
 import { simulate } from "../../src/simulation";
-import { ACCESS_LEVEL } from "../../src/store/kv-state";
-import { NOBODY } from "../../src/types";
+import { ACCESS_LEVEL } from "../../src/store/kv/kv-state";
 
 const TIMEOUT_MS = 3_000;
 const rights = { read: [""], write: [""], cluster: "administer" };

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
-import { keyOfText } from "../../src/key";
+import { keyOfText } from "../../src/model/key";
+import { revision } from "../../src/model/types";
 import { KeyService } from "../../src/service/keys";
 import { LeaseService } from "../../src/service/leases";
-import { revision } from "../../src/types";
 import { MapNode } from "../api/map-node";
 
 const options = { idempotencyKey: null, timeoutMs: 1000 };

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { noLeader } from "../../src/errors";
-import { keyOfText } from "../../src/key";
+import { noLeader } from "../../src/model/errors";
+import { keyOfText } from "../../src/model/key";
 import { KeyService } from "../../src/service/keys";
 import { LockService } from "../../src/service/locks";
 import { MapNode } from "../api/map-node";

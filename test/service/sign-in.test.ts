@@ -2,13 +2,13 @@
 import { afterEach, describe, expect, jest, mock, spyOn, test } from "bun:test";
 import { Gateway } from "../../src/etcd/gateway";
 import { etcdCalls } from "../../src/etcd/service";
+import { NOBODY } from "../../src/model/types";
 import { AccessService } from "../../src/service/access";
 import { QUEUES_MAX, WAITING_PER_NAME_MAX } from "../../src/service/password-checker";
 import { loginOf } from "../../src/service/secrets";
 import { SESSION_TTL_MS, SessionSigner } from "../../src/service/sessions";
 import { SignInLog, SUMMARY_MS } from "../../src/service/sign-in-log";
 import { simulate } from "../../src/simulation";
-import { NOBODY } from "../../src/types";
 import { guardedApi } from "../api/accounts";
 import { MapNode } from "../api/map-node";
 import { bytes, complete, contextOf } from "../etcd/calling";

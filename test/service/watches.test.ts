@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { keyOfText } from "../../src/key";
+import { keyOfText } from "../../src/model/key";
+import { revision } from "../../src/model/types";
 import { WatchService } from "../../src/service/watches";
-import { revision } from "../../src/types";
 
 const a = { key: keyOfText("a"), end: null };
 

@@ -1,13 +1,14 @@
 /** What clients with accounts ask for. */
-import type { GuardedNode } from "../../src/service/guarded-node";
-import type { Compare, RangeOperation, Txn } from "../../src/txn";
+
+import type { Compare, RangeOperation, Txn } from "../../src/model/txn";
 import {
   type Command,
   type CommandResult,
   type Key,
   type LeaseId,
   NO_LEASE,
-} from "../../src/types";
+} from "../../src/model/types";
+import type { GuardedNode } from "../../src/service/guarded-node";
 
 export const DEEDS = ["read", "watch", "set", "change", "grant", "attach", "renew", "end"] as const;
 export type DeedKind = (typeof DEEDS)[number];

@@ -3,17 +3,10 @@
  * services of the product do, for which time is virtual: see `VirtualHandle`. What they are told is
  * held against the rights that they had, by who they are and not by what a node takes them for.
  */
-import type { Account, Rights } from "../../src/access";
-import { RequestError } from "../../src/errors";
-import { keyOfText } from "../../src/key";
-import { GuardedNode } from "../../src/service/guarded-node";
-import type { NodeRecipe } from "../../src/simulation/cluster-parts";
-import type { Life } from "../../src/simulation/life";
-import type { SimulatedNode } from "../../src/simulation/node";
-import type { ClusterObserver } from "../../src/simulation/observer";
-import { InvariantViolation } from "../../src/simulation/violation";
-import { ACCESS_LEVEL } from "../../src/store/kv-state";
-import { spanOfPrefix } from "../../src/txn";
+import type { Account, Rights } from "../../src/model/access";
+import { RequestError } from "../../src/model/errors";
+import { keyOfText } from "../../src/model/key";
+import { spanOfPrefix } from "../../src/model/txn";
 import {
   type AccountId,
   accountId,
@@ -22,8 +15,15 @@ import {
   type LeaseId,
   NO_LEASE,
   NOBODY,
-} from "../../src/types";
-import type { WatchMessage } from "../../src/watch";
+} from "../../src/model/types";
+import type { WatchMessage } from "../../src/model/watch";
+import { GuardedNode } from "../../src/service/guarded-node";
+import type { NodeRecipe } from "../../src/simulation/cluster-parts";
+import type { Life } from "../../src/simulation/life";
+import type { SimulatedNode } from "../../src/simulation/node";
+import type { ClusterObserver } from "../../src/simulation/observer";
+import { InvariantViolation } from "../../src/simulation/violation";
+import { ACCESS_LEVEL } from "../../src/store/kv/kv-state";
 import {
   commandOf,
   type DeedKind,

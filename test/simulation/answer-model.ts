@@ -1,5 +1,5 @@
-import type { IdempotencyLimits } from "../../src/store/idempotency";
-import type { Command, KeyCommand } from "../../src/types";
+import type { Command, KeyCommand } from "../../src/model/types";
+import type { IdempotencyLimits } from "../../src/store/kv/idempotency";
 import { textOf } from "./txn-model";
 
 /** A first answer. */

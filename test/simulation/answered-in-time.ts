@@ -1,5 +1,5 @@
 /** Whoever asks a node is told an end within the time that the request gave it. */
-import { DEADLINE_TICK_MS } from "../../src/actors/deadlines";
+import { DEADLINE_TICK_MS } from "../../src/actors/requests/deadlines";
 import type { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
 

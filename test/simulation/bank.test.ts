@@ -1,7 +1,7 @@
 /** Transactions under fire: money that moves between accounts is neither made nor lost. */
 import { describe, expect, test } from "bun:test";
+import { revision } from "../../src/model/types";
 import { calmNetwork } from "../../src/simulation/network";
-import { revision } from "../../src/types";
 import { Bank } from "./bank";
 import { demandProgress } from "./liveness";
 import { playScript, type Script } from "./mutants/script";

@@ -3,8 +3,9 @@
  * checker's cleverness. Operations of one transaction are tried as one. Revisions that nobody was
  * told may be any number in between.
  */
+
+import type { Condition } from "../../src/model/types";
 import type { Answer, Call, Operation } from "../../src/simulation/history";
-import type { Condition } from "../../src/types";
 
 interface Present {
   readonly value: string;

@@ -1,5 +1,5 @@
 /** What each revision has changed, for those who watch. */
-import type { KeySpan } from "../../src/txn";
+import type { KeySpan } from "../../src/model/txn";
 import { inSpan, itemText, type Version } from "./txn-model";
 
 interface Change {

@@ -2,11 +2,11 @@
 import { describe, expect, test } from "bun:test";
 import { encodeCommand } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
-import { keyOfText, textOfKey } from "../../src/key";
+import { keyOfText, textOfKey } from "../../src/model/key";
+import { type KeyCommand, logIndex, nodeId, term, type Value } from "../../src/model/types";
 import { SimulatedCluster } from "../../src/simulation/cluster";
-import { IDEMPOTENCY_LIMITS, type IdempotencyLimits } from "../../src/store/idempotency";
-import { KvProjection } from "../../src/store/kv-projection";
-import { type KeyCommand, logIndex, nodeId, term, type Value } from "../../src/types";
+import { IDEMPOTENCY_LIMITS, type IdempotencyLimits } from "../../src/store/kv/idempotency";
+import { KvProjection } from "../../src/store/kv/kv-projection";
 import { demandAnswer } from "./answered-in-time";
 import { Freshness } from "./freshness";
 import { Ghost } from "./ghost";

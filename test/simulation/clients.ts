@@ -1,13 +1,9 @@
 /** Clients: they ask, remember what they were told, and hold it against the order of the log. */
 
-import { RequestError } from "../../src/errors";
-import { keyOfText } from "../../src/key";
 import { votersOf } from "../../src/machines/raft/context";
-import { HistoryRecorder, type PendingOperation } from "../../src/simulation/history";
-import { checkLinearizability, type Verdict } from "../../src/simulation/linearizability";
-import type { SimulatedNode } from "../../src/simulation/node";
-import type { KeyRange } from "../../src/store/key-pages";
-import type { OperationResult } from "../../src/txn";
+import { RequestError } from "../../src/model/errors";
+import { keyOfText } from "../../src/model/key";
+import type { OperationResult } from "../../src/model/txn";
 import type {
   Command,
   CommandResult,
@@ -17,8 +13,12 @@ import type {
   LogIndex,
   Revision,
   TxnCommand,
-} from "../../src/types";
-import { logIndex, revision } from "../../src/types";
+} from "../../src/model/types";
+import { logIndex, revision } from "../../src/model/types";
+import { HistoryRecorder, type PendingOperation } from "../../src/simulation/history";
+import { checkLinearizability, type Verdict } from "../../src/simulation/linearizability";
+import type { SimulatedNode } from "../../src/simulation/node";
+import type { KeyRange } from "../../src/store/kv/key-pages";
 import { contextOf } from "./invariant";
 import { type Floor, type LogOrder, wishOf } from "./log-order";
 import { type Copy, Questions } from "./questions";

@@ -1,10 +1,10 @@
 /** The kit itself: what can be done to a simulated cluster, and what the nodes make of it. */
 import { describe, expect, test } from "bun:test";
-import { StartupError } from "../../src/errors";
+import { StartupError } from "../../src/model/errors";
+import type { CommandResult, KeyCommand } from "../../src/model/types";
+import { nodeId } from "../../src/model/types";
 import { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
-import type { CommandResult, KeyCommand } from "../../src/types";
-import { nodeId } from "../../src/types";
 
 function started(nodes = 3, seed = "kit"): SimulatedCluster {
   const cluster = new SimulatedCluster({ seed, nodes });

@@ -3,8 +3,8 @@
  * configuration that is committed, and of each that a node of the core may come to go by.
  */
 import { configurationOf, majority } from "../../src/machines/raft/context";
+import { type Configuration, membersOf, type NodeId } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
-import { type Configuration, membersOf, type NodeId } from "../../src/types";
 import type { Run } from "./run";
 
 const isAmong = (members: readonly { readonly id: NodeId }[], { id }: SimulatedNode): boolean =>

@@ -3,9 +3,9 @@
  * be, and whoever has gone is told, and stops.
  */
 import type { ChangeAnswer } from "../../src/actors/node-handle";
-import type { RequestError } from "../../src/errors";
+import type { RequestError } from "../../src/model/errors";
+import { membersOf } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
-import { membersOf } from "../../src/types";
 import { leaversOf } from "./core";
 import type { Run } from "./run";
 

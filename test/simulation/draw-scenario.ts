@@ -2,10 +2,11 @@
  * From a seed to a scenario. Each seed has a character of its own (a swarm): some faults are left
  * out altogether, for what never happens can hide what would follow from the rest.
  */
+
+import { nodeId } from "../../src/model/types";
 import { NODES_MAX } from "../../src/simulation/cluster";
 import { calmNetwork } from "../../src/simulation/network";
 import { Seeded } from "../../src/simulation/seeded";
-import { nodeId } from "../../src/types";
 import { actionKinds } from "./actions";
 import { addMember } from "./actions/add-member";
 import { changeRights } from "./actions/change-rights";

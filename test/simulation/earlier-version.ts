@@ -3,13 +3,13 @@
  * level, date entries by their wall clocks and propose nothing of their own. What they understand
  * is in `invariants/earlier-version.ts`.
  */
-import type { Transport } from "../../src/actors/transport";
+import type { Transport } from "../../src/actors/links/transport";
 import { COMMAND_OVERHEAD_BYTES, encodeEntry } from "../../src/codec/entries";
+import { type EntryDraft, type LogEntry, type NodeId, nodeId } from "../../src/model/types";
 import type { NodeRecipe } from "../../src/simulation/cluster-parts";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { overriding } from "../../src/simulation/overriding";
 import type { LogStore } from "../../src/store/ports";
-import { type EntryDraft, type LogEntry, type NodeId, nodeId } from "../../src/types";
 
 /** For ever, as simulated clusters live. Units: ms. */
 const NEVER_MS = 1e9;

@@ -3,16 +3,17 @@
  * never was restored from anything. Whatever state a node comes to, by its log, by its own snapshot
  * or by another's, is held against this one.
  */
-import type { NodeRecipe } from "../../src/simulation/cluster-parts";
-import type { ClusterObserver } from "../../src/simulation/observer";
-import { KvProjection } from "../../src/store/kv-projection";
+
 import {
   type ConfigurationEntry,
   type LogEntry,
   type LogIndex,
   logIndex,
   membersOf,
-} from "../../src/types";
+} from "../../src/model/types";
+import type { NodeRecipe } from "../../src/simulation/cluster-parts";
+import type { ClusterObserver } from "../../src/simulation/observer";
+import { KvProjection } from "../../src/store/kv/kv-projection";
 
 export class Fold {
   readonly #projection: KvProjection;

@@ -4,10 +4,10 @@
  * under way is left out (see `RoundClock`), so it is measured here and granted.
  */
 import { raftKinds } from "../../src/codec/messages";
+import { type LogIndex, logIndex } from "../../src/model/types";
 import type { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { ClusterObserver, SentMessage } from "../../src/simulation/observer";
-import { type LogIndex, logIndex } from "../../src/types";
 import type { Ghost } from "./ghost";
 import { roundOf } from "./places";
 

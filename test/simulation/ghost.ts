@@ -6,9 +6,6 @@
 
 import { configurationOf, majority } from "../../src/machines/raft/context";
 import type { RaftContext } from "../../src/machines/raft/types";
-import type { SimulatedCluster } from "../../src/simulation/cluster";
-import type { SimulatedNode } from "../../src/simulation/node";
-import type { ClusterObserver } from "../../src/simulation/observer";
 import {
   type Configuration,
   type ConfigurationEntry,
@@ -17,7 +14,10 @@ import {
   type Member,
   type NodeId,
   type Term,
-} from "../../src/types";
+} from "../../src/model/types";
+import type { SimulatedCluster } from "../../src/simulation/cluster";
+import type { SimulatedNode } from "../../src/simulation/node";
+import type { ClusterObserver } from "../../src/simulation/observer";
 
 /** An entry that some node has in its log. */
 interface Sighting {

@@ -3,9 +3,7 @@
  * Written from the words of the data model, not from the projection, which is held against it.
  */
 import { accountOf, decodeCommandIn } from "../../src/codec/entries";
-import type { IdempotencyLimits } from "../../src/store/idempotency";
-import type { KeyRange } from "../../src/store/key-pages";
-import type { Txn } from "../../src/txn";
+import type { Txn } from "../../src/model/txn";
 import {
   type Command,
   type CommandResult,
@@ -16,7 +14,9 @@ import {
   logIndex,
   NO_LEASE,
   type RevokeCommand,
-} from "../../src/types";
+} from "../../src/model/types";
+import type { IdempotencyLimits } from "../../src/store/kv/idempotency";
+import type { KeyRange } from "../../src/store/kv/key-pages";
 import { AnswerModel, askedOf, valueText } from "./answer-model";
 import { ChangeModel } from "./change-model";
 import { LeaseModel } from "./lease-model";

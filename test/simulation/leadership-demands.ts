@@ -3,8 +3,8 @@
  * its majority steps down, one that is asked to transfers it, and one that is heard keeps it.
  */
 import { configurationOf, majority } from "../../src/machines/raft/context";
+import { membersOf } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
-import { membersOf } from "../../src/types";
 import type { Question } from "./liveness";
 import type { Run } from "./run";
 

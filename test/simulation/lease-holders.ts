@@ -2,14 +2,14 @@
  * Clients that hold leases. Each counts on its lease from the moment in which it sent the last
  * request that was answered, for as long as the lease lasts; then it dies, or gives the lease back.
  */
-import { RequestError } from "../../src/errors";
-import { keyOfText } from "../../src/key";
+import { RequestError } from "../../src/model/errors";
+import { keyOfText } from "../../src/model/key";
+import type { Operation } from "../../src/model/txn";
+import { type LeaseId, NO_LEASE, type RevokeCommand } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { ClusterObserver } from "../../src/simulation/observer";
 import type { Seeded } from "../../src/simulation/seeded";
-import { LEASE_LEVEL } from "../../src/store/kv-state";
-import type { Operation } from "../../src/txn";
-import { type LeaseId, NO_LEASE, type RevokeCommand } from "../../src/types";
+import { LEASE_LEVEL } from "../../src/store/kv/kv-state";
 import type { Run } from "./run";
 
 /** What a cluster breaks that ends a lease too early, or tells its holder something else. */

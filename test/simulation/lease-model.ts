@@ -6,7 +6,7 @@ import {
   leaseId,
   type RenewCommand,
   type RevokeCommand,
-} from "../../src/types";
+} from "../../src/model/types";
 
 export class LeaseModel {
   /** By number: the whole time of each, and when it is up. */

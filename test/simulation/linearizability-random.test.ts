@@ -1,5 +1,6 @@
 /** The checker against the definition, and against a correct store with and without one fault. */
 import { describe, expect, test } from "bun:test";
+import { type Condition, revision } from "../../src/model/types";
 import {
   type Answer,
   type Call,
@@ -8,7 +9,6 @@ import {
   type Operation,
 } from "../../src/simulation/history";
 import { checkLinearizability } from "../../src/simulation/linearizability";
-import { type Condition, revision } from "../../src/types";
 import { type SeededRandom, seededRandom } from "../seeded-random";
 import { isLinearizable } from "./brute-force";
 import { type RegisterWorkload, registerHistory } from "./register-history";

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
+import { type Condition, revision } from "../../src/model/types";
 import type { Answer, Call, Operation, OperationOutcome } from "../../src/simulation/history";
 import { HistoryRecorder } from "../../src/simulation/history";
 import { checkLinearizability } from "../../src/simulation/linearizability";
-import { type Condition, revision } from "../../src/types";
 
 /** One line of a history: when it was asked and answered, what, and the answer. */
 type Line = readonly [

@@ -2,9 +2,10 @@
  * The links' part of the liveness phase: all that should be open come to be, and stay so, and
  * nobody goes on believing in another.
  */
+
+import type { NodeId } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { StreamNetwork } from "../../src/simulation/stream-network";
-import type { NodeId } from "../../src/types";
 import type { Run } from "./run";
 
 /** An end that still believes in a dead link, then its patience, back-off and dial. Units: ms. */

@@ -2,14 +2,14 @@
  * Clients that take turns by locks. They use the product's own lock service, for which time is
  * virtual: see `VirtualHandle`.
  */
-import { RequestError } from "../../src/errors";
-import { keyOfText } from "../../src/key";
+import { RequestError } from "../../src/model/errors";
+import { keyOfText } from "../../src/model/key";
+import { logIndex } from "../../src/model/types";
 import type { HeldLock } from "../../src/service/lock-attempt";
 import { LockService } from "../../src/service/locks";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { Seeded } from "../../src/simulation/seeded";
-import { LEASE_LEVEL } from "../../src/store/kv-state";
-import { logIndex } from "../../src/types";
+import { LEASE_LEVEL } from "../../src/store/kv/kv-state";
 import type { Run } from "./run";
 import { type Client, Continuations, VirtualHandle } from "./virtual-handle";
 

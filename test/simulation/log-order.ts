@@ -5,13 +5,13 @@
  * seed.
  */
 import type { EntryOutcome } from "../../src/actors/node-handle";
+import type { OperationResult, Txn } from "../../src/model/txn";
+import type { Command, CommandResult, KeyValue, LogEntry, LogIndex } from "../../src/model/types";
+import { logIndex } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { ClusterObserver } from "../../src/simulation/observer";
-import type { IdempotencyLimits } from "../../src/store/idempotency";
-import type { KeyPage, KeyRange } from "../../src/store/key-pages";
-import type { OperationResult, Txn } from "../../src/txn";
-import type { Command, CommandResult, KeyValue, LogEntry, LogIndex } from "../../src/types";
-import { logIndex } from "../../src/types";
+import type { IdempotencyLimits } from "../../src/store/kv/idempotency";
+import type { KeyPage, KeyRange } from "../../src/store/kv/key-pages";
 import { askedOf, valueText } from "./answer-model";
 import { canonicalResult, KvModel } from "./kv-model";
 import { canonicalItem, itemText, resultsText } from "./txn-model";

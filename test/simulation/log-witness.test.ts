@@ -1,10 +1,10 @@
 /** The witness must know better than the store, or no invariant can catch a store that lies. */
 import { describe, expect, test } from "bun:test";
 import { encodeEntry } from "../../src/codec/entries";
+import { type LogEntry, logIndex, term } from "../../src/model/types";
 import { SimulatedDisk } from "../../src/simulation/disk";
 import { chainOf, LogWitness } from "../../src/simulation/log-witness";
 import type { LogStore } from "../../src/store/ports";
-import { type LogEntry, logIndex, term } from "../../src/types";
 
 const entry = (index: number, inTerm: number, timeMs = 0): LogEntry =>
   encodeEntry({ kind: "noop" }, { index: logIndex(index), term: term(inTerm), timeMs });

@@ -3,13 +3,18 @@
  * nothing is. A new mark is a line here.
  */
 import { raftKinds } from "../../src/codec/messages";
-import { FatalError } from "../../src/errors";
 import { configurationAt } from "../../src/machines/raft/context";
 import type { RaftContext } from "../../src/machines/raft/types";
-import type { InstallSnapshot } from "../../src/messages";
+import { FatalError } from "../../src/model/errors";
+import type { InstallSnapshot } from "../../src/model/messages";
+import {
+  type CommandResult,
+  type Configuration,
+  membersOf,
+  type NodeId,
+} from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { ClusterObserver, SentMessage } from "../../src/simulation/observer";
-import { type CommandResult, type Configuration, membersOf, type NodeId } from "../../src/types";
 import type { Run } from "./run";
 
 type Mark = (reach: () => void, run: Run) => ClusterObserver;

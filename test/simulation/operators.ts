@@ -1,10 +1,15 @@
 /**
  * Operators: they change who takes part, remember what they were told, and hold it against the log.
  */
-import { RequestError } from "../../src/errors";
+import { RequestError } from "../../src/model/errors";
+import {
+  type Configuration,
+  type MembershipChange,
+  membersOf,
+  type NodeId,
+} from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { ClusterObserver } from "../../src/simulation/observer";
-import { type Configuration, type MembershipChange, membersOf, type NodeId } from "../../src/types";
 import { demandAnswer } from "./answered-in-time";
 import type { Run } from "./run";
 

@@ -1,11 +1,17 @@
 /** Clients that read the past: a revision that is kept never changes what it answers. */
-import { keyOfText } from "../../src/key";
+import { keyOfText } from "../../src/model/key";
+import type { OperationResult, Txn } from "../../src/model/txn";
+import {
+  type Key,
+  type KeyValue,
+  type LogIndex,
+  type Revision,
+  revision,
+} from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
-import type { KeyRange } from "../../src/store/key-pages";
-import type { KvProjection } from "../../src/store/kv-projection";
-import { HISTORY_LEVEL } from "../../src/store/kv-state";
-import type { OperationResult, Txn } from "../../src/txn";
-import { type Key, type KeyValue, type LogIndex, type Revision, revision } from "../../src/types";
+import type { KeyRange } from "../../src/store/kv/key-pages";
+import type { KvProjection } from "../../src/store/kv/kv-projection";
+import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
 import type { Run } from "./run";
 import { changeText, textOf } from "./txn-model";
 

@@ -2,8 +2,9 @@
  * Places in the history of a cluster as numbers: the invariants look up several for each message,
  * and a map finds a number far sooner than a text that was put together for it.
  */
+
+import type { NodeId, Term } from "../../src/model/types";
 import { NODES_MAX } from "../../src/simulation/cluster";
-import type { NodeId, Term } from "../../src/types";
 
 /** More than any node's id. */
 const IDS = NODES_MAX + 1;

@@ -1,10 +1,10 @@
 /** Questions to nodes, each of which must be answered in time, and how they ended. */
-import { RequestError } from "../../src/errors";
+import { RequestError } from "../../src/model/errors";
+import type { Command, LeaseId, LogIndex } from "../../src/model/types";
+import type { Watch, WatchRequest, WatchSink } from "../../src/model/watch";
 import type { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
-import type { KvProjection } from "../../src/store/kv-projection";
-import type { Command, LeaseId, LogIndex } from "../../src/types";
-import type { Watch, WatchRequest, WatchSink } from "../../src/watch";
+import type { KvProjection } from "../../src/store/kv/kv-projection";
 import { ANSWERED, demandAnswer } from "./answered-in-time";
 import { wishOf } from "./log-order";
 import type { Run } from "./run";

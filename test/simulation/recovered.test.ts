@@ -1,11 +1,11 @@
 /** `balsa recover` on the wrong node. */
 import { expect, test } from "bun:test";
+import { diskId } from "../../src/model/types";
 import { carryOut, planRecovery } from "../../src/program/recover";
 import { tinyStore } from "../../src/simulation/cluster";
 import { Life } from "../../src/simulation/life";
 import { simulate } from "../../src/simulation/simulation";
-import { openStore } from "../../src/store/open-store";
-import { diskId } from "../../src/types";
+import { openStore } from "../../src/store/directory/open-store";
 
 for (const streams of [false, true])
   test(`one stale node, recovered, ends no majority that lives (streams: ${streams})`, () => {

@@ -1,7 +1,8 @@
 /** Histories of a correct store, run by random clients with random delays. */
+
+import { type Condition, revision } from "../../src/model/types";
 import type { Answer, Call, Operation } from "../../src/simulation/history";
 import { HistoryRecorder } from "../../src/simulation/history";
-import { type Condition, revision } from "../../src/types";
 import type { SeededRandom } from "../seeded-random";
 
 export interface RegisterWorkload {

@@ -1,7 +1,7 @@
 /** Who may do what, from the words of `docs/security.md`: it shares no rule with the product. */
-import type { AccessCommand } from "../../src/access";
-import type { KeySpan, Operation, Txn } from "../../src/txn";
-import type { Command, LeaseId } from "../../src/types";
+import type { AccessCommand } from "../../src/model/access";
+import type { KeySpan, Operation, Txn } from "../../src/model/txn";
+import type { Command, LeaseId } from "../../src/model/types";
 
 interface Rights {
   readonly read: readonly string[];

@@ -1,8 +1,9 @@
 /** What the liveness phase demands where one disk is full, and it is the leader's. */
-import { keyOfText } from "../../src/key";
+
 import { majority } from "../../src/machines/raft/context";
+import { keyOfText } from "../../src/model/key";
+import type { KeyCommand } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
-import type { KeyCommand } from "../../src/types";
 import type { Run } from "./run";
 
 /** The invariant that a leader with a full disk hands over. */

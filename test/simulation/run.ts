@@ -1,12 +1,12 @@
 /** A scenario being carried out, with every invariant looking on. */
 
+import { type Configuration, membersOf, type NodeId } from "../../src/model/types";
 import { NODES_MAX, SimulatedCluster } from "../../src/simulation/cluster";
 import type { NodeRecipe } from "../../src/simulation/cluster-parts";
 import { calmNetwork } from "../../src/simulation/network";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { Seeded } from "../../src/simulation/seeded";
 import type { StoredFile } from "../../src/simulation/stored-file";
-import { type Configuration, membersOf, type NodeId } from "../../src/types";
 import { AccountHolders, withAccounts } from "./account-holders";
 import { actionKinds } from "./actions";
 import { Clients } from "./clients";

@@ -4,10 +4,10 @@
  * kept as a regression.
  */
 import type { RaftTiming } from "../../src/machines/raft/types";
+import type { NodeId } from "../../src/model/types";
 import { NODES_MAX } from "../../src/simulation/cluster";
 import type { NetworkFaults } from "../../src/simulation/network";
 import type { Seeded } from "../../src/simulation/seeded";
-import type { NodeId } from "../../src/types";
 import type { Run } from "./run";
 
 /** How a cluster of one scenario is made. */

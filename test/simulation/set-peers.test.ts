@@ -1,9 +1,9 @@
 /** Both networks mean the same by whom a node dials, and where. */
 import { describe, expect, test } from "bun:test";
+import { nodeId } from "../../src/model/types";
 import { MessageNetwork } from "../../src/simulation/message-network";
 import { homeOf, type NetworkOptions, type SimulatedNetwork } from "../../src/simulation/network";
 import { StreamNetwork } from "../../src/simulation/stream-network";
-import { nodeId } from "../../src/types";
 import { ONE, peerAt, send, TWO, twoNodes } from "./two-nodes";
 
 const THREE = nodeId(3);

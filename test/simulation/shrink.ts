@@ -3,8 +3,9 @@
  * operations and a calmer world. Source: Zeller and Hildebrandt 2002, "Simplifying and isolating
  * failure-inducing input" (ddmin).
  */
+
+import { nodeId } from "../../src/model/types";
 import { calmNetwork } from "../../src/simulation/network";
-import { nodeId } from "../../src/types";
 import { actionKinds } from "./actions";
 import type { Action, Scenario } from "./scenario";
 

@@ -1,6 +1,6 @@
 /** The kit: what it does, and what it does not let pass. */
 import { describe, expect, test } from "bun:test";
-import { RequestError } from "../../src/errors";
+import { RequestError } from "../../src/model/errors";
 import { NobodyAnswersError, simulate } from "../../src/simulation";
 
 function started(seed: number | string = "kit") {

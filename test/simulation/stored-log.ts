@@ -1,9 +1,9 @@
 /** The log as the bytes on a disk tell it, whatever anybody says of it. */
 import { ByteReader, isZero } from "../../src/codec/byte-reader";
 import type { SimulatedDisk } from "../../src/simulation/disk";
-import { HARD_STATE_FILE, MARK_OFFSET, slotOffset } from "../../src/store/hard-state";
-import { decodeMark, decodeSlot } from "../../src/store/hard-state-slot";
-import { FIRST_BATCH_OFFSET, readBatchHeader } from "../../src/store/segment-format";
+import { HARD_STATE_FILE, MARK_OFFSET, slotOffset } from "../../src/store/directory/hard-state";
+import { decodeMark, decodeSlot } from "../../src/store/directory/hard-state-slot";
+import { FIRST_BATCH_OFFSET, readBatchHeader } from "../../src/store/log/segment-format";
 
 /** No record is longer. Units: bytes. */
 const RECORD_BYTES_MAX = 128;

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import type { NodeId } from "../../src/model/types";
 import { Life } from "../../src/simulation/life";
 import { calmNetwork, type NetworkFaults } from "../../src/simulation/network";
 import { Reachability } from "../../src/simulation/reachability";
@@ -6,7 +7,6 @@ import { Seeded } from "../../src/simulation/seeded";
 import { StreamConnection } from "../../src/simulation/stream-connection";
 import type { Wire } from "../../src/simulation/stream-way";
 import { VirtualClock } from "../../src/simulation/virtual-clock";
-import type { NodeId } from "../../src/types";
 import { ONE, TWO } from "./two-nodes";
 
 class TestWire extends Reachability implements Wire {

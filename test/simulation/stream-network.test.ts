@@ -1,6 +1,6 @@
 /** The production links on simulated streams. */
 import { describe, expect, test } from "bun:test";
-import type { Refusal } from "../../src/messages";
+import type { Refusal } from "../../src/model/messages";
 import type { NetworkFaults } from "../../src/simulation/network";
 import { StreamNetwork } from "../../src/simulation/stream-network";
 import { helloOf, ONE, send, TWO, twoNodes } from "./two-nodes";

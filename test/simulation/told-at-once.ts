@@ -3,9 +3,9 @@
  * committed. Those who wait for them are told so at once: they could ask again elsewhere.
  */
 import { decodeCommandIn } from "../../src/codec/entries";
+import type { LogEntry } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { ClusterObserver } from "../../src/simulation/observer";
-import type { LogEntry } from "../../src/types";
 import type { Clients } from "./clients";
 import { contextOf } from "./invariant";
 

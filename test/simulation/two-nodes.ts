@@ -1,6 +1,15 @@
 /** Two nodes on a simulated network, without anything behind their transports. */
-import type { Peer, Transport } from "../../src/actors/transport";
-import type { Hello, Refusal } from "../../src/messages";
+import type { Peer, Transport } from "../../src/actors/links/transport";
+import type { Hello, Refusal } from "../../src/model/messages";
+import {
+  clusterId,
+  diskId,
+  incarnation,
+  logIndex,
+  nodeId,
+  startId,
+  term,
+} from "../../src/model/types";
 import { Life } from "../../src/simulation/life";
 import {
   calmNetwork,
@@ -11,7 +20,6 @@ import {
 } from "../../src/simulation/network";
 import { Seeded } from "../../src/simulation/seeded";
 import { VirtualClock } from "../../src/simulation/virtual-clock";
-import { clusterId, diskId, incarnation, logIndex, nodeId, startId, term } from "../../src/types";
 
 export const [ONE, TWO] = [nodeId(1), nodeId(2)];
 /** Long enough for two that run to meet. Units: ms. */

@@ -1,7 +1,7 @@
 /** What a transaction does and answers, from the words of the data model. */
-import type { Compare, KeySpan, Operation, OperationResult, Txn } from "../../src/txn";
-import { type KeyValue, type LeaseId, NO_LEASE, type Value } from "../../src/types";
-import type { WatchedChange } from "../../src/watch";
+import type { Compare, KeySpan, Operation, OperationResult, Txn } from "../../src/model/txn";
+import { type KeyValue, type LeaseId, NO_LEASE, type Value } from "../../src/model/types";
+import type { WatchedChange } from "../../src/model/watch";
 
 /** A key as of some index; `value` is null where the key was absent. */
 export interface Version {

@@ -3,18 +3,18 @@
  * time does not know: what awaits something goes on in an event of its own.
  */
 import { drainMicrotasks } from "bun:jsc";
-import { NO_ACCESS } from "../../src/access";
 import type { NodeHandle } from "../../src/actors/node-handle";
-import { RequestError } from "../../src/errors";
-import type { RenewalOptions } from "../../src/lease";
+import { NO_ACCESS } from "../../src/model/access";
+import { RequestError } from "../../src/model/errors";
+import type { RenewalOptions } from "../../src/model/lease";
+import { isWriting } from "../../src/model/txn";
+import type { AccountId, Command, CommandResult, LeaseId } from "../../src/model/types";
+import type { Watch } from "../../src/model/watch";
 import type { WaitClock } from "../../src/service/lock-attempt";
 import type { Life } from "../../src/simulation/life";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { VirtualClock } from "../../src/simulation/virtual-clock";
-import { LEASE_LEVEL } from "../../src/store/kv-state";
-import { isWriting } from "../../src/txn";
-import type { AccountId, Command, CommandResult, LeaseId } from "../../src/types";
-import type { Watch } from "../../src/watch";
+import { LEASE_LEVEL } from "../../src/store/kv/kv-state";
 import type { Run } from "./run";
 
 type Question<Answer> = Parameters<typeof SimulatedNode.prototype.ask<Answer | RequestError>>[1];

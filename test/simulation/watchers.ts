@@ -2,15 +2,15 @@
  * Clients that watch. When a stream breaks, each goes on at another node. What they are told is
  * held against the model: every change once, in order, each revision whole, and nothing left out.
  */
-import { RequestError } from "../../src/errors";
+import { RequestError } from "../../src/model/errors";
+import type { KeySpan } from "../../src/model/txn";
+import { type Revision, revision } from "../../src/model/types";
+import type { Watch, WatchMessage } from "../../src/model/watch";
 import type { Life } from "../../src/simulation/life";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { ClusterObserver } from "../../src/simulation/observer";
 import type { Seeded } from "../../src/simulation/seeded";
-import { HISTORY_LEVEL } from "../../src/store/kv-state";
-import type { KeySpan } from "../../src/txn";
-import { type Revision, revision } from "../../src/types";
-import type { Watch, WatchMessage } from "../../src/watch";
+import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
 import { installs } from "./marks";
 import type { Run } from "./run";
 import { changeText } from "./txn-model";

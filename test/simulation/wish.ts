@@ -1,7 +1,13 @@
 /** A write that a client wants, over all of its attempts. */
+
+import {
+  isWithin,
+  type OperationResult,
+  type Operation as Step,
+  type Txn,
+} from "../../src/model/txn";
+import type { Command, CommandResult, Key, KeyCommand } from "../../src/model/types";
 import type { HistoryRecorder, Operation, PendingOperation } from "../../src/simulation/history";
-import { isWithin, type OperationResult, type Operation as Step, type Txn } from "../../src/txn";
-import type { Command, CommandResult, Key, KeyCommand } from "../../src/types";
 import { valueText } from "./answer-model";
 import type { Floor } from "./log-order";
 import { textOf } from "./txn-model";

@@ -1,13 +1,17 @@
 /** The entry that tells two restores of one backup apart. */
 import { describe, expect, test } from "bun:test";
-import { finalId, isProvisional, isSameCluster, provisionalId } from "../../src/cluster-id";
 import { decodeCommand, encodeCommand } from "../../src/codec/commands";
-import { KvProjection } from "../../src/store/kv-projection";
-import { RESTORE_LEVEL } from "../../src/store/kv-state";
-import { RESTORE_STEP, RESTORED_REVISION_MAX, restoredRevision } from "../../src/store/restore";
-import { loadSnapshot } from "../../src/store/snapshot-loader";
-import { AppliedLog } from "./applied-log";
-import { foldOf, itemsOf, SnapshotRig, snapshotOf, sourceOf } from "./snapshot-rig";
+import { finalId, isProvisional, isSameCluster, provisionalId } from "../../src/model/cluster-id";
+import {
+  RESTORE_STEP,
+  RESTORED_REVISION_MAX,
+  restoredRevision,
+} from "../../src/store/directory/restore";
+import { KvProjection } from "../../src/store/kv/kv-projection";
+import { RESTORE_LEVEL } from "../../src/store/kv/kv-state";
+import { loadSnapshot } from "../../src/store/snapshots/snapshot-loader";
+import { AppliedLog } from "./kv/applied-log";
+import { foldOf, itemsOf, SnapshotRig, snapshotOf, sourceOf } from "./snapshots/snapshot-rig";
 
 const FOUNDING_ID = "1234567890abcdef".repeat(2);
 const PROVISIONAL_ID = provisionalId(FOUNDING_ID);

@@ -1,9 +1,7 @@
 /** A store on a simulated disk, and a witness that remembers everything it was promised. */
 import { expect } from "bun:test";
 import { encodeEntry } from "../../src/codec/entries";
-import type { FatalError } from "../../src/errors";
-import type { StoreLimits } from "../../src/store/limits";
-import { type OpenedStore, openStore, type StoreOptions } from "../../src/store/open-store";
+import type { FatalError } from "../../src/model/errors";
 import {
   clusterId,
   diskId,
@@ -14,7 +12,13 @@ import {
   nodeId,
   type Term,
   term,
-} from "../../src/types";
+} from "../../src/model/types";
+import {
+  type OpenedStore,
+  openStore,
+  type StoreOptions,
+} from "../../src/store/directory/open-store";
+import type { StoreLimits } from "../../src/store/limits";
 import { MortalRig } from "./mortal-rig";
 
 /** So small that a few appends roll, grow and evict. */

@@ -2,7 +2,7 @@
 import { decodeCommand, encodeCommand } from "../../../src/codec/commands";
 import { decodeEntries, encodeEntry } from "../../../src/codec/entries";
 import { decodePeerMessage, encodePeerMessage } from "../../../src/codec/messages";
-import { logIndex, term } from "../../../src/types";
+import { logIndex, term } from "../../../src/model/types";
 import { keep, type MicroBenchmark } from "../micro-benchmark";
 import { entriesFrom, setCommand } from "../sample-data";
 

@@ -1,11 +1,12 @@
 /** Calls of etcd's clients in front of a node that answers at once, without the sockets. */
-import { grpcOf } from "../../../src/etcd/grpc";
-import { Http2Connection } from "../../../src/etcd/h2/connection";
-import { FLAG, FRAME, FrameBuffer, NO_BYTES } from "../../../src/etcd/h2/frames";
-import { encodeHeaders } from "../../../src/etcd/h2/hpack";
-import { PREFIX_BYTES, writeLength } from "../../../src/etcd/message-stream";
-import { encode } from "../../../src/etcd/protocol/protobuf";
+
 import { etcdCalls } from "../../../src/etcd/service";
+import { grpcOf } from "../../../src/grpc/grpc";
+import { Http2Connection } from "../../../src/grpc/h2/connection";
+import { FLAG, FRAME, FrameBuffer, NO_BYTES } from "../../../src/grpc/h2/frames";
+import { encodeHeaders } from "../../../src/grpc/h2/hpack";
+import { PREFIX_BYTES, writeLength } from "../../../src/grpc/message-stream";
+import { encode } from "../../../src/grpc/protobuf";
 import { AccessService } from "../../../src/service/access";
 import type { MicroBenchmark } from "../micro-benchmark";
 import { keyAt, setCommand } from "../sample-data";

@@ -1,6 +1,14 @@
 /** The log on files in memory: appending, and reading everything back at a start. */
-import { type OpenedStore, openStore } from "../../../src/store/open-store";
-import { clusterId, diskId, foundedBy, type LogEntry, logIndex, nodeId } from "../../../src/types";
+
+import {
+  clusterId,
+  diskId,
+  foundedBy,
+  type LogEntry,
+  logIndex,
+  nodeId,
+} from "../../../src/model/types";
+import { type OpenedStore, openStore } from "../../../src/store/directory/open-store";
 import { MemoryFiles } from "../memory-files";
 import { keep, type MicroBenchmark } from "../micro-benchmark";
 import { entriesFrom } from "../sample-data";

@@ -1,7 +1,7 @@
 /** Steps of the Raft machine, as the data path takes them. */
 import { encodeCommand } from "../../../src/codec/commands";
-import type { AppendEntries } from "../../../src/messages";
-import { logIndex, term } from "../../../src/types";
+import type { AppendEntries } from "../../../src/model/messages";
+import { logIndex, term } from "../../../src/model/types";
 import type { MicroBenchmark } from "../micro-benchmark";
 import { RaftNode } from "../raft-node";
 import { entriesFrom, setCommand } from "../sample-data";

@@ -1,5 +1,5 @@
 /** The fold of committed entries, and reading it. */
-import { KvProjection } from "../../../src/store/kv-projection";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { keep, type MicroBenchmark } from "../micro-benchmark";
 import { entriesFrom, keyAt } from "../sample-data";
 

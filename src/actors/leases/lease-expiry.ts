@@ -1,12 +1,12 @@
 /** Has the leader end leases whose time is up. The log decides: a renewal that came first wins. */
 import { encodeCommand } from "../../codec/commands";
-import { RequestError } from "../../errors";
-import type { KvProjection } from "../../store/kv-projection";
-import type { LeaseId } from "../../types";
+import { RequestError } from "../../model/errors";
+import type { LeaseId } from "../../model/types";
+import type { KvProjection } from "../../store/kv/kv-projection";
 import type { Clock } from "../clock";
-import type { ClusterTime } from "../cluster-time";
 import type { NodeLimits } from "../limits";
 import type { Proposals } from "../requests/proposals";
+import type { ClusterTime } from "./cluster-time";
 
 export interface LeaseExpiryOptions {
   readonly clock: Clock;

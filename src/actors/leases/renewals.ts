@@ -2,13 +2,13 @@
  * Gathers renewals, because an entry costs nearly the same whatever it holds: ten thousand leases
  * that are renewed three times in their time are a thousand renewals a second.
  */
-import { ANONYMOUS } from "../../access";
-import { RequestError, shuttingDown, timedOut } from "../../errors";
-import type { RenewalOptions } from "../../lease";
-import type { AccountId, Command, CommandResult, LeaseId } from "../../types";
+import { ANONYMOUS } from "../../model/access";
+import { RequestError, shuttingDown, timedOut } from "../../model/errors";
+import type { RenewalOptions } from "../../model/lease";
+import type { AccountId, Command, CommandResult, LeaseId } from "../../model/types";
 import type { Clock } from "../clock";
-import type { Deadline, Deadlines } from "../deadlines";
 import type { NodeLimits } from "../limits";
+import type { Deadline, Deadlines } from "../requests/deadlines";
 import type { Settle } from "../requests/request-queue";
 
 export interface RenewalsOptions {

@@ -3,13 +3,13 @@
 import { MalformedError } from "../../codec/byte-reader";
 import type { FrameType } from "../../codec/frames";
 import { decodeHello, encodeHello, encodeRefusal } from "../../codec/greetings";
-import { type AcceptanceEffect, acceptanceMachine } from "../../machines/acceptance.machine";
-import type { Hello, Refusal } from "../../messages";
-import type { Address } from "../../types";
+import { type AcceptanceEffect, acceptanceMachine } from "../../machines/links/acceptance.machine";
+import type { Hello, Refusal } from "../../model/messages";
+import type { Address } from "../../model/types";
 import { hostMachine, type MachineHost } from "../machine-host";
-import type { ByteStream } from "../stream";
 import { FramedStream, type FrameHandlers } from "./framed-stream";
 import type { LinkEnvironment } from "./link-environment";
+import type { ByteStream } from "./stream";
 
 export interface AcceptedLinkHandlers {
   /** This node's greeting. */

@@ -3,12 +3,12 @@
 import { MalformedError } from "../../codec/byte-reader";
 import type { FrameType } from "../../codec/frames";
 import { decodeHello, decodeRefusal, encodeHello } from "../../codec/greetings";
-import { type ConnectionEffect, connectionMachine } from "../../machines/connection.machine";
-import type { Hello, Refusal } from "../../messages";
+import { type ConnectionEffect, connectionMachine } from "../../machines/links/connection.machine";
+import type { Hello, Refusal } from "../../model/messages";
 import { hostMachine, type MachineHost } from "../machine-host";
-import type { LinkStatus, Peer } from "../transport";
 import { FramedStream, type FrameHandlers } from "./framed-stream";
 import type { LinkEnvironment } from "./link-environment";
+import type { LinkStatus, Peer } from "./transport";
 
 export interface DialledLinkHandlers {
   /** This node's greeting. */

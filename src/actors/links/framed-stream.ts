@@ -5,9 +5,9 @@
 
 import { MalformedError } from "../../codec/byte-reader";
 import { type FrameLimits, FrameReader, type FrameType, FrameWriter } from "../../codec/frames";
-import type { Hello, Refusal } from "../../messages";
-import type { Address } from "../../types";
-import type { ByteStream, StreamHandlers } from "../stream";
+import type { Hello, Refusal } from "../../model/messages";
+import type { Address } from "../../model/types";
+import type { ByteStream, StreamHandlers } from "./stream";
 
 export interface FrameHandlers {
   onOpen(): void;

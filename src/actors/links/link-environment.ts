@@ -3,15 +3,15 @@ import { defaultFrameLimits, type FrameLimits } from "../../codec/frames";
 import {
   type AcceptanceTimings,
   defaultAcceptanceTimings,
-} from "../../machines/acceptance.machine";
+} from "../../machines/links/acceptance.machine";
 import {
   type ConnectionTimings,
   defaultConnectionTimings,
-} from "../../machines/connection.machine";
+} from "../../machines/links/connection.machine";
 import type { Clock } from "../clock";
 import type { MachineWatch } from "../machine-watch";
-import type { StreamNetwork } from "../stream";
 import type { ScheduleFlush } from "./framed-stream";
+import type { StreamNetwork } from "./stream";
 
 export interface LinkEnvironment {
   readonly network: StreamNetwork;

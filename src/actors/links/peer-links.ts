@@ -2,17 +2,17 @@
  * The transport over links: one dialled link to each peer to send on, and accepted links to receive
  * on. Each link has a statechart of its own.
  */
-import { assert } from "../../assert";
-import type { Hello, Refusal } from "../../messages";
-import type { Address, NodeId } from "../../types";
+import { assert } from "../../base/assert";
+import type { Hello, Refusal } from "../../model/messages";
+import type { Address, NodeId } from "../../model/types";
 import type { Clock } from "../clock";
 import type { MachineWatch } from "../machine-watch";
-import type { ByteStream, StreamHandlers, StreamListener, StreamNetwork } from "../stream";
-import type { LinkStatus, Peer, Transport, TransportHandlers } from "../transport";
 import { AcceptedLink } from "./accepted-link.actor";
 import { DialledLink } from "./dialled-link.actor";
 import type { ScheduleFlush } from "./framed-stream";
 import { defaultLinkLimits, type LinkEnvironment, type LinkLimits } from "./link-environment";
+import type { ByteStream, StreamHandlers, StreamListener, StreamNetwork } from "./stream";
+import type { LinkStatus, Peer, Transport, TransportHandlers } from "./transport";
 
 export interface PeerLinksOptions {
   /** Where the peer port listens; port 0 takes any free one. */

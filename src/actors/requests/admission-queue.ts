@@ -3,10 +3,10 @@
  * ask again at once, and some thousands of them keep a node busy with refusing alone. Here they
  * cost next to nothing, and most get in after all. Nobody waits for long.
  */
-import type { RequestError } from "../../errors";
+import type { RequestError } from "../../model/errors";
 import type { Clock } from "../clock";
-import type { Deadline, Deadlines } from "../deadlines";
 import type { NodeLimits } from "../limits";
+import type { Deadline, Deadlines } from "./deadlines";
 
 /** Called once: with null when there is room, or with the reason why there is none. */
 export type Admit = (refusal: RequestError | null) => void;

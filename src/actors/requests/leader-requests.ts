@@ -1,7 +1,7 @@
 /** Requests that the leader is asked for one by one: each kind says how, and whether twice. */
-import { outcomeUnknown, RequestError } from "../../errors";
-import type { PeerAnswer, PeerRequest } from "../../messages";
-import type { NodeId } from "../../types";
+import { outcomeUnknown, RequestError } from "../../model/errors";
+import type { PeerAnswer, PeerRequest } from "../../model/messages";
+import type { NodeId } from "../../model/types";
 import { type Pending, type QueuedRequest, RequestQueue } from "./request-queue";
 
 export abstract class LeaderRequests<

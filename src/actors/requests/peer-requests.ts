@@ -1,11 +1,11 @@
 /** Requests to another node on a client's behalf, and their answers. */
 import { encodePeerMessage } from "../../codec/messages";
-import type { PeerAnswer, PeerRequest } from "../../messages";
-import type { NodeId, StartId } from "../../types";
+import type { PeerAnswer, PeerRequest } from "../../model/messages";
+import type { NodeId, StartId } from "../../model/types";
 import type { Clock } from "../clock";
-import type { Deadline, Deadlines } from "../deadlines";
 import { defaultLimits, type NodeLimits } from "../limits";
-import type { Transport } from "../transport";
+import type { Transport } from "../links/transport";
+import type { Deadline, Deadlines } from "./deadlines";
 
 /** Called once: with null where no answer came, though bytes had left. */
 export type OnAnswer = (answer: PeerAnswer | null) => void;

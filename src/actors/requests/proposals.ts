@@ -1,9 +1,15 @@
 /** Writes: a command waits here until the leader has committed it and this node has its result. */
 import { decodeCommandInPlace } from "../../codec/commands";
-import { noLeader, outcomeUnknown, type RequestError, shuttingDown, timedOut } from "../../errors";
-import type { PeerAnswer, PeerRequest } from "../../messages";
-import type { CommandResult, LogIndex, Term } from "../../types";
-import { indexPlus } from "../../types";
+import {
+  noLeader,
+  outcomeUnknown,
+  type RequestError,
+  shuttingDown,
+  timedOut,
+} from "../../model/errors";
+import type { PeerAnswer, PeerRequest } from "../../model/messages";
+import type { CommandResult, LogIndex, Term } from "../../model/types";
+import { indexPlus } from "../../model/types";
 import { AdmissionQueue, type Admit } from "./admission-queue";
 import { LeaderRequests } from "./leader-requests";
 import type { Pending, QueuedRequest, QueueParts } from "./request-queue";

@@ -3,9 +3,9 @@
  * it still leads, a follower asks the leader for an index, and once this node has applied that far
  * they are answered from its own copy.
  */
-import { type RequestError, timedOut } from "../../errors";
-import type { PeerAnswer } from "../../messages";
-import type { LogIndex, NodeId } from "../../types";
+import { type RequestError, timedOut } from "../../model/errors";
+import type { PeerAnswer } from "../../model/messages";
+import type { LogIndex, NodeId } from "../../model/types";
 import { type Pending, type QueuedRequest, type QueueParts, RequestQueue } from "./request-queue";
 
 /** Ends with the read index: this node's copy is at least as new as the request. */

@@ -10,11 +10,11 @@ import {
   RequestError,
   shuttingDown,
   timedOut,
-} from "../../errors";
-import type { NodeId } from "../../types";
+} from "../../model/errors";
+import type { NodeId } from "../../model/types";
 import type { Clock } from "../clock";
-import type { Deadline, Deadlines } from "../deadlines";
 import type { NodeLimits } from "../limits";
+import type { Deadline, Deadlines } from "./deadlines";
 import type { PeerRequests } from "./peer-requests";
 
 /** Called once with the result, or with the reason why there is none. */

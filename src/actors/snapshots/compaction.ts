@@ -2,18 +2,24 @@
  * Carries out what the compaction chart asks for: a cut of the state, written slice by slice while
  * the node serves on, published once it and the log it stands for are durable.
  */
-import { noLeader, outOfSpace, type RequestError, shuttingDown } from "../../errors";
-import { compactionMachine } from "../../machines/compaction.machine";
+
+import { compactionMachine } from "../../machines/snapshots/compaction.machine";
 import {
   type CompactionEffect,
   type CompactionOutcome,
   isDue,
   type TakenSnapshot,
-} from "../../machines/compaction-setup";
-import type { KvProjection } from "../../store/kv-projection";
+} from "../../machines/snapshots/compaction-setup";
+import { noLeader, outOfSpace, type RequestError, shuttingDown } from "../../model/errors";
+import {
+  type ConfigurationEntry,
+  type LogIndex,
+  logIndex,
+  type SnapshotInfo,
+} from "../../model/types";
+import type { KvProjection } from "../../store/kv/kv-projection";
 import { type LogStore, NoSpaceError } from "../../store/ports";
-import type { SnapshotStore, SnapshotWriting } from "../../store/snapshot-files";
-import { type ConfigurationEntry, type LogIndex, logIndex, type SnapshotInfo } from "../../types";
+import type { SnapshotStore, SnapshotWriting } from "../../store/snapshots/snapshot-files";
 import type { Clock } from "../clock";
 import type { NodeLimits } from "../limits";
 import type { Logger } from "../logger";

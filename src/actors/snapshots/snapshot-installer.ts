@@ -2,12 +2,13 @@
  * Takes in the snapshot that a leader sends (Raft §7): keeps its chunks, checks and loads the whole
  * beside the state that goes on serving, and takes it over when the chart says so.
  */
-import { FatalError } from "../../errors";
+
 import type { RaftEffect, RaftEvent } from "../../machines/raft/types";
+import { FatalError } from "../../model/errors";
+import { isSameSnapshot, type SnapshotInfo } from "../../model/types";
 import { type LogStore, NoSpaceError, SnapshotDamagedError } from "../../store/ports";
-import type { SnapshotReceiving, SnapshotStore } from "../../store/snapshot-files";
-import type { LoadedSnapshot } from "../../store/snapshot-loader";
-import { isSameSnapshot, type SnapshotInfo } from "../../types";
+import type { SnapshotReceiving, SnapshotStore } from "../../store/snapshots/snapshot-files";
+import type { LoadedSnapshot } from "../../store/snapshots/snapshot-loader";
 import type { Clock } from "../clock";
 import type { NodeLimits } from "../limits";
 import type { Logger } from "../logger";

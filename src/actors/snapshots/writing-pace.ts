@@ -1,5 +1,5 @@
 import type { LogStore } from "../../store/ports";
-import type { SnapshotWriting } from "../../store/snapshot-files";
+import type { SnapshotWriting } from "../../store/snapshots/snapshot-files";
 
 /**
  * Slices in one turn of the loop at most, when the log is outgrowing the snapshot: some 4 MiB of

@@ -3,8 +3,8 @@
  * from the next entries or, if there are none, from the next heartbeat. Watches would be told as
  * late.
  */
-import { RequestError } from "../../errors";
-import { type LogIndex, logIndex } from "../../types";
+import { RequestError } from "../../model/errors";
+import { type LogIndex, logIndex } from "../../model/types";
 import type { Applier } from "../applier";
 import type { Clock } from "../clock";
 import type { NodeLimits } from "../limits";

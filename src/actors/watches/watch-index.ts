@@ -1,7 +1,7 @@
 /** Finds the watchers of a key: a look-up for the key, and one for each length of prefix in use. */
-import { isWithin, type KeySpan } from "../../txn";
-import type { Key } from "../../types";
-import { isPrefix } from "../../watch";
+import { isWithin, type KeySpan } from "../../model/txn";
+import type { Key } from "../../model/types";
+import { isPrefix } from "../../model/watch";
 
 type Watchers<Watcher> = Map<Key, Set<Watcher>>;
 

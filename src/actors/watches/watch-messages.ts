@@ -1,7 +1,8 @@
 /** Makes messages to watchers. All that are told the same in a turn share one message. */
-import type { ChangeReader } from "../../store/change-reader";
-import type { Revision } from "../../types";
-import type { WatchMessage } from "../../watch";
+
+import type { Revision } from "../../model/types";
+import type { WatchMessage } from "../../model/watch";
+import type { ChangeReader } from "../../store/kv/change-reader";
 
 export type ChangesMessage = Extract<WatchMessage, { kind: "changes" }>;
 

@@ -3,11 +3,11 @@
  * has no queue of its own. One whose client is slow reads the history as soon as the client has
  * room again; one that has kept up is found by the key of a change.
  */
-import { overloaded, type RequestError } from "../../errors";
-import type { KvProjection } from "../../store/kv-projection";
-import { isWithin } from "../../txn";
-import { type Revision, revision } from "../../types";
-import type { Watch, WatchMessage, WatchRequest, WatchSink } from "../../watch";
+import { overloaded, type RequestError } from "../../model/errors";
+import { isWithin } from "../../model/txn";
+import { type Revision, revision } from "../../model/types";
+import type { Watch, WatchMessage, WatchRequest, WatchSink } from "../../model/watch";
+import type { KvProjection } from "../../store/kv/kv-projection";
 import type { Clock } from "../clock";
 import type { NodeLimits } from "../limits";
 import { WatchIndex } from "./watch-index";

@@ -1,7 +1,7 @@
 /** The files of the page, and its HTML. */
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
-import type { Address } from "../../types";
+import type { Address } from "../../model/types";
 
 /** One file of the page, under a name that changes with its content. */
 export interface Asset {
@@ -29,7 +29,8 @@ const SCRIPT_TYPE = "text/javascript; charset=utf-8";
 const HASH_LENGTH = 16;
 
 const compress = promisify(gzip);
-const inPage = (file: string): string => Bun.fileURLToPath(import.meta.resolve(`./page/${file}`));
+const inPage = (file: string): string =>
+  Bun.fileURLToPath(import.meta.resolve(`../../dashboard/${file}`));
 const packaged = (file: string): string => Bun.fileURLToPath(import.meta.resolve(file));
 
 /** Builds the page at the first request. */

@@ -5,7 +5,14 @@
 import { X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { certificateIn, expiryMsOf, isSignedBy, ownFirst, privateKeyIn, readPem } from "../../pem";
+import {
+  certificateIn,
+  expiryMsOf,
+  isSignedBy,
+  ownFirst,
+  privateKeyIn,
+  readPem,
+} from "../../base/pem";
 import { UsageError } from "../exit-codes";
 import {
   type CertificateOptions,

@@ -13,7 +13,7 @@ import {
   X509Certificate,
 } from "node:crypto";
 import { isIP, isIPv4 } from "node:net";
-import { assert } from "../../assert";
+import { assert } from "../../base/assert";
 
 /** A certificate and its private key, as PEM. */
 export interface KeyAndCertificate {

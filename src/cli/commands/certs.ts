@@ -1,6 +1,6 @@
 /** certs: a private authority, and certificates for nodes and clients. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import { isWildcard, parseHostAndPort } from "../../addresses";
+import { isWildcard, parseHostAndPort } from "../../base/addresses";
 import { readPositive } from "../arguments";
 import { CertificateFolder, type Holder, type Issued } from "../certs/folder";
 import { type Context, type Run, say } from "../context";

@@ -1,8 +1,8 @@
 /** txn, history, compact: many keys at once, and what was there before. */
 import { readFile } from "node:fs/promises";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { escapeControls } from "../../base/control-characters";
 import type { HistoryPage, KeyChange, TxnAnswer } from "../../client/index";
-import { escapeControls } from "../../control-characters";
 import { readPositive } from "../arguments";
 import { type Context, type Run, say } from "../context";
 import { withExamples } from "../examples";

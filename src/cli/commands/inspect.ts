@@ -1,5 +1,6 @@
 /** inspect: what the machines of all nodes do, as one story; or where they stand. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { escapeControls } from "../../base/control-characters";
 import {
   type Client,
   type Followed,
@@ -7,7 +8,6 @@ import {
   isClientError,
   type Transition,
 } from "../../client/index";
-import { escapeControls } from "../../control-characters";
 import { readPositive } from "../arguments";
 import { type Context, type Run, say } from "../context";
 import { withExamples } from "../examples";

@@ -1,7 +1,7 @@
 /** lease: keys that are set with one end with it. */
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
+import { escapeControls } from "../../base/control-characters";
 import { isClientError, type LeaseStatus } from "../../client/index";
-import { escapeControls } from "../../control-characters";
 import { readDuration } from "../arguments";
 import { type Context, type Run, say } from "../context";
 import { withExamples } from "../examples";

@@ -1,7 +1,7 @@
 /** list: keys in order, page by page, so that a store of any size can be listed. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { escapeControls } from "../../base/control-characters";
 import type { ListedKey, ListOptions } from "../../client/index";
-import { escapeControls } from "../../control-characters";
 import { readPositive } from "../arguments";
 import type { Context, Run } from "../context";
 import { withExamples } from "../examples";

@@ -1,8 +1,8 @@
 /** lock, elect: a command that runs while this process holds something alone. */
 import { hostname } from "node:os";
 import { type Command, type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
+import { escapeControls } from "../../base/control-characters";
 import { isClientError, type Leader, type Work } from "../../client/index";
-import { escapeControls } from "../../control-characters";
 import { readDuration, readExitCode, readWait } from "../arguments";
 import { type Context, outageTeller, type Run } from "../context";
 import { withExamples } from "../examples";

@@ -1,7 +1,7 @@
 /** status, why: the role, progress and health of every node, and the reasons. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { escapeControls } from "../../base/control-characters";
 import { isClientError, type StatusAnswer, type WhyAnswer } from "../../client/index";
-import { escapeControls } from "../../control-characters";
 import { readDuration } from "../arguments";
 import { type Context, type Run, say } from "../context";
 import { withExamples } from "../examples";

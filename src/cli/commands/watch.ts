@@ -1,7 +1,7 @@
 /** watch: changes of keys as they happen. */
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
+import { escapeControls } from "../../base/control-characters";
 import type { WatchedChange, WatchedRevision } from "../../client/index";
-import { escapeControls } from "../../control-characters";
 import { readPositive } from "../arguments";
 import { type Context, outageTeller, type Run } from "../context";
 import { withExamples } from "../examples";

@@ -3,8 +3,8 @@
  * zero values. Source: protobuf.dev, "ProtoJSON".
  */
 
-import { assert } from "../../assert";
-import { describeJsonError } from "../../json-errors";
+import { assert } from "../../base/assert";
+import { describeJsonError } from "../../base/json-errors";
 import {
   type Draft,
   fieldsOf,

@@ -1,10 +1,10 @@
 /** Every statechart by its name. */
 import { type AnyStateMachine, createMachine } from "xstate";
-import { acceptanceMachine } from "../acceptance.machine";
-import { compactionMachine } from "../compaction.machine";
-import { connectionMachine } from "../connection.machine";
+import { acceptanceMachine } from "../links/acceptance.machine";
+import { connectionMachine } from "../links/connection.machine";
 import { raftMachine } from "../raft/raft.machine";
 import { type Transition, transitions } from "../raft/replicator";
+import { compactionMachine } from "../snapshots/compaction.machine";
 
 type Row = readonly Transition<never>[];
 type Leaf = readonly [state: string, events: Readonly<Record<string, Row>>];

@@ -1,6 +1,6 @@
 /** Membership changes by an operator (Thesis §4.2), and why they are refused. */
-import type { Configuration, Learner, MembershipChange, NodeId } from "../../types";
-import { membersOf } from "../../types";
+import type { Configuration, Learner, MembershipChange, NodeId } from "../../model/types";
+import { membersOf } from "../../model/types";
 import {
   configurationOf,
   hasBindings,

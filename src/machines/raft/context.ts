@@ -1,5 +1,5 @@
 /** What a node knows at its start, how functions follow each other, and questions about members. */
-import { assert } from "../../assert";
+import { assert } from "../../base/assert";
 import type {
   Configuration,
   ConfigurationEntry,
@@ -8,8 +8,8 @@ import type {
   LogIndex,
   Member,
   NodeId,
-} from "../../types";
-import { logIndex, membersOf } from "../../types";
+} from "../../model/types";
+import { logIndex, membersOf } from "../../model/types";
 import { seedRandom } from "../random";
 import type { RaftContext, RaftEffect, RaftEvent, RaftInput, RaftUpdate } from "./types";
 

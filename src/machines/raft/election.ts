@@ -1,6 +1,6 @@
 /** Leader election (Raft §5.2, §5.4.1), with a pre-vote before it (Thesis §9.6). */
-import type { RequestVote } from "../../messages";
-import type { LogIndex, NodeId, Term } from "../../types";
+import type { RequestVote } from "../../model/messages";
+import type { LogIndex, NodeId, Term } from "../../model/types";
 import { drawRandom } from "../random";
 import {
   configurationOf,

@@ -1,10 +1,10 @@
 /** Log replication at a follower (Raft §5.3): what it appends, commits and acknowledges. */
-import { assert } from "../../assert";
-import type { AppendEntries, AppendEntriesReply } from "../../messages";
-import type { ConfigurationEntry, LogEntry, LogIndex } from "../../types";
-import { indexPlus, logIndex } from "../../types";
-import { append, firstIndexOfTerm, type SizedEntry, termAt, truncateFrom } from "../log-shape";
+import { assert } from "../../base/assert";
+import type { AppendEntries, AppendEntriesReply } from "../../model/messages";
+import type { ConfigurationEntry, LogEntry, LogIndex } from "../../model/types";
+import { indexPlus, logIndex } from "../../model/types";
 import { inOrder, nothing } from "./context";
+import { append, firstIndexOfTerm, type SizedEntry, termAt, truncateFrom } from "./log-shape";
 import { abandonOvertaken } from "./snapshots";
 import type { Forgotten, On, RaftContext, RaftUpdate } from "./types";
 

@@ -3,8 +3,8 @@
  * one of its available followers would be more suitable, and if so, transfer its leadership to that
  * server" (Thesis §3.10). This serves progress only: no safety depends on it.
  */
-import { assert } from "../../assert";
-import type { NodeId } from "../../types";
+import { assert } from "../../base/assert";
+import type { NodeId } from "../../model/types";
 import { majority, rivalsOf, votersOf } from "./context";
 import { transferTargets } from "./leadership";
 import type { On, RaftContext, RaftEvent, RaftUpdate } from "./types";

@@ -2,11 +2,11 @@
  * Log replication and reads at a leader (Raft §5.3, §5.4.2, §8): it appends, sends, counts answers,
  * commits, and confirms that it still leads.
  */
-import { assert } from "../../assert";
-import { type EntryDraft, indexPlus, logIndex, type NodeId } from "../../types";
-import { append, termAt } from "../log-shape";
+import { assert } from "../../base/assert";
+import { type EntryDraft, indexPlus, logIndex, type NodeId } from "../../model/types";
 import { inOrder, isTrusted, nothing, quorumValue, votersOf } from "./context";
 import { noteDurable } from "./follower";
+import { append, termAt } from "./log-shape";
 import type { Progress, Sending } from "./progress";
 import { type ProgressEvents, type Transitions, transitions } from "./replicator";
 import type { Leadership, On, RaftContext, RaftEffect, RaftUpdate, WaitingRead } from "./types";

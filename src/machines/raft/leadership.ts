@@ -1,9 +1,9 @@
 /**
  * Becoming a leader, staying one, and handing leadership over (Raft §5.3, §8; Thesis §3.10, §6.2).
  */
-import { assert } from "../../assert";
-import type { NodeId } from "../../types";
-import { indexPlus } from "../../types";
+import { assert } from "../../base/assert";
+import type { NodeId } from "../../model/types";
+import { indexPlus } from "../../model/types";
 import {
   configurationOf,
   hasBindings,

@@ -3,8 +3,8 @@
  * id bound to the disk that remembers its votes and acknowledgements. Bindings, addresses and
  * promotions are entries in the log like any other.
  */
-import type { Address, Configuration, DiskId, Learner, Member, NodeId } from "../../types";
-import { membersOf } from "../../types";
+import type { Address, Configuration, DiskId, Learner, Member, NodeId } from "../../model/types";
+import { membersOf } from "../../model/types";
 import {
   configurationOf,
   hasBindings,

@@ -3,8 +3,8 @@
  * §5.3). `replicator.ts` says what is done when. Nothing is committed by it: that follows from the
  * leader's own `matchIndex`.
  */
-import type { IndexRange, LogIndex, NodeId, SnapshotInfo } from "../../types";
-import { indexPlus, logIndex } from "../../types";
+import type { IndexRange, LogIndex, NodeId, SnapshotInfo } from "../../model/types";
+import { indexPlus, logIndex } from "../../model/types";
 import {
   bytesBetween,
   type LogShape,
@@ -12,7 +12,7 @@ import {
   nextIndexToProbe,
   type Rejection,
   SIZE_MARK_SPACING_BYTES,
-} from "../log-shape";
+} from "./log-shape";
 
 /** How much may be on its way to one peer. */
 export interface WindowLimits {

@@ -3,7 +3,7 @@
  * state comes next. A table, because the dashboard draws the statechart from it. It is no XState
  * machine, because it runs for every batch and every peer.
  */
-import type { Rejection } from "../log-shape";
+import type { Rejection } from "./log-shape";
 import type { Acceptance, Leader, Next, Progress, ProgressState } from "./progress";
 import * as log from "./progress";
 import * as snapshot from "./snapshot-transfer";

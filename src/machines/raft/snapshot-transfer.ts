@@ -3,8 +3,8 @@
  * alone decides what is sent next. So a transfer continues where it stopped, after a lost
  * connection and under another leader with the same file.
  */
-import { assert } from "../../assert";
-import { isSameSnapshot, type SnapshotInfo } from "../../types";
+import { assert } from "../../base/assert";
+import { isSameSnapshot, type SnapshotInfo } from "../../model/types";
 import type { Acceptance, Leader, Next, Progress, Sending, Transfer } from "./progress";
 
 /** Heartbeats without an answer to a chunk: some may be lost, and no more are sent. */

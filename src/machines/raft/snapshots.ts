@@ -2,12 +2,12 @@
  * Snapshots (Raft §7): the log is cut behind a node's own, and a node that lags is sent the
  * leader's, chunk by chunk (InstallSnapshot, figure 13).
  */
-import { assert } from "../../assert";
-import type { InstallSnapshot } from "../../messages";
-import type { ConfigurationEntry, LogIndex, SnapshotInfo } from "../../types";
-import { indexPlus, isSameSnapshot, logIndex } from "../../types";
-import { bytesBetween, compact, shapeBehind, termAt } from "../log-shape";
+import { assert } from "../../base/assert";
+import type { InstallSnapshot } from "../../model/messages";
+import type { ConfigurationEntry, LogIndex, SnapshotInfo } from "../../model/types";
+import { indexPlus, isSameSnapshot, logIndex } from "../../model/types";
 import { nothing } from "./context";
+import { bytesBetween, compact, shapeBehind, termAt } from "./log-shape";
 import type { On, RaftContext, RaftEffect, RaftUpdate } from "./types";
 
 /**

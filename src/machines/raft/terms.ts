@@ -1,6 +1,6 @@
 /** Terms (Raft §5.1): the logical clock that tells stale information from fresh. */
-import type { OutgoingRaftMessage, RaftMessage } from "../../messages";
-import { logIndex, type Term, term } from "../../types";
+import type { OutgoingRaftMessage, RaftMessage } from "../../model/messages";
+import { logIndex, type Term, term } from "../../model/types";
 import { nothing } from "./context";
 import type { On, RaftContext, RaftUpdate } from "./types";
 

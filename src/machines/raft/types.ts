@@ -1,5 +1,5 @@
 /** What the Raft machine knows, what it hears, and what it asks its host to do. */
-import type { OutgoingRaftMessage, RaftMessage } from "../../messages";
+import type { OutgoingRaftMessage, RaftMessage } from "../../model/messages";
 import type {
   Address,
   ConfigurationEntry,
@@ -13,9 +13,9 @@ import type {
   NodeId,
   SnapshotInfo,
   Term,
-} from "../../types";
-import type { LogShape } from "../log-shape";
+} from "../../model/types";
 import type { RandomState } from "../random";
+import type { LogShape } from "./log-shape";
 import type { Progress, WindowLimits } from "./progress";
 
 /** Durations that shape elections. Units: ms. Invariant: heartbeat <= a third of the timeout. */

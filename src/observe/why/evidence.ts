@@ -1,6 +1,6 @@
 /** What an explanation is made from, and what it consists of. */
-import type { Situation } from "../../actors/situation";
-import type { CertificateTerm } from "../../certificates";
+import type { Situation } from "../../actors/status/situation";
+import type { CertificateTerm } from "../../base/certificates";
 import type { Election } from "../elections";
 import type { ClockTrouble, Progress } from "../pulse";
 

@@ -1,8 +1,8 @@
 /** What keeps each follower behind, as its leader sees it. */
 
-import { type Reach, unreachableSentence } from "../../actors/peer-reach";
-import { duration, formatCount } from "../../actors/phrases";
-import type { NodeId } from "../../types";
+import { type Reach, unreachableSentence } from "../../actors/members/peer-reach";
+import { duration, formatCount } from "../../actors/status/phrases";
+import type { NodeId } from "../../model/types";
 import { snapshotShare } from "../words/replicator";
 import type { Evidence, Fact } from "./evidence";
 import { STANDSTILL_MS_MIN } from "./writes";

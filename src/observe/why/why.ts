@@ -1,6 +1,12 @@
 /** Why the node is as it is: one sentence, and the facts behind it. */
-import { explainNoLeader } from "../../actors/no-leader";
-import { missingQuorumSentence, type Reach, unreachableSentence } from "../../actors/peer-reach";
+
+import { describeComparison } from "../../actors/health/state-comparison";
+import {
+  missingQuorumSentence,
+  type Reach,
+  unreachableSentence,
+} from "../../actors/members/peer-reach";
+import { explainNoLeader } from "../../actors/status/no-leader";
 import {
   DISK_FULL,
   DISK_ON_RESERVE,
@@ -9,12 +15,11 @@ import {
   leaderSentence,
   noLeaderSentence,
   slowDiskSentence,
-} from "../../actors/phrases";
-import { describeComparison } from "../../actors/state-comparison";
-import { describeTerm, isExpiring } from "../../certificates";
+} from "../../actors/status/phrases";
+import { describeTerm, isExpiring } from "../../base/certificates";
 import { isConfigurationPending } from "../../machines/raft/context";
 import { roomySuccessors } from "../../machines/raft/full-disks";
-import type { NodeId } from "../../types";
+import type { NodeId } from "../../model/types";
 import type { Election } from "../elections";
 import { outermost } from "../machine-track";
 import type { ClockTrouble } from "../pulse";

@@ -1,13 +1,13 @@
 /** Whether writes flow through this node; or why they wait, or are refused. */
 
-import { unreachableSentence } from "../../actors/peer-reach";
+import { unreachableSentence } from "../../actors/members/peer-reach";
 import {
   DISK_FULL,
   duration,
   FEW_HAVE_ROOM,
   formatCount,
   transferSentence,
-} from "../../actors/phrases";
+} from "../../actors/status/phrases";
 import type { Evidence, Fact } from "./evidence";
 
 export type WritesCode =

@@ -1,6 +1,6 @@
 /** How the compaction chart is spoken of: snapshots taken, and the log that is cut behind them. */
-import { formatCount } from "../../actors/phrases";
-import type { CompactionContext, CompactionEvent } from "../../machines/compaction-setup";
+import { formatCount } from "../../actors/status/phrases";
+import type { CompactionContext, CompactionEvent } from "../../machines/snapshots/compaction-setup";
 import type { Moved, Words } from "../machine-track";
 
 type CompactionMoved = Moved<CompactionContext, CompactionEvent>;

@@ -1,8 +1,8 @@
 /** How the two links to a peer are spoken of: ours to it, and its own to us. */
-import { duration } from "../../actors/phrases";
-import type { AcceptanceContext, AcceptanceEvent } from "../../machines/acceptance.machine";
-import type { ConnectionContext, ConnectionEvent } from "../../machines/connection.machine";
-import type { NodeId } from "../../types";
+import { duration } from "../../actors/status/phrases";
+import type { AcceptanceContext, AcceptanceEvent } from "../../machines/links/acceptance.machine";
+import type { ConnectionContext, ConnectionEvent } from "../../machines/links/connection.machine";
+import type { NodeId } from "../../model/types";
 import { type Moved, outermost, type Words } from "../machine-track";
 
 type ConnectionMoved = Moved<ConnectionContext, ConnectionEvent>;

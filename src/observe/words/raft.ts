@@ -1,11 +1,11 @@
 /** How the Raft chart and the membership are spoken of. */
 import type { Cause } from "../../actors/machine-watch";
-import { duration, formatNodes, leaderSentence } from "../../actors/phrases";
+import { duration, formatNodes, leaderSentence } from "../../actors/status/phrases";
 import { configurationOf, knownFull, majority, votersOf } from "../../machines/raft/context";
 import { isLoneVoter } from "../../machines/raft/election";
 import { isOwnDiskStuck } from "../../machines/raft/leadership";
 import type { RaftContext, RaftEvent } from "../../machines/raft/types";
-import { membersOf, type NodeId } from "../../types";
+import { membersOf, type NodeId } from "../../model/types";
 import { type Facts, type Moved, outermost, type Words } from "../machine-track";
 
 type RaftMoved = Moved<RaftContext, RaftEvent>;

@@ -2,7 +2,7 @@
  * How a start is described: what was found on disk, and whether the node remembers all that it has
  * acknowledged. It has no chart, because the log store recovers before there is a node.
  */
-import { formatCount } from "../../actors/phrases";
+import { formatCount } from "../../actors/status/phrases";
 import type { RaftEvent } from "../../machines/raft/types";
 import type { Identity, Recovered } from "../../store/ports";
 import type { Words } from "../machine-track";

@@ -1,8 +1,8 @@
 /** How a peer's progress is spoken of: where its log stands, as the leader sees it. */
-import { formatCount } from "../../actors/phrases";
+import { formatCount } from "../../actors/status/phrases";
 import { entriesInFlight, type Progress, type Transfer } from "../../machines/raft/progress";
 import type { RaftEvent } from "../../machines/raft/types";
-import type { NodeId } from "../../types";
+import type { NodeId } from "../../model/types";
 import { type Facts, type Moved, outermost, type Words } from "../machine-track";
 
 type ReplicatorMoved = Moved<Progress, RaftEvent>;

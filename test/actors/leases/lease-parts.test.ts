@@ -1,15 +1,15 @@
 /** How a leader ends leases, and how renewals are gathered: by the parts alone. */
 import { describe, expect, test } from "bun:test";
-import { Deadlines } from "../../../src/actors/deadlines";
 import { LeaseExpiry } from "../../../src/actors/leases/lease-expiry";
 import { Renewals } from "../../../src/actors/leases/renewals";
 import { defaultLimits } from "../../../src/actors/limits";
+import { Deadlines } from "../../../src/actors/requests/deadlines";
 import { decodeCommand } from "../../../src/codec/commands";
-import { timedOut } from "../../../src/errors";
-import { keyOfText } from "../../../src/key";
-import { KvProjection } from "../../../src/store/kv-projection";
+import { timedOut } from "../../../src/model/errors";
+import { keyOfText } from "../../../src/model/key";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { StillClock } from "../../still-clock";
-import { AppliedLog } from "../../store/applied-log";
+import { AppliedLog } from "../../store/kv/applied-log";
 
 const TTL_MS = 2000;
 

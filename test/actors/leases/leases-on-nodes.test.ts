@@ -1,6 +1,6 @@
 /** Leases through a whole cluster: who counts their time, and when they end. */
 import { describe, expect, test } from "bun:test";
-import { keyOfText } from "../../../src/key";
+import { keyOfText } from "../../../src/model/key";
 import { simulate } from "../../../src/simulation";
 
 const MINUTE_MS = 60_000;

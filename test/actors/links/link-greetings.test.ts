@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import type { Hello, Refusal } from "../../../src/messages";
-import { clusterId, diskId, incarnation, startId } from "../../../src/types";
+import type { Hello, Refusal } from "../../../src/model/messages";
+import { clusterId, diskId, incarnation, startId } from "../../../src/model/types";
 import { helloOf } from "../../codec/greeting-fixture";
 import { Node, pair, world } from "./world";
 

@@ -4,7 +4,7 @@ import type {
   StreamHandlers,
   StreamListener,
   StreamNetwork,
-} from "../../../src/actors/stream";
+} from "../../../src/actors/links/stream";
 import { randomFrom, type SeededRandom } from "../../seeded-random";
 
 /** How a line of memory behaves. */

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { defaultLinkLimits } from "../../../src/actors/links/link-environment";
 import { frameHeaderBytes } from "../../../src/codec/frames";
-import { nodeId } from "../../../src/types";
+import { nodeId } from "../../../src/model/types";
 import { addressOf, bytesOf, frame, Node, pair, world } from "./world";
 
 describe("two nodes", () => {

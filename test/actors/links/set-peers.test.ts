@@ -1,7 +1,7 @@
 /** Whom a node dials: told anew each time the configuration or an address changes. */
 import { describe, expect, test } from "bun:test";
-import type { StreamHandlers } from "../../../src/actors/stream";
-import type { Refusal } from "../../../src/messages";
+import type { StreamHandlers } from "../../../src/actors/links/stream";
+import type { Refusal } from "../../../src/model/messages";
 import { helloOf } from "../../codec/greeting-fixture";
 import type { LineBehaviour, MemoryNetwork } from "./memory-network";
 import { addressOf, Node, pair, world } from "./world";

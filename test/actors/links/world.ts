@@ -1,11 +1,11 @@
 import { expect } from "bun:test";
 import { defaultLinkLimits, type LinkLimits } from "../../../src/actors/links/link-environment";
 import { PeerLinks } from "../../../src/actors/links/peer-links";
-import type { ByteStream, StreamHandlers } from "../../../src/actors/stream";
-import type { TransportHandlers } from "../../../src/actors/transport";
+import type { ByteStream, StreamHandlers } from "../../../src/actors/links/stream";
+import type { TransportHandlers } from "../../../src/actors/links/transport";
 import { FrameWriter } from "../../../src/codec/frames";
-import type { Hello, Refusal } from "../../../src/messages";
-import { nodeId } from "../../../src/types";
+import type { Hello, Refusal } from "../../../src/model/messages";
+import { nodeId } from "../../../src/model/types";
 import { helloOf } from "../../codec/greeting-fixture";
 import { seededRandom } from "../../seeded-random";
 import { StillClock } from "../../still-clock";

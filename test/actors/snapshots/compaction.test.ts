@@ -3,12 +3,12 @@ import { defaultLimits } from "../../../src/actors/limits";
 import { bytesBehindSnapshot } from "../../../src/actors/raft-input";
 import { Compaction } from "../../../src/actors/snapshots/compaction";
 import { TURN_MS_MAX } from "../../../src/actors/snapshots/writing-pace";
-import { dueIndexAfter, entriesBetween } from "../../../src/machines/compaction-setup";
+import { dueIndexAfter, entriesBetween } from "../../../src/machines/snapshots/compaction-setup";
+import { logIndex, type SnapshotInfo, term } from "../../../src/model/types";
 import type { LogStore } from "../../../src/store/ports";
-import type { SnapshotStore, SnapshotWriting } from "../../../src/store/snapshot-files";
-import { logIndex, type SnapshotInfo, term } from "../../../src/types";
+import type { SnapshotStore, SnapshotWriting } from "../../../src/store/snapshots/snapshot-files";
 import { StillClock } from "../../still-clock";
-import { about, foldOf } from "../../store/snapshot-rig";
+import { about, foldOf } from "../../store/snapshots/snapshot-rig";
 
 const infoOf = (lastIndex: number): SnapshotInfo => ({
   lastIndex: logIndex(lastIndex),

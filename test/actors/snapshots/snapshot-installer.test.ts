@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../../src/actors/limits";
 import { SnapshotInstaller } from "../../../src/actors/snapshots/snapshot-installer";
+import { logIndex, type SnapshotInfo, term } from "../../../src/model/types";
 import type { LogStore } from "../../../src/store/ports";
-import type { SnapshotStore } from "../../../src/store/snapshot-files";
-import { logIndex, type SnapshotInfo, term } from "../../../src/types";
+import type { SnapshotStore } from "../../../src/store/snapshots/snapshot-files";
 import { StillClock } from "../../still-clock";
-import { about, foldOf } from "../../store/snapshot-rig";
+import { about, foldOf } from "../../store/snapshots/snapshot-rig";
 
 const SLICES = 5;
 const snapshot: SnapshotInfo = {

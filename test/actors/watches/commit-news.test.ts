@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../../src/actors/limits";
 import { CommitNews } from "../../../src/actors/watches/commit-news";
-import { timedOut } from "../../../src/errors";
+import { timedOut } from "../../../src/model/errors";
 import { StillClock } from "../../still-clock";
 
 function awaiting() {

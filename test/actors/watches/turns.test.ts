@@ -1,8 +1,8 @@
 /** Watches share the loop with everything else, and a client that goes disturbs no other. */
 import { describe, expect, test } from "bun:test";
 import { WatchIndex } from "../../../src/actors/watches/watch-index";
-import { keyOfText } from "../../../src/key";
-import { isWithin } from "../../../src/txn";
+import { keyOfText } from "../../../src/model/key";
+import { isWithin } from "../../../src/model/txn";
 import { randomFrom, seededRandom } from "../../seeded-random";
 import { below, one, watching } from "./watching";
 

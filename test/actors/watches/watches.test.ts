@@ -1,10 +1,10 @@
 import { describe, expect, test } from "bun:test";
-import { keyOfText } from "../../../src/key";
-import { KvProjection } from "../../../src/store/kv-projection";
-import { loadSnapshot } from "../../../src/store/snapshot-loader";
+import { keyOfText } from "../../../src/model/key";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
 import { randomFrom, seededRandom } from "../../seeded-random";
-import { text } from "../../store/applied-log";
-import { snapshotOf, sourceOf } from "../../store/snapshot-rig";
+import { text } from "../../store/kv/applied-log";
+import { snapshotOf, sourceOf } from "../../store/snapshots/snapshot-rig";
 import { below, inWords, one, watching } from "./watching";
 
 const compactTo = (revision) => ({ op: "compact", idempotencyKey: null, revision });

@@ -1,13 +1,13 @@
 /** Watches over a state that a test changes, and what each of them was told. */
 import { defaultLimits, type NodeLimits } from "../../../src/actors/limits";
 import { Watches } from "../../../src/actors/watches/watches";
-import { keyOfText } from "../../../src/key";
-import { KvProjection } from "../../../src/store/kv-projection";
-import { type KeySpan, spanOfPrefix } from "../../../src/txn";
-import { type LogEntry, revision } from "../../../src/types";
-import type { WatchMessage } from "../../../src/watch";
+import { keyOfText } from "../../../src/model/key";
+import { type KeySpan, spanOfPrefix } from "../../../src/model/txn";
+import { type LogEntry, revision } from "../../../src/model/types";
+import type { WatchMessage } from "../../../src/model/watch";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { StillClock } from "../../still-clock";
-import { AppliedLog } from "../../store/applied-log";
+import { AppliedLog } from "../../store/kv/applied-log";
 
 export const one = (key: string): KeySpan => ({ key: keyOfText(key), end: null });
 export const below = (prefix: string): KeySpan => spanOfPrefix(keyOfText(prefix));

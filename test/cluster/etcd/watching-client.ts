@@ -1,9 +1,10 @@
 /** A client over TCP that opens as many calls as is asked, and reads only if it is told to. */
-import { DEFAULT_WINDOW, FLAG, FRAME, PREFACE, SETTING } from "../../../src/etcd/h2/frames";
-import { encodeHeaders } from "../../../src/etcd/h2/hpack";
+
 import type { MessageName } from "../../../src/etcd/protocol/messages";
-import { decode } from "../../../src/etcd/protocol/protobuf";
-import { framed, setting, uint32 } from "../../etcd/frame-client";
+import { DEFAULT_WINDOW, FLAG, FRAME, PREFACE, SETTING } from "../../../src/grpc/h2/frames";
+import { encodeHeaders } from "../../../src/grpc/h2/hpack";
+import { decode } from "../../../src/grpc/protobuf";
+import { framed, setting, uint32 } from "../../grpc/frame-client";
 
 const frame = (type: number, flags: number, stream: number, payload: Uint8Array): Buffer =>
   Buffer.concat([

@@ -4,9 +4,9 @@
  */
 import { expect, test } from "bun:test";
 import { type Client, createClient } from "../../../src/client";
+import { revision } from "../../../src/model/types";
 import { type Call, HistoryRecorder, type PendingOperation } from "../../../src/simulation/history";
 import { checkLinearizability } from "../../../src/simulation/linearizability";
-import { revision } from "../../../src/types";
 import { EVENT_MS_MAX } from "../../patience";
 import { type SeededRandom, seededRandom } from "../../seeded-random";
 import { withCluster } from "../harness/cluster";

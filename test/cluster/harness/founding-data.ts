@@ -3,9 +3,9 @@ import { closeSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { encodeCommand } from "../../../src/codec/commands";
 import { encodeEntry } from "../../../src/codec/entries";
-import { KvProjection } from "../../../src/store/kv-projection";
-import { encodeSnapshot } from "../../../src/store/snapshot-format";
-import { clusterId, foundedBy, logIndex, term } from "../../../src/types";
+import { clusterId, foundedBy, logIndex, term } from "../../../src/model/types";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { encodeSnapshot } from "../../../src/store/snapshots/snapshot-format";
 import { bulkKey } from "./bulk";
 
 /** Bytes are drawn from so many, to be quick; far enough apart they do not repeat. */

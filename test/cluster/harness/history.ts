@@ -1,6 +1,7 @@
 /** What clients of a real cluster saw, for the linearizability checker and for people. */
+
+import { revision } from "../../../src/model/types";
 import { type Answer, type Call, HistoryRecorder } from "../../../src/simulation/history";
-import { revision } from "../../../src/types";
 import type { KeyBody, Reply, WriteBody } from "./api-client";
 
 /** What became of an operation. Values are unique in a history, so each read names its write. */

@@ -1,7 +1,7 @@
 /** Raft §5.1, "Raft basics": terms as a logical clock, and who may speak at all. */
 import { describe, expect, test } from "bun:test";
-import type { RaftMessage } from "../../../src/messages";
-import { nodeId } from "../../../src/types";
+import type { RaftMessage } from "../../../src/model/messages";
+import { nodeId } from "../../../src/model/types";
 import { campaign, elect, MachineDriver, preCampaign, type Step } from "../machine-driver";
 import {
   accepted,

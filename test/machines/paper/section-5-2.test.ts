@@ -1,6 +1,6 @@
 /** Raft §5.2, "Leader election". */
 import { describe, expect, test } from "bun:test";
-import { logIndex, term } from "../../../src/types";
+import { logIndex, term } from "../../../src/model/types";
 import { campaign, elect, MachineDriver, preCampaign, timing } from "../machine-driver";
 import {
   accepted,

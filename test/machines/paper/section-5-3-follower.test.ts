@@ -1,7 +1,7 @@
 /** Raft §5.3, "Log replication": what a follower makes of AppendEntries. */
 import { describe, expect, test } from "bun:test";
-import { shapeBehind } from "../../../src/machines/log-shape";
-import { logIndex } from "../../../src/types";
+import { shapeBehind } from "../../../src/machines/raft/log-shape";
+import { logIndex } from "../../../src/model/types";
 import { MachineDriver, timing } from "../machine-driver";
 import {
   accepted,

@@ -1,6 +1,6 @@
 /** Raft §6, "Cluster membership changes", as far as it exists: configurations that bind disks. */
 import { describe, expect, test } from "bun:test";
-import { type Configuration, diskId, type EntryDraft, nodeId } from "../../../src/types";
+import { type Configuration, diskId, type EntryDraft, nodeId } from "../../../src/model/types";
 import { campaign, elect, MachineDriver, preCampaign, timing } from "../machine-driver";
 import {
   accepted,

@@ -1,7 +1,7 @@
 /** Raft §7, and what is ours of it: how much of the log a leader cuts off. */
 import { describe, expect, test } from "bun:test";
 import { HELD_BYTES_MAX } from "../../../src/machines/raft/snapshots";
-import { logIndex, nodeId, type SnapshotInfo } from "../../../src/types";
+import { logIndex, nodeId, type SnapshotInfo } from "../../../src/model/types";
 import { elect, MachineDriver } from "../machine-driver";
 import { accepted, cuts, hardState, logOf, rejected, snapshotAt } from "../raft-words";
 

@@ -1,6 +1,6 @@
 /** Raft §7, figure 13: what a follower makes of InstallSnapshot. */
 import { describe, expect, test } from "bun:test";
-import { diskId, nodeId } from "../../../src/types";
+import { diskId, nodeId } from "../../../src/model/types";
 import { campaign, preCampaign, timing } from "../machine-driver";
 import {
   abandons,

@@ -1,7 +1,7 @@
 /** Raft §7, figure 13: what has come in whole is loaded and takes the place of the state. */
 import { describe, expect, test } from "bun:test";
-import { compact, shapeBehind } from "../../../src/machines/log-shape";
-import { logIndex, term } from "../../../src/types";
+import { compact, shapeBehind } from "../../../src/machines/raft/log-shape";
+import { logIndex, term } from "../../../src/model/types";
 import { campaign, elect, MachineDriver, preCampaign, timing } from "../machine-driver";
 import {
   abandons,

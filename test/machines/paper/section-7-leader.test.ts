@@ -1,9 +1,9 @@
 /** Raft §7, "Log compaction": at the node that takes a snapshot, and the leader that sends it. */
 import { describe, expect, test } from "bun:test";
-import { compact } from "../../../src/machines/log-shape";
+import { compact } from "../../../src/machines/raft/log-shape";
 import { defaultWindow } from "../../../src/machines/raft/progress";
 import type { RaftEffect } from "../../../src/machines/raft/types";
-import { logIndex, nodeId, type SnapshotInfo } from "../../../src/types";
+import { logIndex, nodeId, type SnapshotInfo } from "../../../src/model/types";
 import { campaign, elect, MachineDriver, timing } from "../machine-driver";
 import {
   accepted,

@@ -1,7 +1,7 @@
 /** Thesis §10.2.1 on writing in parallel, and what a node may still say that has forgotten. */
 import { describe, expect, test } from "bun:test";
 import type { Forgotten } from "../../../src/machines/raft/types";
-import { logIndex, term } from "../../../src/types";
+import { logIndex, term } from "../../../src/model/types";
 import { elect, MachineDriver, timing } from "../machine-driver";
 import {
   accepted,

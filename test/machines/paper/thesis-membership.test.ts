@@ -1,6 +1,6 @@
 /** Thesis §4, "Cluster membership changes": one server at a time. */
 import { describe, expect, test } from "bun:test";
-import { type Configuration, diskId, nodeId } from "../../../src/types";
+import { type Configuration, diskId, nodeId } from "../../../src/model/types";
 import { campaign, elect, MachineDriver, timing } from "../machine-driver";
 import {
   adding,

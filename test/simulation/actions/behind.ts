@@ -1,4 +1,4 @@
-import { nodeId } from "../../../src/types";
+import { nodeId } from "../../../src/model/types";
 import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 import { takeSnapshot } from "./snapshot";

@@ -1,4 +1,4 @@
-import { nodeId } from "../../../src/types";
+import { nodeId } from "../../../src/model/types";
 import type { ActionKind } from "../scenario";
 
 interface Params {

@@ -1,5 +1,5 @@
 import type { SimulatedNode } from "../../../src/simulation/node";
-import { FIRST_BATCH_OFFSET } from "../../../src/store/segment-format";
+import { FIRST_BATCH_OFFSET } from "../../../src/store/log/segment-format";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 import { isSegment, lastBatchOf, markedBatchOf, newestSegment } from "../stored-log";
 

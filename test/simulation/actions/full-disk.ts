@@ -1,5 +1,5 @@
-import { IDENTITY_FILE } from "../../../src/store/identity";
-import { RESERVE_FILE } from "../../../src/store/reserve";
+import { IDENTITY_FILE } from "../../../src/store/directory/identity";
+import { RESERVE_FILE } from "../../../src/store/directory/reserve";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params {

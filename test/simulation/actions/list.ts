@@ -1,4 +1,4 @@
-import { keyOfText } from "../../../src/key";
+import { keyOfText } from "../../../src/model/key";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 import { CLIENT_TIMEOUTS_MS } from "./write";
 

@@ -1,6 +1,6 @@
-import { keyOfText } from "../../../src/key";
-import type { Condition, KeyCommand } from "../../../src/types";
-import { revision } from "../../../src/types";
+import { keyOfText } from "../../../src/model/key";
+import type { Condition, KeyCommand } from "../../../src/model/types";
+import { revision } from "../../../src/model/types";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 import { CLIENT_TIMEOUTS_MS } from "./write";
 

@@ -1,6 +1,6 @@
 import { configurationOf } from "../../../src/machines/raft/context";
+import { type Configuration, membersOf } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
-import { type Configuration, membersOf } from "../../../src/types";
 import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 

@@ -1,5 +1,5 @@
+import { type NodeId, nodeId } from "../../../src/model/types";
 import type { Seeded } from "../../../src/simulation/seeded";
-import { type NodeId, nodeId } from "../../../src/types";
 import type { Run } from "../run";
 import type { ActionKind } from "../scenario";
 

@@ -1,7 +1,7 @@
 import type { LogPage } from "../../../src/actors/node-handle";
-import { RequestError } from "../../../src/errors";
+import { RequestError } from "../../../src/model/errors";
+import { indexPlus, logIndex } from "../../../src/model/types";
 import { chainOf } from "../../../src/simulation/log-witness";
-import { indexPlus, logIndex } from "../../../src/types";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params {

@@ -1,4 +1,4 @@
-import { membersOf } from "../../../src/types";
+import { membersOf } from "../../../src/model/types";
 import { OPERATOR_TIMEOUTS_MS } from "../operators";
 import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";

@@ -4,7 +4,7 @@ import {
   type BatchHeader,
   FIRST_BATCH_OFFSET,
   readBatchHeader,
-} from "../../../src/store/segment-format";
+} from "../../../src/store/log/segment-format";
 import { type BitFlip, drawBitFlip } from "../bit-flip";
 import type { ActionKind } from "../scenario";
 import { markedBatchOf, newestSegment } from "../stored-log";

@@ -1,4 +1,4 @@
-import { HARD_STATE_FILE, slotOffset } from "../../../src/store/hard-state";
+import { HARD_STATE_FILE, slotOffset } from "../../../src/store/directory/hard-state";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params {

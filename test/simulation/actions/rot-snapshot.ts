@@ -1,5 +1,5 @@
 import type { Running } from "../../../src/simulation/node";
-import { snapshotName } from "../../../src/store/snapshot-file";
+import { snapshotName } from "../../../src/store/snapshots/snapshot-file";
 import { type BitFlip, drawBitFlip } from "../bit-flip";
 import type { ActionKind } from "../scenario";
 

@@ -1,6 +1,6 @@
-import { RequestError } from "../../../src/errors";
+import { RequestError } from "../../../src/model/errors";
+import type { SnapshotInfo } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
-import type { SnapshotInfo } from "../../../src/types";
 import { demandAnswer } from "../answered-in-time";
 import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";

@@ -1,5 +1,5 @@
 import { configurationAt } from "../../../src/machines/raft/context";
-import { clusterId, nodeId } from "../../../src/types";
+import { clusterId, nodeId } from "../../../src/model/types";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params {

@@ -1,5 +1,4 @@
-import { endOfPrefix, keyOfText } from "../../../src/key";
-import type { Seeded } from "../../../src/simulation/seeded";
+import { endOfPrefix, keyOfText } from "../../../src/model/key";
 import {
   COMPARE_TARGETS,
   type Compare,
@@ -8,8 +7,9 @@ import {
   type Operation,
   RELATIONS,
   type Txn,
-} from "../../../src/txn";
-import { NO_LEASE } from "../../../src/types";
+} from "../../../src/model/txn";
+import { NO_LEASE } from "../../../src/model/types";
+import type { Seeded } from "../../../src/simulation/seeded";
 import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Plan, type Target } from "../scenario";
 import { CLIENT_TIMEOUTS_MS } from "./write";

@@ -1,5 +1,5 @@
-import { keyOfText } from "../../../src/key";
-import { spanOfPrefix } from "../../../src/txn";
+import { keyOfText } from "../../../src/model/key";
+import { spanOfPrefix } from "../../../src/model/txn";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params {

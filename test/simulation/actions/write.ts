@@ -1,5 +1,5 @@
-import { keyOfText } from "../../../src/key";
-import type { Condition, KeyCommand, Value } from "../../../src/types";
+import { keyOfText } from "../../../src/model/key";
+import type { Condition, KeyCommand, Value } from "../../../src/model/types";
 import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 

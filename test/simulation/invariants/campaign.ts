@@ -1,7 +1,7 @@
 import { raftKinds } from "../../../src/codec/messages";
 import { configurationAt, majority, votersOf } from "../../../src/machines/raft/context";
 import type { RaftContext } from "../../../src/machines/raft/types";
-import type { NodeId, Term } from "../../../src/types";
+import type { NodeId, Term } from "../../../src/model/types";
 import type { Invariant } from "../invariant";
 
 /** By the latest configuration of its log, or by the last that it knows to be committed. */

@@ -1,7 +1,7 @@
-import { termAt } from "../../../src/machines/log-shape";
+import { termAt } from "../../../src/machines/raft/log-shape";
+import { indexPlus, type Term } from "../../../src/model/types";
 import type { SimulatedCluster } from "../../../src/simulation/cluster";
 import type { SimulatedNode } from "../../../src/simulation/node";
-import { indexPlus, type Term } from "../../../src/types";
 import { contextOf, type Invariant } from "../invariant";
 
 /** Times in the log are whole ms, and sums of the virtual clock's are a little off. */

@@ -1,6 +1,6 @@
+import { type ConfigurationEntry, type LogIndex, logIndex } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { EntrySummary } from "../../../src/store/ports";
-import { type ConfigurationEntry, type LogIndex, logIndex } from "../../../src/types";
 import { configurationText } from "../fold";
 import type { Invariant } from "../invariant";
 

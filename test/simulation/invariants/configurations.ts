@@ -1,6 +1,6 @@
 import { configurationOf, majority } from "../../../src/machines/raft/context";
 import type { RaftContext } from "../../../src/machines/raft/types";
-import { type Configuration, membersOf } from "../../../src/types";
+import { type Configuration, membersOf } from "../../../src/model/types";
 import type { Invariant } from "../invariant";
 
 const isPlain = ({ voters }: Configuration) => voters.every(({ diskId }) => diskId === null);

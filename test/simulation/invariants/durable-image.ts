@@ -1,10 +1,10 @@
+import { diskId, indexPlus } from "../../../src/model/types";
 import type { SimulatedDisk } from "../../../src/simulation/disk";
 import type { DiskOperation } from "../../../src/simulation/disk-faults";
 import { LogWitness } from "../../../src/simulation/log-witness";
 import type { SimulatedNode } from "../../../src/simulation/node";
-import { KvProjection } from "../../../src/store/kv-projection";
-import { openStore } from "../../../src/store/open-store";
-import { diskId, indexPlus } from "../../../src/types";
+import { openStore } from "../../../src/store/directory/open-store";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
 import type { Invariant } from "../invariant";
 
 /** A start takes a while, so only some moments are looked at. */

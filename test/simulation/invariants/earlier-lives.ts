@@ -1,9 +1,9 @@
 import { trustedDisk } from "../../../src/machines/raft/context";
 import type { RaftContext } from "../../../src/machines/raft/types";
-import type { Hello } from "../../../src/messages";
+import type { Hello } from "../../../src/model/messages";
+import type { NodeId } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { isRaftMessage } from "../../../src/simulation/observer";
-import type { NodeId } from "../../../src/types";
 import type { Invariant } from "../invariant";
 
 /** Of one peer: the newest life that a process has met, and the disk it came with. */

@@ -1,7 +1,7 @@
 import { decodeCommandIn } from "../../../src/codec/entries";
-import type { InstallSnapshot, PeerMessage, RaftMessage } from "../../../src/messages";
-import { encodePreamble } from "../../../src/store/data-files";
-import { formatOf } from "../../../src/store/snapshot-format";
+import type { InstallSnapshot, PeerMessage, RaftMessage } from "../../../src/model/messages";
+import { encodePreamble } from "../../../src/store/directory/data-files";
+import { formatOf } from "../../../src/store/snapshots/snapshot-format";
 import type { Invariant } from "../invariant";
 
 /** What 30e57bf knows of the lists that have grown since. */

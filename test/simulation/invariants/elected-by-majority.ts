@@ -1,6 +1,6 @@
 import { raftKinds } from "../../../src/codec/messages";
 import { majority, votersOf } from "../../../src/machines/raft/context";
-import type { NodeId, Term } from "../../../src/types";
+import type { NodeId, Term } from "../../../src/model/types";
 import type { Invariant } from "../invariant";
 
 /**

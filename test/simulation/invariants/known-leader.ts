@@ -1,5 +1,5 @@
 import { raftKinds } from "../../../src/codec/messages";
-import type { NodeId, Term } from "../../../src/types";
+import type { NodeId, Term } from "../../../src/model/types";
 import type { Invariant } from "../invariant";
 
 /**

@@ -1,4 +1,4 @@
-import type { LogIndex, Term } from "../../../src/types";
+import type { LogIndex, Term } from "../../../src/model/types";
 import { contextOf, type Invariant } from "../invariant";
 
 /**

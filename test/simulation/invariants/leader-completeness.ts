@@ -1,5 +1,5 @@
+import type { Term } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
-import type { Term } from "../../../src/types";
 import type { Invariant } from "../invariant";
 
 /**

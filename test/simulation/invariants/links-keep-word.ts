@@ -1,6 +1,6 @@
-import { crc32 } from "../../../src/crc32";
+import { crc32 } from "../../../src/base/crc32";
+import type { Incarnation, NodeId } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
-import type { Incarnation, NodeId } from "../../../src/types";
 import type { Invariant } from "../invariant";
 
 /** What a connection was given to carry, and how much of it has been heard. */

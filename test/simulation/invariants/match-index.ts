@@ -1,6 +1,6 @@
 import { configurationOf } from "../../../src/machines/raft/context";
+import { membersOf } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
-import { membersOf } from "../../../src/types";
 import type { Invariant } from "../invariant";
 
 /** Of a running peer what it goes by, else what it goes on from. */

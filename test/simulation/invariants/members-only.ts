@@ -1,7 +1,7 @@
 import { configurationAt } from "../../../src/machines/raft/context";
 import type { RaftContext } from "../../../src/machines/raft/types";
+import { membersOf, type NodeId } from "../../../src/model/types";
 import { isRaftMessage } from "../../../src/simulation/observer";
-import { membersOf, type NodeId } from "../../../src/types";
 import { contextOf, type Invariant } from "../invariant";
 
 const committedIn = (context: RaftContext) =>

@@ -1,4 +1,4 @@
-import { isSameSnapshot } from "../../../src/types";
+import { isSameSnapshot } from "../../../src/model/types";
 import type { Invariant } from "../invariant";
 
 /**

@@ -1,5 +1,5 @@
 import { raftKinds } from "../../../src/codec/messages";
-import type { Term } from "../../../src/types";
+import type { Term } from "../../../src/model/types";
 import { contextOf, type Invariant } from "../invariant";
 
 /**

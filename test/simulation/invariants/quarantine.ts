@@ -1,6 +1,12 @@
 import { raftKinds } from "../../../src/codec/messages";
+import {
+  type DiskId,
+  type LogIndex,
+  logIndex,
+  type NodeId,
+  type Term,
+} from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
-import { type DiskId, type LogIndex, logIndex, type NodeId, type Term } from "../../../src/types";
 import type { Ghost } from "../ghost";
 import type { Invariant } from "../invariant";
 

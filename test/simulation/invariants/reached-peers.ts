@@ -1,5 +1,5 @@
+import type { NodeId } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
-import type { NodeId } from "../../../src/types";
 import type { Invariant } from "../invariant";
 
 /**

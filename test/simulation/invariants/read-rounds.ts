@@ -1,7 +1,7 @@
 import { raftKinds } from "../../../src/codec/messages";
 import { majority, votersOf } from "../../../src/machines/raft/context";
 import type { Leadership } from "../../../src/machines/raft/types";
-import type { NodeId, Term } from "../../../src/types";
+import type { NodeId, Term } from "../../../src/model/types";
 import type { Invariant } from "../invariant";
 import { wayOf } from "../places";
 

@@ -1,8 +1,8 @@
+import type { DiskId, SnapshotInfo } from "../../../src/model/types";
 import type { LogWitness } from "../../../src/simulation/log-witness";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Recovered } from "../../../src/store/ports";
-import { snapshotName } from "../../../src/store/snapshot-file";
-import type { DiskId, SnapshotInfo } from "../../../src/types";
+import { snapshotName } from "../../../src/store/snapshots/snapshot-file";
 import type { Invariant } from "../invariant";
 
 /** What the last life left. */

@@ -1,9 +1,9 @@
+import { isSameSnapshot, type SnapshotInfo } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
-import { KvProjection } from "../../../src/store/kv-projection";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { SnapshotDamagedError } from "../../../src/store/ports";
-import { snapshotName } from "../../../src/store/snapshot-file";
-import { loadSnapshot } from "../../../src/store/snapshot-loader";
-import { isSameSnapshot, type SnapshotInfo } from "../../../src/types";
+import { snapshotName } from "../../../src/store/snapshots/snapshot-file";
+import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
 import { configurationText } from "../fold";
 import type { Invariant } from "../invariant";
 

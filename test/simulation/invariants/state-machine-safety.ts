@@ -1,6 +1,6 @@
+import { logIndex } from "../../../src/model/types";
 import { chainOf } from "../../../src/simulation/log-witness";
 import type { SimulatedNode } from "../../../src/simulation/node";
-import { logIndex } from "../../../src/types";
 import type { Invariant } from "../invariant";
 
 /** The state is compared after every so many entries: the same ones on every node. */

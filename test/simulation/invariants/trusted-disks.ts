@@ -1,13 +1,13 @@
 import type { RaftContext } from "../../../src/machines/raft/types";
-import type { RaftMessage } from "../../../src/messages";
-import { isRaftMessage } from "../../../src/simulation/observer";
+import type { RaftMessage } from "../../../src/model/messages";
 import {
   type Configuration,
   type DiskId,
   type LogIndex,
   membersOf,
   type NodeId,
-} from "../../../src/types";
+} from "../../../src/model/types";
+import { isRaftMessage } from "../../../src/simulation/observer";
 import type { Invariant } from "../invariant";
 import { wayOf } from "../places";
 

@@ -1,4 +1,4 @@
-import { FatalError, StartupError } from "../../../src/errors";
+import { FatalError, StartupError } from "../../../src/model/errors";
 import type { Invariant } from "../invariant";
 
 /** I19: a node runs correctly or stops with a typed reason, and only one that was given cause. */

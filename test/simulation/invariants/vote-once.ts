@@ -1,7 +1,7 @@
-import type { RaftMessage } from "../../../src/messages";
+import type { RaftMessage } from "../../../src/model/messages";
+import type { NodeId } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { isRaftMessage } from "../../../src/simulation/observer";
-import type { NodeId } from "../../../src/types";
 import type { Invariant } from "../invariant";
 
 /** Whom a message says its sender has voted for in the message's term; null for nobody. */

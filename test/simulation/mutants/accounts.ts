@@ -1,10 +1,16 @@
 /** Bugs of accounts: a right that has ended goes on somewhere. */
-import { AccessTable, type Account, mayPropose, NO_ACCESS } from "../../../src/access";
+
 import { accountOf, decodeCommandIn } from "../../../src/codec/entries";
+import { AccessTable, type Account, mayPropose, NO_ACCESS } from "../../../src/model/access";
+import {
+  accountId,
+  type Command,
+  type CommandResult,
+  type LogEntry,
+} from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
-import { KvProjection } from "../../../src/store/kv-projection";
-import { ACCESS_LEVEL } from "../../../src/store/kv-state";
-import { accountId, type Command, type CommandResult, type LogEntry } from "../../../src/types";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { ACCESS_LEVEL } from "../../../src/store/kv/kv-state";
 import type { DeedKind } from "../account-deeds";
 import { RIGHTS, type RightsWish } from "../account-holders";
 import { leaveBehind } from "./lagging";

@@ -1,5 +1,5 @@
 import { kindOf } from "../../../src/codec/messages";
-import type { KvState } from "../../../src/store/kv-state";
+import type { KvState } from "../../../src/store/kv/kv-state";
 import type { Mutant } from "./mutant";
 import { wrongCopy } from "./wrong-copy";
 

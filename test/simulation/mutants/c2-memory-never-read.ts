@@ -1,5 +1,5 @@
-import { keyOfText } from "../../../src/key";
-import { memoryOf } from "../../store/memory-of";
+import { keyOfText } from "../../../src/model/key";
+import { memoryOf } from "../../store/kv/memory-of";
 import type { Mutant } from "./mutant";
 import { wrongCopy } from "./wrong-copy";
 

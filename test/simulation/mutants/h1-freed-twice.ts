@@ -1,5 +1,5 @@
-import { KvProjection } from "../../../src/store/kv-projection";
-import type { CommandResult, LogEntry } from "../../../src/types";
+import type { CommandResult, LogEntry } from "../../../src/model/types";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
 import type { Mutant } from "./mutant";
 import { compactHistory, put, remove, transact } from "./transacting";
 

@@ -1,5 +1,5 @@
-import { KvProjection } from "../../../src/store/kv-projection";
-import type { StateCut } from "../../../src/store/state-cut";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
+import type { StateCut } from "../../../src/store/kv/state-cut";
 import type { Mutant } from "./mutant";
 
 export const releasedUnderAPin: Mutant = {

@@ -1,6 +1,6 @@
 import { COMMAND_OVERHEAD_BYTES, encodeEntry } from "../../../src/codec/entries";
+import type { LogEntry } from "../../../src/model/types";
 import { overriding } from "../../../src/simulation/overriding";
-import type { LogEntry } from "../../../src/types";
 import type { Mutant } from "./mutant";
 
 /** The same command, of another time. */

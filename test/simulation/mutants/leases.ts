@@ -1,9 +1,9 @@
 /** Bugs of leases: they end too early, or long after whoever held them has died. */
 import { encodeCommand } from "../../../src/codec/commands";
 import { decodeCommandIn, encodeEntry } from "../../../src/codec/entries";
-import { KvProjection } from "../../../src/store/kv-projection";
-import { LEASE_LEVEL } from "../../../src/store/kv-state";
-import type { CommandResult, LogEntry } from "../../../src/types";
+import type { CommandResult, LogEntry } from "../../../src/model/types";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { LEASE_LEVEL } from "../../../src/store/kv/kv-state";
 import { LEASES, type LeaseWish, NOT_ENDED } from "../lease-holders";
 import type { Mutant } from "./mutant";
 import { clockOf, partsOf, renewalsOf } from "./parts";

@@ -1,5 +1,5 @@
 import { answerPreVote } from "../../../src/machines/raft/election";
-import { term } from "../../../src/types";
+import { term } from "../../../src/model/types";
 import { longLogBehindInTerm } from "./long-log-behind-in-term";
 import { type Mutant, ruleOn } from "./mutant";
 

@@ -1,6 +1,6 @@
 import { nothing, quorumValue, votersOf } from "../../../src/machines/raft/context";
 import type { RaftContext } from "../../../src/machines/raft/types";
-import { logIndex } from "../../../src/types";
+import { logIndex } from "../../../src/model/types";
 import { committingBy } from "./commit-rule";
 import type { Mutant } from "./mutant";
 

@@ -1,5 +1,5 @@
 import { receiveEntries } from "../../../src/machines/raft/follower";
-import { logIndex } from "../../../src/types";
+import { logIndex } from "../../../src/model/types";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const unverifiedCommit: Mutant = {

@@ -1,5 +1,5 @@
-import { truncateFrom } from "../../../src/machines/log-shape";
 import { receiveEntries } from "../../../src/machines/raft/follower";
+import { truncateFrom } from "../../../src/machines/raft/log-shape";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const matchingRewritten: Mutant = {

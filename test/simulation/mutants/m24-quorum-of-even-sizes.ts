@@ -1,6 +1,6 @@
-import { termAt } from "../../../src/machines/log-shape";
 import { nothing } from "../../../src/machines/raft/context";
-import { logIndex } from "../../../src/types";
+import { termAt } from "../../../src/machines/raft/log-shape";
+import { logIndex } from "../../../src/model/types";
 import { committingBy } from "./commit-rule";
 import { heldBy } from "./m14-old-term-committed";
 import type { Mutant } from "./mutant";

@@ -1,6 +1,6 @@
-import { termAt } from "../../../src/machines/log-shape";
 import { configurationOf, nothing, quorumValue } from "../../../src/machines/raft/context";
-import { logIndex, membersOf } from "../../../src/types";
+import { termAt } from "../../../src/machines/raft/log-shape";
+import { logIndex, membersOf } from "../../../src/model/types";
 import { committingBy } from "./commit-rule";
 import { addLearner } from "./growing";
 import type { Mutant } from "./mutant";

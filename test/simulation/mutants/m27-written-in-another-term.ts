@@ -1,6 +1,6 @@
-import { append } from "../../../src/machines/log-shape";
 import { stepDown } from "../../../src/machines/raft/leadership";
-import { indexPlus } from "../../../src/types";
+import { append } from "../../../src/machines/raft/log-shape";
+import { indexPlus } from "../../../src/model/types";
 import { type Mutant, rule } from "./mutant";
 
 export const writtenInAnotherTerm: Mutant = {

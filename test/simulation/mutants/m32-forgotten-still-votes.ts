@@ -1,6 +1,6 @@
 import { isAtLeastAsUpToDate } from "../../../src/machines/raft/election";
 import type { RaftContext } from "../../../src/machines/raft/types";
-import type { LogIndex, Term } from "../../../src/types";
+import type { LogIndex, Term } from "../../../src/model/types";
 import { type Mutant, ruleOn } from "./mutant";
 import { tailLost } from "./tail-lost";
 

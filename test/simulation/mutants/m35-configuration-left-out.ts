@@ -1,5 +1,5 @@
+import { logIndex } from "../../../src/model/types";
 import { overriding } from "../../../src/simulation/overriding";
-import { logIndex } from "../../../src/types";
 import type { Mutant } from "./mutant";
 
 export const configurationLeftOut: Mutant = {

@@ -1,4 +1,4 @@
-import type { NodeId } from "../../../src/types";
+import type { NodeId } from "../../../src/model/types";
 import { addLearner } from "./growing";
 import { type Mutant, ruleOn } from "./mutant";
 

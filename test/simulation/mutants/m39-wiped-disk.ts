@@ -1,6 +1,6 @@
-import type { TransportHandlers } from "../../../src/actors/transport";
-import type { Hello } from "../../../src/messages";
-import { diskId } from "../../../src/types";
+import type { TransportHandlers } from "../../../src/actors/links/transport";
+import type { Hello } from "../../../src/model/messages";
+import { diskId } from "../../../src/model/types";
 import type { Mutant } from "./mutant";
 
 export const wipedDisk: Mutant = {

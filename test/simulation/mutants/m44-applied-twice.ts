@@ -1,6 +1,6 @@
-import { KvProjection } from "../../../src/store/kv-projection";
-import type { OpenedStore } from "../../../src/store/open-store";
-import { indexPlus } from "../../../src/types";
+import { indexPlus } from "../../../src/model/types";
+import type { OpenedStore } from "../../../src/store/directory/open-store";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
 import type { Mutant } from "./mutant";
 
 /** Applies what the log holds of the snapshot's entries upon the state that holds them already. */

@@ -1,6 +1,6 @@
 import { requestRead } from "../../../src/machines/raft/leader";
 import type { RaftContext, RaftUpdate } from "../../../src/machines/raft/types";
-import { logIndex } from "../../../src/types";
+import { logIndex } from "../../../src/model/types";
 import { type Mutant, ruleOn } from "./mutant";
 
 export const readBeforeCommit: Mutant = {

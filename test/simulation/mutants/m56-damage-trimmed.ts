@@ -1,8 +1,8 @@
 import { RECORD_HEADER_BYTES } from "../../../src/codec/byte-writer";
-import { HARD_STATE_FILE, MARK_OFFSET } from "../../../src/store/hard-state";
-import { decodeSlot, encodeSlot } from "../../../src/store/hard-state-slot";
+import { logIndex } from "../../../src/model/types";
+import { HARD_STATE_FILE, MARK_OFFSET } from "../../../src/store/directory/hard-state";
+import { decodeSlot, encodeSlot } from "../../../src/store/directory/hard-state-slot";
 import type { FileSystem } from "../../../src/store/ports";
-import { logIndex } from "../../../src/types";
 import { isSegment, newestSegment, readSegment } from "../stored-log";
 import type { Mutant } from "./mutant";
 import { MARKED_MS } from "./tail-lost";

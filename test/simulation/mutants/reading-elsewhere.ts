@@ -1,7 +1,7 @@
-import { KvProjection } from "../../../src/store/kv-projection";
-import type { TxnDecision } from "../../../src/store/txn-results";
-import type { OperationResult, Txn } from "../../../src/txn";
-import { type Revision, revision } from "../../../src/types";
+import type { OperationResult, Txn } from "../../../src/model/txn";
+import { type Revision, revision } from "../../../src/model/types";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
+import type { TxnDecision } from "../../../src/store/kv/txn-results";
 import type { Mutant } from "./mutant";
 
 /** Has what transactions read answered from another revision, or from before the transaction. */

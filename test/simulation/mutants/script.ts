@@ -1,11 +1,11 @@
 /** A story told to a calm cluster, with every invariant looking on. */
 
-import { keyOfText } from "../../../src/key";
+import { keyOfText } from "../../../src/model/key";
+import { type KeyCommand, nodeId } from "../../../src/model/types";
 import type { NodeRecipe } from "../../../src/simulation/cluster-parts";
 import { calmNetwork } from "../../../src/simulation/network";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { Simulation } from "../../../src/simulation/simulation";
-import { type KeyCommand, nodeId } from "../../../src/types";
 import { Run } from "../run";
 import type { Scenario, Setup, SnapshotSetup } from "../scenario";
 

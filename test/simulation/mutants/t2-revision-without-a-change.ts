@@ -1,5 +1,5 @@
-import { KvProjection } from "../../../src/store/kv-projection";
-import { type CommandResult, type LogEntry, revision } from "../../../src/types";
+import { type CommandResult, type LogEntry, revision } from "../../../src/model/types";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
 import type { Mutant } from "./mutant";
 import { remove, transact } from "./transacting";
 

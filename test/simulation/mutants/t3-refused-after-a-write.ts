@@ -1,8 +1,8 @@
 import { decodeCommandIn } from "../../../src/codec/entries";
-import { keyOfText } from "../../../src/key";
-import { KvProjection } from "../../../src/store/kv-projection";
-import { TxnFold } from "../../../src/store/txn-fold";
-import type { CommandResult, LogEntry } from "../../../src/types";
+import { keyOfText } from "../../../src/model/key";
+import type { CommandResult, LogEntry } from "../../../src/model/types";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { TxnFold } from "../../../src/store/kv/txn-fold";
 import type { Mutant } from "./mutant";
 import { put, transact } from "./transacting";
 

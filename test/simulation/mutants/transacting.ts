@@ -1,7 +1,7 @@
 /** Transactions in a script: on one key, each answered before the next. */
-import { keyOfText } from "../../../src/key";
-import type { Operation } from "../../../src/txn";
-import { type Command, type Key, NO_LEASE } from "../../../src/types";
+import { keyOfText } from "../../../src/model/key";
+import type { Operation } from "../../../src/model/txn";
+import { type Command, type Key, NO_LEASE } from "../../../src/model/types";
 import type { Stage } from "./script";
 
 const KEY = keyOfText("key");

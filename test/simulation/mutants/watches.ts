@@ -1,12 +1,12 @@
 /** Bugs of watches: what etcd's own tests look for, and what its clients rely on. */
 import type { Watches } from "../../../src/actors/watches/watches";
-import { RequestError } from "../../../src/errors";
-import { keyOfText } from "../../../src/key";
+import { RequestError } from "../../../src/model/errors";
+import { keyOfText } from "../../../src/model/key";
+import { spanOfPrefix } from "../../../src/model/txn";
+import { type Revision, revision } from "../../../src/model/types";
+import type { Watch, WatchSink } from "../../../src/model/watch";
 import type { SimulatedNode } from "../../../src/simulation/node";
-import type { ChangeReader } from "../../../src/store/change-reader";
-import { spanOfPrefix } from "../../../src/txn";
-import { type Revision, revision } from "../../../src/types";
-import type { Watch, WatchSink } from "../../../src/watch";
+import type { ChangeReader } from "../../../src/store/kv/change-reader";
 import { WATCHES, type WatchWish } from "../watchers";
 import { leaveBehind } from "./lagging";
 import type { Mutant } from "./mutant";

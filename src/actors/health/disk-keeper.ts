@@ -1,0 +1,131 @@
+import { decodeCommand } from "../../codec/commands";
+import { quorumHasRoom } from "../../machines/raft/context";
+import { outOfSpace, type RequestError } from "../../model/errors";
+import { containsPut } from "../../model/txn";
+import type { Command } from "../../model/types";
+import type { LogStore } from "../../store/ports";
+import type { Clock } from "../clock";
+import type { NodeLimits } from "../limits";
+import type { Logger } from "../logger";
+import type { RaftHost } from "../raft-host";
+import { DISK_FULL, DISK_ON_RESERVE, FEW_HAVE_ROOM } from "../status/phrases";
+import { SyncWatch } from "./sync-watch";
+
+export interface DiskKeeperOptions {
+  readonly clock: Clock;
+  readonly limits: NodeLimits;
+  readonly log: LogStore;
+  readonly logger: Logger;
+  host(): Pick<RaftHost, "context" | "step">;
+}
+
+/** Total size of the commands that a completely full leader buffers in memory. */
+export const KEPT_BYTES_MAX = 32 * 1024 * 1024;
+
+/**
+ * Whether a command can add data to the state, and is therefore rejected when disks are full. All
+ * others free space, keep leases alive, or enable the commands that do.
+ */
+export function needsSpace(command: Command): boolean {
+  switch (command.op) {
+    case "set":
+    case "grant":
+    case "access":
+      return true;
+    case "txn":
+      return containsPut(command);
+    case "delete":
+    case "compact":
+    case "renew":
+    case "revoke":
+    case "raiseLevel":
+    case "finishRestore":
+      return false;
+  }
+}
+
+/**
+ * Looks after the disk now and then. Room (`docs/storage.md`, "Full disks"): a leader refuses sets
+ * while a quorum lives on its reserve; deletes go on, and sets come back by themselves once there
+ * is room. The chart is told when it is gone: a leader may then hand over. Memory: the durable mark
+ * is repeated, so that a log cut short later is noticed.
+ */
+export class DiskKeeper {
+  /** Whether it keeps up. */
+  readonly syncs: SyncWatch;
+  readonly #options: DiskKeeperOptions;
+  #timer: unknown = null;
+  #hadRoom = true;
+  /** Since there was room, the log has told that not even the reserve is left. */
+  #hasToldFull = false;
+  /** Size of the commands accepted since the disk became completely full. */
+  #keptBytes = 0;
+
+  constructor(options: DiskKeeperOptions) {
+    this.#options = options;
+    this.syncs = new SyncWatch(options);
+  }
+
+  /** The chart must have started. */
+  start(): void {
+    const { clock, limits } = this.#options;
+    this.look();
+    this.#timer = clock.setTimeout(() => {
+      this.#check();
+      this.start();
+    }, limits.diskCheckMs);
+  }
+
+  stop(): void {
+    this.syncs.stop();
+    this.#options.clock.clearTimeout(this.#timer);
+  }
+
+  /** An error for a write that there is no room for; null for all that may pass. */
+  refuse(command: Uint8Array): RequestError | null {
+    const { host, log } = this.#options;
+    if (!log.isFull && quorumHasRoom(host().context)) return null;
+    const isGrowing = needsSpace(decodeCommand(command));
+    if (!log.isFull) return isGrowing ? outOfSpace(`${FEW_HAVE_ROOM}; deletes still work`) : null;
+    if (isGrowing || !this.#mayKeepDelete(command)) return outOfSpace(DISK_FULL);
+    this.#keptBytes += command.length;
+    return null;
+  }
+
+  /**
+   * Whether a leader that is full to the last byte may keep one more delete in memory: the others
+   * must be known to store and commit what this disk has no room for.
+   */
+  #mayKeepDelete(command: Uint8Array): boolean {
+    const { host, limits, log } = this.#options;
+    if (this.#keptBytes + command.length > KEPT_BYTES_MAX) return false;
+    const waiting = log.lastIndex - log.durableIndex;
+    return host().context.commitIndex > log.durableIndex && waiting < limits.keptDeletesMax;
+  }
+
+  /** Tells of the disk where that is news. */
+  look(): void {
+    const { log, logger } = this.#options;
+    if (!log.isFull) this.#keptBytes = 0;
+    if (log.hasRoom !== this.#hadRoom) this.#noteRoom(log.hasRoom);
+    if (!log.isFull || this.#hasToldFull) return;
+    this.#hasToldFull = true;
+    logger("warn", `${DISK_FULL}: it stores nothing until there is space`);
+  }
+
+  #noteRoom(hasRoom: boolean): void {
+    const { host, logger } = this.#options;
+    this.#hadRoom = hasRoom;
+    this.#hasToldFull = false;
+    if (hasRoom) logger("info", "the disk of this node has free space again");
+    else logger("warn", DISK_ON_RESERVE);
+    host().step({ type: hasRoom ? "disk.freed" : "disk.filled", node: host().context.id });
+  }
+
+  #check(): void {
+    const { log } = this.#options;
+    log.repeatMark();
+    if (!log.hasRoom) log.restoreReserve();
+    this.look();
+  }
+}

@@ -1,0 +1,84 @@
+/** Decides whether this node has caught up with the leader, for readiness and for watches. */
+import { type LogIndex, logIndex } from "../../model/types";
+import type { Clock } from "../clock";
+import type { NodeLimits } from "../limits";
+
+/**
+ * Election timeouts without a leader that still count as a short election: two to notice the loss,
+ * and two more rounds for split votes.
+ */
+export const LEADERLESS_TIMEOUTS_MAX = 6;
+
+export interface ReplicationLagOptions {
+  readonly clock: Clock;
+  readonly limits: Pick<NodeLimits, "lagMsMax" | "caughtUpLagMsMax">;
+  readonly electionTimeoutMs: number;
+  appliedIndex(): LogIndex;
+  /** Until a leader has committed an entry of its own term, its commit index may be outdated. */
+  hasAppliedInCurrentTerm(): boolean;
+}
+
+/**
+ * Lag is the time from learning that an index is committed to applying it. A count of entries would
+ * depend on the write rate. The limit for catching up is lower than the limit for falling behind,
+ * so the state does not flap under load.
+ */
+export class ReplicationLag {
+  readonly #options: ReplicationLagOptions;
+  #state: "catchingUp" | "caughtUp" | "lagging" = "catchingUp";
+  #leaderCommit = logIndex(0);
+  #heardMs = Number.NEGATIVE_INFINITY;
+  /** The index that is being timed; null while everything known to be committed is applied. */
+  #target: { readonly index: LogIndex; readonly sinceMs: number } | null = null;
+
+  constructor(options: ReplicationLagOptions) {
+    this.#options = options;
+  }
+
+  /** The highest commit index that any leader has reported. */
+  get leaderCommit(): LogIndex {
+    return this.#leaderCommit;
+  }
+
+  /** False after a start, a long silence or too much lag, until the node has caught up. */
+  get isCaughtUp(): boolean {
+    return this.#state === "caughtUp";
+  }
+
+  /** True from exceeding `lagMsMax` until the node has caught up. */
+  get isLagging(): boolean {
+    return this.#state === "lagging";
+  }
+
+  /** Whether a leader was heard so recently that an election may still be under way. */
+  get hasRecentLeader(): boolean {
+    const { clock, electionTimeoutMs } = this.#options;
+    return clock.nowMs() - this.#heardMs <= LEADERLESS_TIMEOUTS_MAX * electionTimeoutMs;
+  }
+
+  /** The current leader, which may be this node, has committed at least up to `commitIndex`. */
+  onLeaderCommit(commitIndex: LogIndex): void {
+    if (this.isCaughtUp && !this.hasRecentLeader) this.#state = "catchingUp";
+    this.#heardMs = this.#options.clock.nowMs();
+    if (commitIndex > this.#leaderCommit) this.#leaderCommit = commitIndex;
+    this.#update();
+  }
+
+  onApplied(): void {
+    if (this.#target !== null) this.#update();
+  }
+
+  #update(): void {
+    const { clock, hasAppliedInCurrentTerm, limits } = this.#options;
+    const appliedIndex = this.#options.appliedIndex();
+    const nowMs = clock.nowMs();
+    const target = this.#target;
+    const lagMs = target === null ? Number.POSITIVE_INFINITY : nowMs - target.sinceMs;
+    if (target !== null && lagMs > limits.lagMsMax) this.#state = "lagging";
+    if (target !== null && appliedIndex < target.index) return;
+    const hasAll = appliedIndex >= this.#leaderCommit;
+    this.#target = hasAll ? null : { index: this.#leaderCommit, sinceMs: nowMs };
+    const isClose = hasAll || lagMs <= limits.caughtUpLagMsMax;
+    if (isClose && !this.isCaughtUp && hasAppliedInCurrentTerm()) this.#state = "caughtUp";
+  }
+}

@@ -1,0 +1,149 @@
+/** Changes of who takes part: each waits here until it is committed, or refused. */
+
+import type { ChangeRefusal } from "../../machines/raft/types";
+import {
+  membershipConflict,
+  notFound,
+  outcomeUnknown,
+  type RequestError,
+  timedOut,
+} from "../../model/errors";
+import type { OperatorRequest, PeerAnswer, PeerRequest } from "../../model/messages";
+import type { LogIndex, MembershipChange, NodeId } from "../../model/types";
+import type { ChangeAnswer } from "../node-handle";
+import { LeaderRequests } from "../requests/leader-requests";
+import type { Pending, QueuedRequest, QueueParts } from "../requests/request-queue";
+import type { OperatorRights } from "./operator-rights";
+
+export interface ChangeRequest extends QueuedRequest<ChangeAnswer>, OperatorRequest {
+  readonly change: MembershipChange;
+}
+
+export interface MemberChangesOptions extends QueueParts {
+  readonly operators: OperatorRights;
+  /** Steps the machine; `onAppended` or `onDeclined` is called before it returns. */
+  offer(request: number, change: MembershipChange): void;
+  /** Whether the voters that are left could commit anything now. */
+  hasQuorum(): boolean;
+}
+
+/** Whether the reason will be gone soon, so that the change may wait for it. */
+const isPassing = ({ code }: ChangeRefusal): boolean =>
+  code === "not_leader" || code === "not_ready" || code === "change_under_way";
+
+const ACCOUNTS_UNKNOWN: ChangeRefusal = {
+  code: "not_ready",
+  detail: "the leader has not applied the earlier entries of its log yet",
+};
+
+export class MemberChanges extends LeaderRequests<ChangeRequest, ChangeAnswer> {
+  readonly #options: MemberChangesOptions;
+  readonly #offered = new Map<number, Pending<ChangeRequest>>();
+  /** In this leader's log, by index. */
+  readonly #appended = new Map<LogIndex, Pending<ChangeRequest>>();
+  /** Why the leader has not taken a change yet. */
+  readonly #refusals = new WeakMap<Pending<ChangeRequest>, ChangeRefusal>();
+  #lastRequest = 0;
+
+  constructor(options: MemberChangesOptions) {
+    const pendingMax = options.limits.changesMax;
+    super(options, { noun: "changes of membership", untouched: "not_applied", pendingMax });
+    this.#options = options;
+  }
+
+  onAppended(request: number, index: LogIndex): void {
+    const pending = this.#take(request);
+    if (pending === undefined) return;
+    this.#appended.set(index, pending);
+    const { change } = pending.request;
+    // A forced removal is answered now, since it may wait long for those who come back.
+    if (change.kind === "remove" && change.force && !this.#options.hasQuorum()) {
+      this.settle(pending, { index, isPending: true });
+    }
+  }
+
+  onDeclined(request: number, refusal: ChangeRefusal): void {
+    const pending = this.#take(request);
+    if (pending !== undefined) this.#decline(pending, refusal);
+  }
+
+  onCommitted(commitIndex: LogIndex): void {
+    for (const [index, pending] of this.#appended) {
+      if (index > commitIndex) continue;
+      this.settle(pending, { index, isPending: false });
+    }
+  }
+
+  /** The next leader may or may not have the changes that are not committed. */
+  onSteppedDown(): void {
+    const end = outcomeUnknown("the leader stepped down after it had appended the change");
+    for (const pending of this.#appended.values()) this.settle(pending, end);
+  }
+
+  protected toPeer({ account, change }: ChangeRequest, leader: NodeId): PeerRequest {
+    const { operators } = this.#options;
+    return { type: "changeMembers", change, account: operators.accountFor(leader, account) };
+  }
+  protected fromPeer(answer: PeerAnswer): ChangeAnswer | undefined {
+    if (answer.type !== "membersChanged") return undefined;
+    return { index: answer.index, isPending: answer.isPending };
+  }
+  /** A move of the leader itself breaks the very link on which its answer was to come. */
+  protected isRepeatable({ change }: ChangeRequest): boolean {
+    return change.kind === "move";
+  }
+
+  protected runHere(): void {
+    for (const pending of this.takeAll()) {
+      const verdict = this.#options.operators.judge(pending.request.account);
+      if (verdict === "allowed") this.#offer(pending);
+      else if (verdict === "not yet") this.#decline(pending, ACCOUNTS_UNKNOWN);
+      else this.settle(pending, verdict);
+    }
+  }
+
+  protected timeoutError(pending: Pending<ChangeRequest>): RequestError {
+    if (!this.waiting.has(pending)) {
+      return timedOut("the change is not committed yet; it may still be", "unknown");
+    }
+    const refusal = this.#refusals.get(pending);
+    return refusal === undefined || refusal.code === "not_leader"
+      ? this.notSentError("no leader accepted the change within the timeout")
+      : errorOf(refusal);
+  }
+
+  protected override onSettled(pending: Pending<ChangeRequest>): void {
+    for (const [index, appended] of this.#appended) {
+      if (appended === pending) this.#appended.delete(index);
+    }
+  }
+
+  #offer(pending: Pending<ChangeRequest>): void {
+    const request = ++this.#lastRequest;
+    this.#offered.set(request, pending);
+    this.#options.offer(request, pending.request.change);
+  }
+
+  #decline(pending: Pending<ChangeRequest>, refusal: ChangeRefusal): void {
+    this.#refusals.set(pending, refusal);
+    // Of two operators the second is told; changes that the leader makes by itself are waited out.
+    const isRival = refusal.code === "change_under_way" && this.#appended.size > 0;
+    if (!isPassing(refusal) || isRival) {
+      this.settle(pending, errorOf(refusal));
+      return;
+    }
+    this.tryAgain(pending);
+    if (refusal.code === "not_leader") this.returnForwarded("this node does not lead now");
+  }
+
+  #take(request: number): Pending<ChangeRequest> | undefined {
+    const pending = this.#offered.get(request);
+    this.#offered.delete(request);
+    return pending;
+  }
+}
+
+const errorOf = (refusal: ChangeRefusal): RequestError =>
+  refusal.code === "unknown_member"
+    ? notFound(refusal.detail)
+    : membershipConflict(refusal.detail, isPassing(refusal));

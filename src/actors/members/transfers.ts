@@ -1,0 +1,119 @@
+/** Transfers of leadership that an operator asked for. */
+import { membershipConflict, notFound, type RequestError, timedOut } from "../../model/errors";
+import type { OperatorRequest, PeerAnswer, PeerRequest } from "../../model/messages";
+import type { Configuration, NodeId } from "../../model/types";
+import { membersOf } from "../../model/types";
+import type { Standing } from "../raft-host";
+import { LeaderRequests } from "../requests/leader-requests";
+import type { Pending, QueuedRequest, QueueParts } from "../requests/request-queue";
+import type { OperatorRights } from "./operator-rights";
+
+export interface TransferRequest extends QueuedRequest<NodeId>, OperatorRequest {
+  /** null for the best voter there is. */
+  readonly to: NodeId | null;
+}
+
+export interface TransfersOptions extends QueueParts {
+  readonly id: NodeId;
+  readonly operators: OperatorRights;
+  configuration(): Configuration;
+  /** Steps the machine; false when it found no voter to hand over to. */
+  begin(to: NodeId | null): boolean;
+}
+
+export class Transfers extends LeaderRequests<TransferRequest, NodeId> {
+  readonly #options: TransfersOptions;
+  /** Those that this leader is carrying out. */
+  readonly #underWay = new Set<Pending<TransferRequest>>();
+
+  constructor(options: TransfersOptions) {
+    const pendingMax = options.limits.changesMax;
+    super(options, { noun: "changes of membership", untouched: "not_applied", pendingMax });
+    this.#options = options;
+  }
+
+  /**
+   * Another node leads: the transfer succeeded. This node leads and takes writes again: it failed
+   * for certain, because a TimeoutNow can only win the next term, and this node has won that one
+   * itself if it had sent any.
+   */
+  onStanding({ leaderId, state, transferTo }: Standing): void {
+    const isLeader = state === "leader";
+    for (const pending of this.#underWay) {
+      if (!isLeader && leaderId !== null) this.settle(pending, leaderId);
+      if (isLeader && transferTo === null) {
+        this.settle(
+          pending,
+          membershipConflict("no other node took over: this node remains the leader", true),
+        );
+      }
+    }
+    this.flushSoon();
+  }
+
+  protected toPeer({ account, to }: TransferRequest, leader: NodeId): PeerRequest {
+    return { type: "transfer", to, account: this.#options.operators.accountFor(leader, account) };
+  }
+  protected fromPeer(answer: PeerAnswer): NodeId | undefined {
+    return answer.type === "transferred" ? answer.leaderId : undefined;
+  }
+  /** The node that leads by then answers. */
+  protected isRepeatable(): boolean {
+    return true;
+  }
+
+  protected runHere(): void {
+    for (const pending of this.takeAll()) {
+      const verdict = this.#options.operators.judge(pending.request.account);
+      if (verdict === "allowed") this.#begin(pending);
+      else if (verdict === "not yet") this.tryAgain(pending);
+      else this.settle(pending, verdict);
+    }
+  }
+
+  protected override forward(leader: NodeId): void {
+    for (const pending of this.waiting) {
+      // An operator is answered by the leader, which checks the account.
+      const { account, to } = pending.request;
+      if (to === leader && account === undefined) this.settle(pending, leader);
+    }
+    super.forward(leader);
+  }
+
+  protected timeoutError(pending: Pending<TransferRequest>): RequestError {
+    const why = "leadership was not transferred within the timeout";
+    return this.waiting.has(pending) ? this.notSentError(why) : timedOut(why, "unknown");
+  }
+
+  protected override onSettled(pending: Pending<TransferRequest>): void {
+    this.#underWay.delete(pending);
+  }
+
+  #begin(pending: Pending<TransferRequest>): void {
+    const { begin, id } = this.#options;
+    const { to } = pending.request;
+    if (to === id) {
+      this.settle(pending, id);
+      return;
+    }
+    const refusal = this.#refusalOf(to);
+    if (refusal === null && begin(to)) {
+      this.#underWay.add(pending);
+      return;
+    }
+    const detail =
+      to === null
+        ? "no other voter is reachable and up to date"
+        : `node ${to} is not reachable, or its log is behind`;
+    this.settle(pending, refusal ?? membershipConflict(detail, true));
+  }
+
+  #refusalOf(to: NodeId | null): RequestError | null {
+    if (to === null) return null;
+    const configuration = this.#options.configuration();
+    if (configuration.voters.some(({ id }) => id === to)) return null;
+    return membersOf(configuration).some(({ id }) => id === to)
+      ? membershipConflict(`node ${to} is a learner, and only voters lead`)
+      : notFound(`node ${to} is not a member`);
+  }
+}

@@ -1,0 +1,45 @@
+/** Why a node knows no leader: for the log, for `GET /v1/why`, and for requests that fail. */
+import { mayVote, takesPart } from "../../machines/raft/context";
+import type { RaftContext } from "../../machines/raft/types";
+import {
+  missingQuorumSentence,
+  quorumAmong,
+  type Reach,
+  unreachableSentence,
+} from "../members/peer-reach";
+
+export interface LeaderlessNode {
+  readonly context: RaftContext;
+  /** The outermost state of the Raft chart. */
+  readonly state: string;
+  readonly peers: readonly Reach[];
+  /** Since the node started. **Units**: ms. */
+  readonly uptimeMs: number;
+}
+
+/** "2 voters needed, 1 reachable; node 3 unreachable for 14 s: connection refused". */
+export function explainNoLeader(node: LeaderlessNode): string {
+  const { context, peers, state, uptimeMs } = node;
+  const quorum = quorumAmong(peers, context);
+  if (quorum.reachable < quorum.needed) return missingQuorumSentence(peers, quorum, uptimeMs);
+  if (context.forgotten !== null) {
+    return (
+      "this node hears none, and does not vote: its log ends before index " +
+      `${context.forgotten.upTo}, up to which it may have acknowledged entries`
+    );
+  }
+  if (!takesPart(context)) return "this node hears none, and has no vote in this cluster yet";
+  if (!mayVote(context)) return "this node hears none";
+  if (state !== "preCandidate" && state !== "candidate") {
+    return "this node hears none, and will soon ask for an election";
+  }
+  const votes = `${context.election?.granted.size ?? 0} of ${quorum.needed} votes needed`;
+  const asking =
+    state === "candidate"
+      ? `this node asks for votes in term ${context.currentTerm}`
+      : "this node asks the voters whether they would elect it";
+  const missing = peers
+    .filter(({ healthy, voter }) => voter && !healthy)
+    .map((peer) => unreachableSentence(peer, uptimeMs));
+  return [`${asking}: ${votes}`, ...missing].join("; ");
+}

@@ -1,0 +1,87 @@
+/** What the routes of accounts take and answer. */
+import { Type } from "@sinclair/typebox";
+import { t } from "elysia";
+import { CLUSTER_RIGHTS } from "../../model/access";
+import { ACCOUNT_PREFIXES_MAX, PASSWORD_LENGTH_MAX } from "../../model/limits";
+import { ACCOUNT_NAME_PATTERN, ACCOUNT_NAME_RULE, PASSWORD_RULE } from "../../service/accounts";
+import { answer, closed, OneOf, OrNull } from "../schemas";
+
+const Name = Type.String({
+  pattern: ACCOUNT_NAME_PATTERN,
+  error: ACCOUNT_NAME_RULE,
+  description: "Letters, digits and any of `_ . @ -`. For a certificate its common name.",
+  examples: ["worker"],
+});
+const prefixes = (what: string) =>
+  Type.Array(Type.String(), {
+    maxItems: ACCOUNT_PREFIXES_MAX,
+    description: `The prefixes of the keys that it may ${what}; an empty one stands for all keys.`,
+    examples: [["app/"]],
+  });
+const rights = {
+  read: prefixes("read"),
+  write: prefixes("write"),
+  cluster: OneOf(CLUSTER_RIGHTS, {
+    description: "`operate`: members, snapshots, compaction. `administer`: accounts, too.",
+  }),
+};
+const ExpiresAt = Type.String({
+  pattern: "^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]{8,12}Z$",
+  error: "expires_at must be a time in UTC, such as 2027-01-31T00:00:00Z",
+  description: "A time in UTC.",
+  examples: ["2027-01-31T00:00:00Z"],
+});
+
+const Password = Type.String({
+  minLength: 1,
+  maxLength: PASSWORD_LENGTH_MAX,
+  error: PASSWORD_RULE,
+});
+
+export const AccountParams = t.Object({ account: Name });
+export const RightsBody = Type.Object(rights, closed);
+export const PasswordBody = Type.Object(
+  { password: Password },
+  { ...closed, examples: [{ password: "correct horse battery" }] },
+);
+export const EnableBody = Type.Object(
+  { administrator: Type.Optional(Name) },
+  { ...closed, default: {}, examples: [{ administrator: "admin" }] },
+);
+export const AccountBody = Type.Object(
+  {
+    name: Name,
+    ...Type.Partial(Type.Object(rights)).properties,
+    expires_at: Type.Optional(ExpiresAt),
+    password: Type.Optional(Password),
+    certificate: Type.Optional(Type.Literal(true)),
+  },
+  {
+    ...closed,
+    description: "It gets a token, unless it has a `password` or is the name of a `certificate`.",
+    examples: [{ name: "worker", read: ["app/"], write: ["app/jobs/"] }],
+  },
+);
+
+const accountFields = {
+  name: Name,
+  proof: OneOf(["token", "password", "certificate"]),
+  ...rights,
+  expires_at: OrNull(ExpiresAt),
+};
+export const AccountAnswer = answer(accountFields);
+export const MadeAccountAnswer = answer({
+  ...accountFields,
+  token: OrNull(Type.String({ description: "Told once: the cluster keeps its hash alone." })),
+});
+const enabled = Type.Boolean({ description: "Whether every request needs an account." });
+export const OwnAccessAnswer = answer({
+  enabled,
+  account: OrNull(AccountAnswer),
+});
+export const AccountsAnswer = answer({ enabled, items: Type.Array(AccountAnswer) });
+export const EnabledAnswer = answer({
+  enabled,
+  administrator: OrNull(MadeAccountAnswer),
+});
+export const RemovedAccountAnswer = answer({ name: Name, removed: Type.Boolean() });

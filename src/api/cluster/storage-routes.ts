@@ -1,0 +1,145 @@
+/** A node's committed log, its snapshots, and backups. */
+import { Elysia } from "elysia";
+import type { EntryOutcome, LogPage } from "../../actors/node-handle";
+import { decodeCommandIn } from "../../codec/entries";
+import { LOG_BYTES_MAX, LOG_ITEMS_DEFAULT } from "../../model/limits";
+import { type Command, type LogEntry, logIndex } from "../../model/types";
+import type { AccessService } from "../../service/access";
+import type { Replies } from "../http/replies";
+import { readTimeoutMs, requestState } from "../http/requests";
+import { nextTurn, pieceStream } from "../http/streams";
+import { keyMember, shownKey, valueMembers } from "../keys/json";
+import { LogQuery, TimeoutQuery } from "../request-schemas";
+import { anyProblems, LogAnswer, Problem, readProblems, SnapshotAnswer } from "../schemas";
+
+export const storageRoutes = (access: AccessService, replies: Replies) =>
+  new Elysia({ normalize: false })
+    .decorate(requestState)
+    .get(
+      "/v1/log",
+      async ({ caller, query }) => {
+        const { node } = access.of(caller);
+        // Only checked, because the answer is ready at once.
+        readTimeoutMs(query.timeout);
+        // A page may have 4 MiB.
+        await nextTurn();
+        const from = query.from === undefined ? null : logIndex(query.from);
+        return replies.json(logJson(node.log(from, query.limit ?? LOG_ITEMS_DEFAULT)));
+      },
+      {
+        query: LogQuery,
+        response: { 200: LogAnswer, 410: Problem, ...anyProblems },
+        detail: { summary: "This node's committed entries", tags: ["Cluster"] },
+      },
+    )
+    .post(
+      "/v1/snapshot",
+      async ({ caller, query }) => {
+        const { node } = access.of(caller);
+        const snapshot = await node.takeSnapshot(readTimeoutMs(query.timeout));
+        const { byteLength: bytes, lastIndex: index, lastTerm: term } = snapshot;
+        return replies.json(JSON.stringify({ node: node.vitals().id, index, term, bytes }));
+      },
+      {
+        query: TimeoutQuery,
+        response: { 200: SnapshotAnswer, ...anyProblems, 504: Problem, 507: Problem },
+        detail: {
+          summary: "Have this node take a snapshot now",
+          description:
+            "Answers with the newest snapshot once it is durable; the present one where nothing " +
+            "was applied since.",
+          tags: ["Cluster"],
+        },
+      },
+    )
+    .get(
+      "/v1/backup",
+      async ({ caller, query }) => {
+        const { node } = access.of(caller);
+        const backup = await node.backup(readTimeoutMs(query.timeout));
+        const name = `balsa-${backup.revision}.backup`;
+        return replies.body(pieceStream(backup), {
+          type: "application/octet-stream",
+          revision: backup.revision,
+          headers: { "Content-Disposition": `attachment; filename="${name}"` },
+        });
+      },
+      { query: TimeoutQuery, detail: backupDetail },
+    );
+
+/** Written out, because a response schema would make the answer JSON. */
+const backupDetail = {
+  summary: "Everything, consistent at one revision",
+  description:
+    "A file for `--restore`, which founds a new cluster. Everything that was acknowledged " +
+    "before the request is in it; `timeout` bounds the wait for its beginning.",
+  tags: ["Cluster"],
+  responses: {
+    200: {
+      description: "The file.",
+      content: { "application/octet-stream": { schema: { type: "string" as const } } },
+    },
+    ...Object.fromEntries(
+      Object.keys(readProblems).map((status) => [status, { description: "A problem." }]),
+    ),
+  },
+};
+
+function logJson({ commitIndex, entries: found, from, outcomes }: LogPage): string {
+  const entries = withinBytes(found);
+  const next = (entries.at(-1)?.index ?? from - 1) + 1;
+  const items = entries.map((entry, at) => entryJson(entry, outcomes[at] ?? null));
+  return `{"items":[${items.join(",")}],"next_from":${next},"commit_index":${commitIndex}}`;
+}
+
+/** The first entries that fit on a page, at least one. */
+function withinBytes(entries: readonly LogEntry[]): readonly LogEntry[] {
+  let bytes = 0;
+  const end = entries.findIndex(({ record }, at) => {
+    bytes += record.byteLength;
+    return at > 0 && bytes > LOG_BYTES_MAX;
+  });
+  return end < 0 ? entries : entries.slice(0, end);
+}
+
+function entryJson(entry: LogEntry, outcome: EntryOutcome | null): string {
+  const place = `"index":${entry.index},"term":${entry.term}`;
+  return `{${place},${contentMembers(entry)},${outcomeMembers(outcome)}}`;
+}
+
+function contentMembers(entry: LogEntry): string {
+  switch (entry.kind) {
+    case "noop":
+      return '"command":"NOOP","key":null,"value":null';
+    case "configuration":
+      return '"command":"CONFIG","key":null,"value":null';
+    case "command":
+      return commandMembers(decodeCommandIn(entry));
+  }
+}
+
+function outcomeMembers(outcome: EntryOutcome | null): string {
+  if (outcome === null) return '"took_effect":null,"reason":null';
+  if (outcome === "effective") return '"took_effect":true,"reason":null';
+  return `"took_effect":false,"reason":"${outcome}"`;
+}
+
+function commandMembers(command: Command): string {
+  if (command.op !== "set" && command.op !== "delete") {
+    return `"command":"${laterNames[command.op]}","key":null,"value":null`;
+  }
+  const name = JSON.stringify(`${command.op.toUpperCase()} ${shownKey(command.key)}`);
+  const value = command.op === "set" ? valueMembers(command.value) : '"value":null';
+  return `"command":${name},${keyMember(command.key)},${value}`;
+}
+
+const laterNames = {
+  txn: "TXN",
+  compact: "COMPACT",
+  raiseLevel: "LEVEL",
+  finishRestore: "RESTORE",
+  grant: "GRANT LEASE",
+  renew: "RENEW LEASES",
+  revoke: "REVOKE LEASES",
+  access: "ACCOUNTS",
+} as const;

@@ -1,0 +1,185 @@
+/** Locks, and elections: locks whose holder says something of itself. */
+import { Elysia } from "elysia";
+import { revision } from "../../model/types";
+import type { AccessService, Caller } from "../../service/access";
+import { keyFromText } from "../../service/keys";
+import type { LockPlace } from "../../service/lock-queue";
+import type { LeaderMessage } from "../../service/locks";
+import { readLockBody, readProclaimBody } from "../http/bodies";
+import type { Replies } from "../http/replies";
+import { readTimeoutMs, readWaitMs, requestState, wantsType } from "../http/requests";
+import { EVENT_STREAM, EVENTS } from "../http/streams";
+import { keyMember, valueMembers } from "../keys/json";
+import { LockParams, LockQuery, ReleaseQuery, TimeoutQuery } from "../request-schemas";
+import { Problem, readProblems, writeProblems } from "../schemas";
+import { encodedMessage, type WatchStreams } from "../watches/streams";
+import { grantedMembers } from "./lease-routes";
+import {
+  LeaderAnswer,
+  LockAnswer,
+  LockBody,
+  LockQueueAnswer,
+  ProclaimBody,
+  ReleaseAnswer,
+} from "./schemas";
+
+const tags = ["Coordination"];
+const encoder = new TextEncoder();
+const { 412: _, 422: mismatch, ...changeProblems } = writeProblems;
+const lockProblems = { 404: Problem, 409: Problem, ...changeProblems, 422: mismatch };
+const WAITS =
+  "With `wait` the request waits in turn, and gets a 409 when the time is up. Renew a lease that " +
+  "you pass while you wait. The node renews a lease that it grants for `ttl` until it responds.";
+
+interface Wish {
+  readonly caller: Caller;
+  readonly request: Request;
+  readonly params: (typeof LockParams)["static"];
+  readonly query: (typeof LockQuery)["static"];
+}
+
+export interface LockRouteParts {
+  readonly access: AccessService;
+  readonly replies: Replies;
+  readonly streams: WatchStreams;
+  /** Has the connection of a request stay, however long nothing is sent on it. */
+  readonly keepOpen: (request: Request) => void;
+}
+
+export const lockRoutes = ({ access, keepOpen, replies, streams }: LockRouteParts) => {
+  const acquire = async ({ caller, params: { name }, query, request }: Wish) => {
+    const waitMs = readWaitMs(query.wait);
+    const timeoutMs = readTimeoutMs(query.timeout);
+    const wish = { name: keyFromText(name), waitMs, ...(await readLockBody(request)) };
+    keepOpen(request);
+    const { key, lease, token } = await access.of(caller).locks.acquire(wish, {
+      idempotencyKey: request.headers.get("idempotency-key"),
+      timeoutMs,
+      signal: request.signal,
+    });
+    const members = `${nameMember(name)},${keyMember(key)},"token":${token}`;
+    return replies.json(`{${members},${grantedMembers(lease)}}`);
+  };
+  const release = async (
+    caller: Caller,
+    { name }: (typeof LockParams)["static"],
+    { timeout, token }: (typeof ReleaseQuery)["static"],
+  ) => {
+    const { locks } = access.of(caller);
+    await locks.release(keyFromText(name), revision(token), readTimeoutMs(timeout));
+    return replies.json(`{${nameMember(name)},"token":${token}}`);
+  };
+  const queueOf = (caller: Caller, name: string, timeout: string | undefined) =>
+    access.of(caller).locks.queue(keyFromText(name), readTimeoutMs(timeout));
+
+  return new Elysia({ normalize: false })
+    .decorate(requestState)
+    .post("/v1/locks/:name", acquire, acquiring("Take a lock"))
+    .get(
+      "/v1/locks/:name",
+      async ({ caller, params: { name }, query }) => {
+        const [holder = null, ...waiting] = await queueOf(caller, name, query.timeout);
+        const members = `"holder":${placeJson(holder)},"waiting":[${waiting.map(placeJson)}]`;
+        return replies.json(`{${nameMember(name)},${members}}`);
+      },
+      {
+        params: LockParams,
+        query: TimeoutQuery,
+        response: { 200: LockQueueAnswer, ...readProblems },
+        detail: { summary: "Who holds a lock, and who waits for it", tags },
+      },
+    )
+    .delete("/v1/locks/:name", ({ caller, params, query }) => release(caller, params, query), {
+      ...releasing,
+      detail: { summary: "Release a lock, or give up waiting for it", tags },
+    })
+    .post("/v1/elections/:name", acquire, acquiring("Stand for election, and be elected"))
+    .put(
+      "/v1/elections/:name",
+      async ({ caller, params: { name }, query, request }) => {
+        const { token, value } = await readProclaimBody(request);
+        const wanted = { token: revision(token), value };
+        const { locks } = access.of(caller);
+        await locks.proclaim(keyFromText(name), wanted, readTimeoutMs(query.timeout));
+        return replies.json(`{${nameMember(name)},"token":${token}}`);
+      },
+      {
+        parse: "none",
+        body: ProclaimBody,
+        params: LockParams,
+        query: TimeoutQuery,
+        response: { 200: ReleaseAnswer, 404: Problem, ...changeProblems },
+        detail: { summary: "Change what a candidate says of itself", tags },
+      },
+    )
+    .get(
+      "/v1/elections/:name",
+      async ({ caller, params: { name }, query, request }) => {
+        if (wantsType(request, EVENT_STREAM)) {
+          return observe(caller, { name, timeout: query.timeout }, request);
+        }
+        const [leader = null] = await queueOf(caller, name, query.timeout);
+        return replies.json(leaderJson(name, leader));
+      },
+      {
+        params: LockParams,
+        query: TimeoutQuery,
+        response: { 200: LeaderAnswer, 429: Problem, ...readProblems },
+        detail: {
+          summary: "Who leads",
+          description:
+            `With \`Accept: ${EVENT_STREAM}\` it is a stream of server-sent events: ` +
+            "`leader` at once, and whenever the leader or its value changes.",
+          tags,
+        },
+      },
+    )
+    .delete("/v1/elections/:name", ({ caller, params, query }) => release(caller, params, query), {
+      ...releasing,
+      detail: { summary: "Resign", tags },
+    });
+
+  async function observe(
+    caller: Caller,
+    { name, timeout }: { readonly name: string; readonly timeout: string | undefined },
+    request: Request,
+  ) {
+    const key = keyFromText(name);
+    const timeoutMs = readTimeoutMs(timeout);
+    if (request.method === "HEAD") return replies.body(null, EVENTS);
+    const body = await streams.open<LeaderMessage>({
+      begin: (sink) => access.of(caller).locks.observe(key, timeoutMs, sink),
+      encode: (message) =>
+        message.kind === "leader"
+          ? encoder.encode(`event: leader\ndata: ${leaderJson(name, message.leader)}\n\n`)
+          : encodedMessage(message),
+    });
+    return replies.body(body, EVENTS);
+  }
+};
+
+const acquiring = (summary: string) => ({
+  parse: "none" as const,
+  body: LockBody,
+  params: LockParams,
+  query: LockQuery,
+  response: { 200: LockAnswer, ...lockProblems },
+  detail: { summary, description: WAITS, tags },
+});
+const releasing = {
+  params: LockParams,
+  query: ReleaseQuery,
+  response: { 200: ReleaseAnswer, 404: Problem, ...changeProblems },
+};
+
+const nameMember = (name: string): string => `"name":${JSON.stringify(name)}`;
+
+const leaderJson = (name: string, leader: LockPlace | null): string =>
+  `{${nameMember(name)},"leader":${placeJson(leader)}}`;
+
+function placeJson(place: LockPlace | null): string {
+  if (place === null) return "null";
+  const { key, lease, token, value } = place;
+  const ends = lease === undefined ? "" : `,"lease":"${lease}"`;
+  return `{${keyMember(key)},"token":${token}${ends},${valueMembers(value)}}`;
+}

@@ -1,0 +1,73 @@
+/** The dashboard at `/` and its files. */
+import { Elysia, t } from "elysia";
+import type { KnownAddresses } from "../http/origins";
+import { nothingAt } from "../http/problem";
+import type { Replies } from "../http/replies";
+import { hasTag, weightOf } from "../http/requests";
+import { NoQuery } from "../request-schemas";
+import {
+  ASSET_PATH,
+  type Asset,
+  hashOf,
+  PageAssets,
+  pageDocument,
+  pagePolicy,
+  reachableFrom,
+} from "./assets";
+
+/** For a year, because a file with other content has another name. */
+const FOR_GOOD = "public, max-age=31536000, immutable";
+/** Browsers compare the document each time, because it names the present files. */
+const COMPARED = "no-cache";
+
+export const dashboardRoutes = (addresses: KnownAddresses, replies: Replies) => {
+  const assets = new PageAssets();
+
+  const page = async (request: Request) => {
+    const members = reachableFrom(addresses());
+    const document = pageDocument(await assets.load(), members);
+    const tag = `"${hashOf(document)}"`;
+    const headers = {
+      ...SAFELY,
+      "Cache-Control": COMPARED,
+      "Content-Security-Policy": pagePolicy(members),
+      ETag: tag,
+    };
+    const type = "text/html; charset=utf-8";
+    return hasTag(request, tag)
+      ? replies.body(null, { type, status: 304, headers })
+      : replies.body(document, { type, headers });
+  };
+
+  return new Elysia({ normalize: false })
+    .get("/", ({ request }) => page(request), {
+      query: NoQuery,
+      detail: { summary: "The dashboard, as a page", tags: ["Inspection"] },
+    })
+    .get(
+      `${ASSET_PATH}:file`,
+      async ({ params, request }) => {
+        const asset = await assets.find(params.file);
+        if (asset === null) throw nothingAt(`${ASSET_PATH}${params.file}`);
+        return fileReply(replies, asset, request);
+      },
+      { params: t.Object({ file: t.String() }), query: NoQuery, detail: { hide: true } },
+    );
+};
+
+const SAFELY = { "X-Content-Type-Options": "nosniff", "Referrer-Policy": "no-referrer" };
+
+function fileReply(replies: Replies, { gzipped, hash, plain, type }: Asset, request: Request) {
+  const isGzipped = (weightOf(request.headers.get("accept-encoding") ?? "", "gzip") ?? 0) > 0;
+  const tag = isGzipped ? `"${hash}-gzip"` : `"${hash}"`;
+  const headers = {
+    ...SAFELY,
+    "Cache-Control": FOR_GOOD,
+    ETag: tag,
+    Vary: "Accept-Encoding",
+    ...(isGzipped && { "Content-Encoding": "gzip" }),
+  };
+  return hasTag(request, tag)
+    ? replies.body(null, { type, status: 304, headers })
+    : replies.body(isGzipped ? gzipped : plain, { type, headers });
+}

@@ -1,0 +1,178 @@
+/** Reads the bodies of requests. */
+import type { TSchema } from "@sinclair/typebox";
+import { type TypeCheck, TypeCompiler } from "@sinclair/typebox/compiler";
+import { parseDurationMs } from "../../base/durations";
+import { invalidRequest, refused } from "../../model/errors";
+import { LOCK_TTL_MS_DEFAULT, SMALL_BODY_BYTES_MAX } from "../../model/limits";
+import type { Txn } from "../../model/txn";
+import type { Value } from "../../model/types";
+import { type KeyAndValue, keyFromText } from "../../service/keys";
+import type { LockWish } from "../../service/lock-attempt";
+import { LockBody, ProclaimBody } from "../coordination/schemas";
+import { bytesOfBase64 } from "../keys/json";
+import { readTxn } from "../keys/txn-body";
+import { SetBody } from "../request-schemas";
+import { invalidPart } from "./problem";
+import { readLease } from "./requests";
+import { nextTurn } from "./streams";
+import { parseStrictJson } from "./strict-json";
+
+/** Reads the body as JSON, whatever its content type. **Errors**: `invalid_request`. */
+export async function readJsonBody(request: Request): Promise<unknown> {
+  return parseStrictJson(decodeJson(await readBytes(request))).parsed;
+}
+
+/** Likewise, and returns an empty object where there is no body. **Errors**: `invalid_request`. */
+export async function readOptionalJsonBody(request: Request): Promise<unknown> {
+  const text = decodeJson(await readBytes(request));
+  return text === "" ? {} : parseStrictJson(text).parsed;
+}
+
+/** Reads the body of `POST /v1/txn`. **Errors**: `invalid_request`. */
+export const readTxnBody = async (request: Request): Promise<Txn> =>
+  readTxn(parseStrictJson(decodeJson(await readBytes(request))));
+
+const setBody = TypeCompiler.Compile(SetBody);
+const lockBody = TypeCompiler.Compile(LockBody);
+const proclaimBody = TypeCompiler.Compile(ProclaimBody);
+
+/** Reads the body of `POST /set`. **Errors**: `invalid_request`. */
+export async function readSetBody(request: Request): Promise<KeyAndValue> {
+  const { body, value } = parseWithValue(await readBytes(request), setBody);
+  return { key: keyFromText(body.key), value };
+}
+
+/** Reads what a request for a lock says, which may be nothing. **Errors**: `invalid_request`. */
+export async function readLockBody(request: Request): Promise<Pick<LockWish, "lease" | "value">> {
+  const { body, value: written } = parseWithValue(await readBytes(request), lockBody, "{}");
+  const { encoding, lease, ttl } = body;
+  const value = encoding === undefined ? written : bytesIn(written);
+  if (lease === undefined) {
+    const ttlMs = ttl === undefined ? LOCK_TTL_MS_DEFAULT : (parseDurationMs(ttl) ?? 0);
+    return { lease: { ttlMs }, value };
+  }
+  if (ttl !== undefined) throw invalidRequest("body: ttl and lease exclude each other");
+  return { lease: { id: readLease(lease) }, value };
+}
+
+function bytesIn(value: Value): Value {
+  if (value.kind !== "text") throw invalidRequest("body value: base64 is a string");
+  return { kind: "bytes", bytes: bytesOfBase64(value.text, "body value") };
+}
+
+/** **Errors**: `invalid_request`. */
+export async function readProclaimBody(request: Request) {
+  const { body, value } = parseWithValue(await readBytes(request), proclaimBody);
+  return { token: body.token, value };
+}
+
+/**
+ * Parses a body with a member `value`, which stays as it is written; an empty text without one.
+ * `absent` stands for a body that is empty.
+ */
+function parseWithValue<Schema extends TSchema>(
+  bytes: Uint8Array,
+  check: TypeCheck<Schema>,
+  absent = "",
+) {
+  const json = decodeJson(bytes) || absent;
+  const { memberEdges, parsed, text } = parseStrictJson(json);
+  const body: unknown = parsed;
+  if (!check.Check(body)) {
+    throw invalidPart({ type: "body", valueError: check.Errors(body).First() });
+  }
+  // No name looks like a number, so JavaScript keeps the members in the order of the text.
+  const place = Object.keys(parsed ?? {}).indexOf("value");
+  const { [place]: stored = "" } = Object.values(parsed ?? {});
+  const value: Value =
+    typeof stored === "string"
+      ? { kind: "text", text: stored }
+      : { kind: "json", json: text.slice(memberEdges[2 * place], memberEdges[2 * place + 1]) };
+  return { body, value };
+}
+
+/**
+ * Reads a value by its content type. A JSON string becomes text; other JSON stays as it is written.
+ * **Errors**: `invalid_request`.
+ */
+export async function readValueBody(request: Request): Promise<Value> {
+  if (request.headers.has("content-range")) {
+    throw invalidRequest("a value is set as a whole: send all of it, without Content-Range");
+  }
+  const contentType = request.headers.get("content-type") ?? "";
+  const bytes = await readBytes(request);
+  const mediaType = contentType.split(";", 1)[0]?.trim().toLowerCase() ?? "";
+  if (mediaType === "application/json") {
+    const { parsed, text } = parseStrictJson(decodeJson(bytes));
+    return typeof parsed === "string"
+      ? { kind: "text", text: parsed }
+      : { kind: "json", json: text };
+  }
+  if (isText(mediaType)) return { kind: "text", text: decodeText(bytes, contentType) };
+  return { kind: "bytes", bytes };
+}
+
+/** `curl -d` sends text as a form. */
+const isText = (mediaType: string): boolean =>
+  mediaType.startsWith("text/") || mediaType === "application/x-www-form-urlencoded";
+
+/** **Errors**: `invalid_request`; `unsupported_encoding`, because a value is kept without one. */
+function readBytes(request: Request): Promise<Uint8Array> {
+  const encoding = request.headers.get("content-encoding")?.trim() || "identity";
+  if (encoding.toLowerCase() !== "identity") {
+    const mend = "send it uncompressed, or store compressed bytes without this header";
+    throw refused("unsupported_encoding", `the body has Content-Encoding ${encoding}; ${mend}`);
+  }
+  return request.bytes().then(whole, cutOff);
+}
+
+/** What is large waits for other requests before it is parsed. */
+const whole = (bytes: Uint8Array): Uint8Array | Promise<Uint8Array> =>
+  bytes.length > SMALL_BODY_BYTES_MAX ? nextTurn().then(() => bytes) : bytes;
+
+/** The connection broke: the client does not get this answer. */
+function cutOff(): never {
+  throw invalidRequest("the body ended before it was complete");
+}
+
+/** Drops a byte order mark, which is no part of the JSON (RFC 8259, section 8.1). */
+const utf8Json = new TextDecoder("utf-8", { fatal: true });
+/** Keeps a byte order mark, which is a character of the text. */
+const utf8Text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const utf16le = new TextDecoder("utf-16le", { fatal: true });
+const utf16be = new TextDecoder("utf-16be", { fatal: true });
+
+/** JSON begins with an ASCII character, which has a zero beside it in UTF-16. */
+function decodeJson(bytes: Uint8Array): string {
+  const unmarked = bytes[0] === 0 ? utf16be : bytes[1] === 0 ? utf16le : utf8Json;
+  return decode(bytes, "JSON", utf16ByMark(bytes) ?? unmarked);
+}
+
+const decodeText = (bytes: Uint8Array, contentType: string): string =>
+  decode(bytes, "text", utf16ByMark(bytes) ?? decoderOfCharset(contentType));
+
+function decode(bytes: Uint8Array, kind: "JSON" | "text", decoder: TextDecoder): string {
+  try {
+    return decoder.decode(bytes);
+  } catch {
+    const encoding = decoder.encoding.toUpperCase();
+    throw invalidRequest(
+      `the ${kind} is not well-formed ${encoding}; bytes go as application/octet-stream`,
+    );
+  }
+}
+
+function utf16ByMark(bytes: Uint8Array): TextDecoder | null {
+  if (bytes[0] === 0xff && bytes[1] === 0xfe) return utf16le;
+  return bytes[0] === 0xfe && bytes[1] === 0xff ? utf16be : null;
+}
+
+/** **Errors**: `invalid_request`. */
+function decoderOfCharset(contentType: string): TextDecoder {
+  const [, charset = "utf-8"] = /;\s*charset\s*=\s*"?([^\s";]+)/i.exec(contentType) ?? [];
+  if (/^(utf-?8|us-ascii)$/i.test(charset)) return utf8Text;
+  if (/^utf-16(le)?$/i.test(charset)) return utf16le;
+  if (/^utf-16be$/i.test(charset)) return utf16be;
+  const accepted = "text is taken as UTF-8 or UTF-16";
+  throw invalidRequest(`${accepted}, not ${charset}; send other encodings as bytes`);
+}

@@ -1,0 +1,71 @@
+/** The three basic routes: get a key, set a key, and the state of the cluster. */
+import { Elysia } from "elysia";
+import type { ClusterStatus } from "../../actors/node-handle";
+import type { AccessService, Caller } from "../../service/access";
+import { readSetBody } from "../http/bodies";
+import type { Replies } from "../http/replies";
+import { readTimeoutMs, requestState } from "../http/requests";
+import { KeyParams, ReadQuery, SetBody, TimeoutQuery } from "../request-schemas";
+import {
+  answerJson,
+  anyProblems,
+  KeyValueAnswer,
+  keyReadProblems,
+  Problem,
+  SetAnswer,
+  StatusAnswer,
+  writeProblems,
+} from "../schemas";
+import type { KeyAnswers } from "./responses";
+
+export const basicRoutes = (access: AccessService, keys: KeyAnswers, replies: Replies) => {
+  const status = async (caller: Caller, timeoutMs: number) =>
+    replies.json(
+      answerJson(StatusAnswer, statusFacts(await access.of(caller).node.status(timeoutMs))),
+    );
+  return new Elysia({ normalize: false })
+    .decorate(requestState)
+    .get(
+      "/get/:key",
+      ({ caller, request, params, query }) => keys.get({ caller, request, params, query }),
+      {
+        params: KeyParams,
+        query: ReadQuery,
+        response: { 200: KeyValueAnswer, 404: Problem, ...keyReadProblems },
+        detail: { summary: "Get a key", tags: ["Keys"] },
+      },
+    )
+    .post(
+      "/set",
+      ({ caller, request, query, startedAtMs }) =>
+        keys.set({ caller, request, query, startedAtMs }, () => readSetBody(request)),
+      {
+        // Read by the handler: a plain `curl -d` names another content type, and Elysia's parsers
+        // touch `request.body`, which makes Bun create a stream.
+        parse: "none",
+        body: SetBody,
+        query: TimeoutQuery,
+        response: { 200: SetAnswer, ...writeProblems, 507: Problem },
+        detail: { summary: "Set a key", tags: ["Keys"] },
+      },
+    )
+    .get("/cluster/status", ({ caller, query }) => status(caller, readTimeoutMs(query.timeout)), {
+      query: TimeoutQuery,
+      response: { 200: StatusAnswer, ...anyProblems },
+      detail: { summary: "What this node knows of every node", tags: ["Cluster"] },
+    });
+};
+
+function statusFacts({ leaderId, nodes, ...status }: ClusterStatus) {
+  const leader = nodes.find(({ id }) => id === leaderId);
+  return {
+    ...status,
+    leader: leaderId === null ? null : { id: leaderId, address: leader?.apiAddress ?? null },
+    nodes: nodes.map(({ installing, ...node }) => ({
+      ...node,
+      address: node.apiAddress,
+      peers: nodes.filter(({ id }) => id !== node.id).map(({ peerAddress }) => peerAddress),
+      ...(installing && { installing }),
+    })),
+  };
+}

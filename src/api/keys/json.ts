@@ -1,0 +1,118 @@
+/** Keys, values, their history, and what transactions answer, as JSON. */
+import type { NodeHandle } from "../../actors/node-handle";
+import { invalidRequest } from "../../model/errors";
+import { keyOfBytes, textOfKey } from "../../model/key";
+import type { Operation, OperationResult, Txn } from "../../model/txn";
+import type { Key, KeyValue, Revision, Value } from "../../model/types";
+import { keyFromText } from "../../service/keys";
+
+/** A key with what is known of it; without its value where only keys are asked for. */
+export function keyValueJson(item: KeyValue, options?: { readonly keysOnly: boolean }): string {
+  const value = options?.keysOnly ? "" : `${valueMembers(item.value)},`;
+  const lease = item.lease === undefined ? "" : `,"lease":"${item.lease}"`;
+  return (
+    `{${keyMember(item.key)},${value}"create_revision":${item.createRevision},` +
+    `"mod_revision":${item.modRevision},"version":${item.version}${lease}}`
+  );
+}
+
+/** The member `key`: a text, or marked base64 where the key's bytes are no text. */
+export function keyMember(key: Key): string {
+  const text = textOfKey(key);
+  if (text !== null) return `"key":${JSON.stringify(text)}`;
+  return `"key":"${base64(key)}","key_encoding":"base64"`;
+}
+
+/** The key that `keyMember` words so. **Errors**: `invalid_request`. */
+export const readKey = (text: string, encoding: "base64" | undefined): Key =>
+  encoding === undefined ? keyFromText(text) : keyOfBytes(bytesOfBase64(text, "the key"));
+
+/** **Errors**: `invalid_request`. */
+export function bytesOfBase64(text: string, what: string): Uint8Array {
+  const bytes = Buffer.from(text, "base64");
+  if (bytes.toString("base64") === text) return new Uint8Array(bytes);
+  throw invalidRequest(`${what} is not base64 with its padding`);
+}
+
+/** A key within a sentence. */
+export const shownKey = (key: Key): string => textOfKey(key) ?? `base64:${base64(key)}`;
+
+const base64 = (key: Key): string => Buffer.from(key, "latin1").toString("base64");
+
+/** The members `value` and, for bytes, `encoding`; stored JSON goes verbatim. */
+export function valueMembers(value: Value): string {
+  switch (value.kind) {
+    case "text":
+      return `"value":${JSON.stringify(value.text)}`;
+    case "json":
+      return `"value":${value.json}`;
+    case "bytes":
+      return `"value":"${Buffer.from(value.bytes).toString("base64")}","encoding":"base64"`;
+  }
+}
+
+/** The value itself: bytes as they are, text unquoted, anything else as compact JSON. */
+export function rawValue(value: Value): string | Uint8Array<ArrayBuffer> {
+  switch (value.kind) {
+    case "text":
+      return value.text;
+    case "json":
+      return value.json;
+    case "bytes":
+      return new Uint8Array(value.bytes);
+  }
+}
+
+/** The answers of the operations that were done, as JSON. */
+export function resultsJson(
+  txn: Txn,
+  succeeded: boolean,
+  results: readonly OperationResult[],
+): string {
+  const operations = succeeded ? txn.success : txn.failure;
+  const texts = results.map((result, at) => resultJson(operations[at], result));
+  return `[${texts.join(",")}]`;
+}
+
+function resultJson(operation: Operation | undefined, result: OperationResult): string {
+  switch (result.op) {
+    case "put": {
+      const key = operation?.op === "put" ? `${keyMember(operation.key)},` : "";
+      return `{${key}"version":${result.version}}`;
+    }
+    case "delete":
+      return `{"deleted":${result.deleted}}`;
+    case "txn": {
+      const { results, succeeded } = result;
+      const inner = operation?.op === "txn" ? resultsJson(operation, succeeded, results) : "[]";
+      return `{"succeeded":${succeeded},"results":${inner}}`;
+    }
+    case "range": {
+      const keysOnly = operation?.op === "range" && operation.options.keysOnly;
+      const items = result.items.map((item) => keyValueJson(item, { keysOnly }));
+      return operation?.op === "range" && operation.end === null
+        ? `{"item":${items[0] ?? "null"}}`
+        : `{"items":[${items.join(",")}],"more":${result.more}}`;
+    }
+  }
+}
+
+type ChangePage = Awaited<ReturnType<NodeHandle["changesOf"]>>;
+
+/** What became of a key at a revision; `item` is null where it was deleted. */
+export const changeJson = (key: Key, item: KeyValue | null, at: Revision): string =>
+  item === null
+    ? `{"type":"delete",${keyMember(key)},"mod_revision":${at}}`
+    : `{"type":"set",${keyValueJson(item).slice(1)}`;
+
+/** A page of a key's changes, part by part. */
+export function* historyJson(key: Key, { changes, more, revision }: ChangePage): Generator<string> {
+  yield '{"items":[';
+  let separator = "";
+  for (const { item, revision: at } of changes) {
+    yield separator + changeJson(key, item, at);
+    separator = ",";
+  }
+  const next = more ? (changes.at(-1)?.revision ?? null) : null;
+  yield `],"next_before":${next},"revision":${revision}}`;
+}

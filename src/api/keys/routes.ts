@@ -1,0 +1,79 @@
+/** Keys under `/v1`. `POST /set` and `GET /get/{key}` are in `basic.ts`. */
+import { Elysia } from "elysia";
+import { keyFromText } from "../../service/keys";
+import { readValueBody } from "../http/bodies";
+import { readLease, requestState } from "../http/requests";
+import { KeyParams, ListQuery, ReadQuery, SetQuery, TimeoutQuery } from "../request-schemas";
+import {
+  DeleteAnswer,
+  KeyValueAnswer,
+  keyReadProblems,
+  ListAnswer,
+  NotModified,
+  Problem,
+  SetAnswer,
+  writeProblems,
+} from "../schemas";
+import type { KeyAnswers } from "./responses";
+
+export const kvRoutes = (keys: KeyAnswers) =>
+  new Elysia({ normalize: false })
+    .decorate(requestState)
+    .get(
+      "/v1/kv/:key",
+      ({ caller, request, params, query }) =>
+        keys.get({ caller, request, params, query }, { isTagged: true }),
+      {
+        params: KeyParams,
+        query: ReadQuery,
+        response: { 200: KeyValueAnswer, 304: NotModified, 404: Problem, ...keyReadProblems },
+        detail: {
+          summary: "Get a key, with an ETag",
+          description: "With `Accept: application/octet-stream` the value alone, raw.",
+          tags: ["Keys"],
+        },
+      },
+    )
+    .put(
+      "/v1/kv/:key",
+      ({ caller, request, query, startedAtMs, params }) =>
+        keys.set({ caller, request, query, startedAtMs }, async () => ({
+          key: keyFromText(params.key),
+          value: await readValueBody(request),
+          lease: query.lease === undefined ? undefined : readLease(query.lease),
+        })),
+      {
+        params: KeyParams,
+        query: SetQuery,
+        response: { 200: SetAnswer, 404: Problem, ...writeProblems, 507: Problem },
+        detail: {
+          summary: "Set a key to the body",
+          tags: ["Keys"],
+          requestBody: {
+            description: "By its content type a JSON value, text, or, for any other, bytes.",
+            required: true,
+            content: {
+              "application/json": { schema: {} },
+              "text/plain": { schema: { type: "string" } },
+              "application/octet-stream": { schema: { type: "string", format: "binary" } },
+            },
+          },
+        },
+      },
+    )
+    .delete(
+      "/v1/kv/:key",
+      ({ caller, request, query, startedAtMs, params }) =>
+        keys.delete({ caller, request, query, startedAtMs }, params.key),
+      {
+        params: KeyParams,
+        query: TimeoutQuery,
+        response: { 200: DeleteAnswer, ...writeProblems },
+        detail: { summary: "Delete a key", tags: ["Keys"] },
+      },
+    )
+    .get("/v1/kv", ({ caller, query }) => keys.list(caller, query), {
+      query: ListQuery,
+      response: { 200: ListAnswer, ...keyReadProblems },
+      detail: { summary: "List keys in the order of their bytes", tags: ["Keys"] },
+    });

@@ -1,0 +1,146 @@
+/** What `POST /v1/txn` takes and answers. */
+import { type SchemaOptions, type TSchema, Type } from "@sinclair/typebox";
+import { LIST_ITEMS_MAX, TXN_CONDITIONS_MAX, TXN_OPERATIONS_MAX } from "../../model/limits";
+import {
+  answer,
+  Count,
+  closed,
+  JsonValue,
+  Key,
+  KeyEncoding,
+  KeyValueAnswer,
+  Lease,
+  ListedKey,
+  OrNull,
+} from "../schemas";
+
+const encoding = Type.Optional(
+  Type.Literal("base64", { description: "The value stands for bytes." }),
+);
+const counted = (description: string) =>
+  Type.Optional(Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER, description }));
+const compared = {
+  value: Type.Optional(JsonValue),
+  encoding,
+  version: counted("How often the key was set since it was created; 0 for an absent key."),
+  create_revision: counted("When the key was created; 0 for an absent key."),
+  mod_revision: counted("When the key was last set; 0 for an absent key."),
+  lease: Type.Optional(
+    Type.String({
+      pattern: "^(0|[1-9][0-9]{0,19})$",
+      description: "The lease that the key ends with; 0 for none.",
+    }),
+  ),
+};
+const inRelation = (description: string) =>
+  Type.Optional(Type.Object(compared, { ...closed, description }));
+const Prefix = Type.String({ description: "All keys that begin so." });
+
+/** Of a key, or of every key with a prefix; all that it says must hold. */
+export const ConditionBody = Type.Object(
+  {
+    key: Type.Optional(Key),
+    prefix: Type.Optional(Prefix),
+    key_encoding: KeyEncoding,
+    exists: Type.Optional(Type.Boolean({ description: "Of a prefix it can only be false." })),
+    ...compared,
+    gt: inRelation("What the key has is greater than each of these."),
+    lt: inRelation("What the key has is less than each of these."),
+    ne: inRelation("What the key has differs from each of these."),
+  },
+  closed,
+);
+
+/** By the member that names the operation. */
+export const OPERATION_BODIES = {
+  set: Type.Object(
+    {
+      set: Key,
+      key_encoding: KeyEncoding,
+      value: JsonValue,
+      encoding,
+      lease: Type.Optional(Lease),
+    },
+    closed,
+  ),
+  delete: Type.Object({ delete: Key, key_encoding: KeyEncoding }, closed),
+  delete_prefix: Type.Object({ delete_prefix: Prefix, key_encoding: KeyEncoding }, closed),
+  get: Type.Object({ get: Key, key_encoding: KeyEncoding }, closed),
+  list: Type.Object(
+    {
+      list: Prefix,
+      key_encoding: KeyEncoding,
+      limit: Type.Optional(Type.Integer({ minimum: 1, maximum: LIST_ITEMS_MAX })),
+      keys_only: Type.Optional(Type.Boolean()),
+    },
+    closed,
+  ),
+};
+
+const bodyOf = <Condition extends TSchema, Operation extends TSchema>(
+  condition: Condition,
+  operation: Operation,
+  options: SchemaOptions = {},
+) => {
+  const operations = Type.Optional(Type.Array(operation, { maxItems: TXN_OPERATIONS_MAX }));
+  const fields = {
+    if: Type.Optional(Type.Array(condition, { maxItems: TXN_CONDITIONS_MAX })),
+    then: operations,
+    else: operations,
+  };
+  return Type.Object(fields, { ...closed, ...options });
+};
+/** Each operation is checked by its own schema, so that a refusal names the member at fault. */
+export const TxnBody = bodyOf(Type.Unknown(), Type.Unknown());
+
+/** For the description: the name of `TxnDescription` among the components of the document. */
+const within = Type.Any({ $ref: "#/components/schemas/Txn" });
+const OperationDescription = Type.Union([...Object.values(OPERATION_BODIES), within]);
+export const TxnDescription = bodyOf(ConditionBody, OperationDescription, {
+  examples: [
+    {
+      if: [
+        { key: "from", value: 10 },
+        { key: "to", exists: true },
+      ],
+      then: [{ set: "from", value: 7 }, { set: "to", value: 3 }, { get: "limit" }],
+      else: [{ get: "from" }, { get: "to" }],
+    },
+  ],
+});
+
+const SetResult = answer({ key: Key, key_encoding: KeyEncoding, version: Count }, "Of a set.");
+const DeleteResult = answer({ deleted: Count }, "Of a delete: how many keys there were.");
+const GetResult = answer({ item: OrNull(KeyValueAnswer) }, "Of a get: null for an absent key.");
+const ListResult = answer(
+  { items: Type.Array(ListedKey), more: Type.Boolean() },
+  "Of a list; `more` if its limit left keys out.",
+);
+const WithinResult = answer(
+  { succeeded: Type.Boolean(), results: Type.Array(Type.Unknown()) },
+  "Of a transaction within.",
+);
+
+export const TxnAnswer = answer(
+  {
+    succeeded: Type.Boolean({ description: "Whether all conditions held: `then` was done." }),
+    results: OrNull(
+      Type.Array(Type.Union([SetResult, DeleteResult, GetResult, ListResult, WithinResult]), {
+        description:
+          "One for each operation of the branch; null if they are too large, or no longer kept.",
+      }),
+    ),
+    revision: Count,
+    term: Count,
+    index: Count,
+  },
+  {
+    examples: [
+      {
+        succeeded: true,
+        results: [{ key: "from", version: 2 }, { key: "to", version: 2 }, { item: null }],
+        ...{ revision: 3, term: 1, index: 4 },
+      },
+    ],
+  },
+);

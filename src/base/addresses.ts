@@ -1,0 +1,58 @@
+/** `host:port`, as flags, `Host` headers and origins write it. IPv6 hosts stand in brackets. */
+import { isIP, isIPv6 } from "node:net";
+import type { Address } from "../model/types";
+
+/** The parts of an address. `host` has no brackets and is in lower case. */
+export interface HostAndPort {
+  readonly host: string;
+  /** null where none was written. */
+  readonly port: number | null;
+}
+
+const NAME = /^[a-z0-9_]([a-z0-9_-]*[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]*[a-z0-9_])?)*\.?$/;
+const PARTS = /^(?:\[([^[\]]+)\]|([^[\]:]+))(?::([0-9]{1,5}))?$/;
+
+/** Parses `host` or `host:port`; null if it is neither. */
+export function parseHostAndPort(text: string): HostAndPort | null {
+  const [, bracketed, plain, digits] = PARTS.exec(text.toLowerCase()) ?? [];
+  const host = bracketed ?? plain;
+  if (host === undefined || !isHost(host, bracketed !== undefined)) return null;
+  if (digits === undefined) return { host, port: null };
+  const port = Number(digits);
+  return port > 65_535 ? null : { host, port };
+}
+
+function isHost(host: string, bracketed: boolean): boolean {
+  if (bracketed) return isIPv6(host);
+  // Digits and dots alone must be a valid IPv4 address.
+  return /^[0-9.]+$/.test(host) ? isIP(host) === 4 : host.length <= 253 && NAME.test(host);
+}
+
+/** Writes an address the way `parseHostAndPort` reads it. */
+export function formatAddress(host: string, port: number): string {
+  return isIPv6(host) ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+/** Addresses to listen on that others cannot connect to. */
+const WILDCARDS = ["0.0.0.0", "[::]", "[::ffff:0:0]"];
+
+/** Whether others cannot connect to `host`, however it is spelt. */
+export function isWildcard(host: string): boolean {
+  return WILDCARDS.includes(isIPv6(host) ? new URL(`http://[${host}]`).hostname : host);
+}
+
+/**
+ * An address that others can connect to, in its canonical form; or what is wrong with it, to follow
+ * the address in a sentence.
+ */
+export function readReachableAddress(text: string): { readonly address: Address } | string {
+  const { host, port } = parseHostAndPort(text) ?? { host: "", port: null };
+  if (port === null) return "is not host:port, such as 127.0.0.1:9081 or [::1]:9081";
+  if (isWildcard(host)) return `names no machine: others cannot connect to ${host}`;
+  if (port === 0) return "needs a port from 1 to 65535";
+  return { address: formatAddress(host, port) };
+}
+
+/** Whether only this machine reaches it. */
+export const isLoopback = (host: string): boolean =>
+  host === "localhost" || host === "::1" || host.startsWith("127.");

@@ -1,0 +1,32 @@
+/** The types of the API's answers, from the schemas that validate them. */
+import type { Static } from "@sinclair/typebox";
+import type * as access from "../api/accounts/schemas";
+import type * as coordination from "../api/coordination/schemas";
+import type * as history from "../api/keys/history-schemas";
+import type * as inspection from "../api/monitoring/schemas";
+import type * as schemas from "../api/schemas";
+
+export type OwnAccess = Static<typeof access.OwnAccessAnswer>;
+export type Live = Static<typeof inspection.LiveAnswer>;
+export type LivePeer = Live["peers"][number];
+export type Inspection = Static<typeof inspection.InspectAnswer>;
+export type Machine = Inspection["machines"][number];
+export type Transition = Static<typeof inspection.TransitionItem>;
+export type TransitionPage = Static<typeof inspection.TransitionsAnswer>;
+export type Chart = Static<typeof inspection.ChartAnswer>;
+export type ChartState = Chart["states"][number];
+export type ChartTransition = Chart["transitions"][number];
+export type Why = Static<typeof inspection.WhyAnswer>;
+export type Status = Static<typeof schemas.StatusAnswer>;
+export type StatusNode = Status["nodes"][number];
+export type KeyValue = Static<typeof schemas.KeyValueAnswer>;
+export type KeyPage = Static<typeof schemas.ListAnswer>;
+export type HistoryPage = Static<typeof history.HistoryAnswer>;
+export type KeyChange = HistoryPage["items"][number];
+export type WatchedRevision = Static<typeof history.WatchedRevision>;
+export type LeasePage = Static<typeof coordination.LeasesAnswer>;
+export type Lease = LeasePage["items"][number];
+export type LockQueue = Static<typeof coordination.LockQueueAnswer>;
+export type LogPage = Static<typeof schemas.LogAnswer>;
+export type LogItem = LogPage["items"][number];
+export type Problem = Static<typeof schemas.Problem>;

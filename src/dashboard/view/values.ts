@@ -1,0 +1,84 @@
+/** Converts values between the API and the editor. */
+import { JsonText } from "../../base/json-parts";
+import type { KeyPage, KeyValue } from "../answers";
+import { bytes, shortened, visible } from "./formats";
+
+/** How the editor's text becomes a value. */
+export type ValueForm = "text" | "json";
+
+export interface EditableValue {
+  readonly form: ValueForm;
+  readonly text: string;
+}
+
+const jsonOf = (value: unknown): string =>
+  value instanceof JsonText ? value.text : JSON.stringify(value);
+
+const TOKENS = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{},:]|[^\s"[\]{},:]+/g;
+
+/** JSON on several lines, each token as it is. */
+function indented(json: string): string {
+  let text = "";
+  let depth = 0;
+  let before = "";
+  for (const [token] of json.matchAll(TOKENS)) {
+    const isEnd = token === "}" || token === "]";
+    if (isEnd) depth--;
+    const isEmpty = isEnd && (before === "{" || before === "[");
+    const isOnNewLine = isEnd ? !isEmpty : before !== "" && "{[,".includes(before);
+    if (isOnNewLine) text += `\n${"  ".repeat(depth)}`;
+    text += before === ":" ? ` ${token}` : token;
+    if (token === "{" || token === "[") depth++;
+    before = token;
+  }
+  return text;
+}
+
+/** A text area turns CR into LF and hides control characters, so such text is edited as JSON. */
+function isPlainText(text: string): boolean {
+  const rest = text.replaceAll(/[\n\t]/g, "");
+  return visible(rest) === rest;
+}
+
+/** The text of a value in the editor; null for bytes, which cannot be edited. */
+export function editable({ encoding, value }: Pick<KeyValue, "encoding" | "value">) {
+  if (encoding === "base64") return null;
+  const shown: EditableValue =
+    typeof value === "string" && isPlainText(value)
+      ? { form: "text", text: value }
+      : { form: "json", text: indented(visible(jsonOf(value).replaceAll(/[\n\r\t]/g, " "))) };
+  return shown;
+}
+
+/** How many bytes a base64 text stands for. */
+export function bytesOfBase64(text: string): number {
+  const padding = text.endsWith("==") ? 2 : text.endsWith("=") ? 1 : 0;
+  return (text.length / 4) * 3 - padding;
+}
+
+/** A value in one line of at most `length` characters. */
+export const previewOf = (
+  { encoding, value }: Pick<KeyPage["items"][number], "encoding" | "value">,
+  length: number,
+): string =>
+  encoding === "base64"
+    ? `${bytes(bytesOfBase64(String(value)))} of binary data`
+    : shortened(visible(startOf(value, length)), length);
+
+/** The start of a value as JSON: longer than `length` if the whole is. */
+const startOf = (value: unknown, length: number): string =>
+  jsonOf(typeof value === "string" ? value.slice(0, length) : value).slice(0, length + 1);
+
+/** The syntax error in a JSON text; null if it is valid. */
+export function faultInJson(text: string): string | null {
+  try {
+    JSON.parse(text);
+    return null;
+  } catch (error) {
+    return error instanceof Error ? error.message : String(error);
+  }
+}
+
+/** The request body. Text is sent as a JSON string. */
+export const bodyOf = ({ form, text }: EditableValue): string =>
+  form === "text" ? JSON.stringify(text) : text;

@@ -1,0 +1,259 @@
+/** Protobuf's binary form, by the tables of messages. Source: protobuf.dev, "Encoding". */
+import { assert } from "../base/assert";
+import {
+  type Draft,
+  fieldsOf,
+  MalformedMessage,
+  type Message,
+  type MessageName,
+  UNRECOGNIZED,
+} from "../etcd/protocol/messages";
+import { ENUMS, MESSAGES } from "../etcd/protocol/tables";
+import { LENGTH_DELIMITED, Reader, TWO_POW_32, VARINT, Writer } from "./wire";
+
+/** Messages within messages: as many as protobuf's own decoders read. */
+export const DEPTH_MAX = 100;
+
+/** A message contains more nested messages than its reader accepts. */
+export class TooManyMessages extends MalformedMessage {}
+
+const NO_BYTES = new Uint8Array(0);
+const NONE: readonly unknown[] = [];
+
+/** A 64-bit number and its halves in the same memory, low half first. */
+const whole = new BigUint64Array(1);
+const halves = new Uint32Array(whole.buffer);
+const textDecoder = new TextDecoder("utf-8", { fatal: true });
+const textEncoder = new TextEncoder();
+
+/** How one type is read and written. */
+interface Codec {
+  readonly wireType: number;
+  /** What a missing field is read as. */
+  readonly zero: unknown;
+  read(reader: Reader): unknown;
+  write(writer: Writer, value: unknown): void;
+}
+
+const varint = <T>(
+  zero: T,
+  read: (low: number, high: number) => T,
+  write: (writer: Writer, value: T) => void,
+): Codec => ({
+  wireType: VARINT,
+  zero,
+  read(reader) {
+    reader.varint();
+    return read(reader.low, reader.high);
+  },
+  write(writer, value: T) {
+    write(writer, value);
+  },
+});
+
+const number = (read: (low: number, high: number) => number) =>
+  varint(0, read, (writer, value) => writer.number(value));
+
+const big = (read: (bits: bigint) => bigint) =>
+  varint(
+    0n,
+    (low, high) => {
+      halves[0] = low;
+      halves[1] = high;
+      return read(whole[0] ?? 0n);
+    },
+    (writer, value) => {
+      whole[0] = value;
+      writer.varint(halves[0] ?? 0, halves[1] ?? 0);
+    },
+  );
+
+const codecs = new Map<string, Codec>([
+  [
+    "bool",
+    varint(
+      false,
+      (low, high) => low !== 0 || high !== 0,
+      (writer, value) => writer.number(value ? 1 : 0),
+    ),
+  ],
+  ["uint32", number((low) => low)],
+  ["uint64", number((low, high) => high * TWO_POW_32 + low)],
+  ["int64", number((low, high) => (high | 0) * TWO_POW_32 + low)],
+  ["biguint64", big((bits) => bits)],
+  ["bigint64", big((bits) => BigInt.asIntN(64, bits))],
+  [
+    "bytes",
+    {
+      wireType: LENGTH_DELIMITED,
+      zero: NO_BYTES,
+      read: (reader) => reader.next(),
+      write: (writer, value: Uint8Array) => writer.lengthDelimited(value),
+    },
+  ],
+  [
+    "string",
+    {
+      wireType: LENGTH_DELIMITED,
+      zero: "",
+      read: (reader) => readText(reader.next()),
+      write: (writer, value: string) => writer.lengthDelimited(textEncoder.encode(value)),
+    },
+  ],
+]);
+
+function readText(bytes: Uint8Array): string {
+  try {
+    return textDecoder.decode(bytes);
+  } catch {
+    throw new MalformedMessage("a text is not UTF-8");
+  }
+}
+
+const enumCodec = (names: readonly string[]): Codec =>
+  varint(
+    names[0] ?? UNRECOGNIZED,
+    (low) => names[low] ?? UNRECOGNIZED,
+    (writer, name) => writer.number(names.indexOf(name)),
+  );
+
+interface FieldCodec {
+  readonly name: string;
+  /** Number and wire type, as they stand before the value. */
+  readonly tag: number;
+  readonly isRepeated: boolean;
+  readonly codec: Codec;
+}
+
+type Fields = Record<string, unknown>;
+
+/** Reads and writes one kind of message, on its own or within another. */
+class MessageCodec implements Codec {
+  readonly wireType = LENGTH_DELIMITED;
+  readonly zero = null;
+  private fields: readonly FieldCodec[] = [];
+  private readonly byNumber: FieldCodec[] = [];
+  private empty: Fields = {};
+
+  /** Apart from the constructor, because messages contain each other. */
+  define(fields: readonly FieldCodec[]): void {
+    this.fields = fields;
+    for (const field of fields) this.byNumber[field.tag >>> 3] = field;
+    this.empty = Object.fromEntries(
+      fields.map(({ name, isRepeated, codec }) => [name, isRepeated ? NONE : codec.zero]),
+    );
+  }
+
+  read(reader: Reader): Fields {
+    if (--reader.messagesLeft < 0) throw new TooManyMessages("too many nested messages");
+    const endOfOuter = reader.end;
+    reader.end = reader.endOfNext();
+    const message = this.readFields(reader);
+    reader.end = endOfOuter;
+    return message;
+  }
+
+  readFields(reader: Reader): Fields {
+    if (++reader.depth > DEPTH_MAX) throw new MalformedMessage("the message is nested too deeply");
+    const message = { ...this.empty };
+    while (reader.at < reader.end) {
+      reader.varint();
+      const wireType = reader.low & 7;
+      const field = this.byNumber[reader.low >>> 3];
+      if (field === undefined) reader.skip(wireType);
+      else if (field.isRepeated) readElements(field, wireType, reader, message);
+      else message[field.name] = readValue(field, wireType, reader);
+    }
+    reader.depth--;
+    return message;
+  }
+
+  write(writer: Writer, message: Fields): void {
+    const end = writer.length;
+    this.writeFields(writer, message);
+    writer.number(writer.length - end);
+  }
+
+  writeFields(writer: Writer, message: Fields): void {
+    for (let at = this.fields.length - 1; at >= 0; at--) {
+      const field = this.fields[at];
+      if (field !== undefined) writeField(field, writer, message[field.name]);
+    }
+  }
+}
+
+function readValue({ name, codec }: FieldCodec, wireType: number, reader: Reader): unknown {
+  if (wireType === codec.wireType) return codec.read(reader);
+  throw new MalformedMessage(`${name} has the wrong wire type`);
+}
+
+/** Reads one element, or several numbers that are packed into one value. */
+function readElements(field: FieldCodec, wireType: number, reader: Reader, message: Fields): void {
+  const known = message[field.name];
+  const elements: unknown[] = Array.isArray(known) && known !== NONE ? known : [];
+  message[field.name] = elements;
+  if (wireType === LENGTH_DELIMITED && field.codec.wireType === VARINT) {
+    const end = reader.endOfNext();
+    while (reader.at < end) elements.push(field.codec.read(reader));
+    if (reader.at > end) throw new MalformedMessage(`${field.name} ends within a number`);
+  } else elements.push(readValue(field, wireType, reader));
+}
+
+/** Zero values are left out, but not as elements of a list. */
+function writeField({ codec, tag }: FieldCodec, writer: Writer, value: unknown): void {
+  if (value === undefined || value === codec.zero) return;
+  if (Array.isArray(value)) {
+    for (let at = value.length - 1; at >= 0; at--) {
+      codec.write(writer, value[at]);
+      writer.number(tag);
+    }
+  } else if (!(value instanceof Uint8Array && value.length === 0)) {
+    codec.write(writer, value);
+    writer.number(tag);
+  }
+}
+
+const messages = new Map(Object.keys(MESSAGES).map((name) => [name, new MessageCodec()]));
+for (const [name, values] of Object.entries(ENUMS)) codecs.set(name, enumCodec(values));
+for (const [message, codecOfMessage] of messages) {
+  codecOfMessage.define(
+    (fieldsOf(message) ?? []).map(({ name, number, type, isRepeated }) => {
+      const codec = messages.get(type) ?? codecs.get(type);
+      assert(codec !== undefined, `${message}.${name} has an unknown type: ${type}`);
+      return { name, tag: (number << 3) | codec.wireType, isRepeated, codec };
+    }),
+  );
+}
+
+function codecOf(name: MessageName): MessageCodec {
+  const codec = messages.get(name);
+  assert(codec !== undefined, `there is no message ${name}`);
+  return codec;
+}
+
+/**
+ * Unknown fields are skipped. Values of type `bytes` share memory with the message.
+ * **Errors**: `MalformedMessage`.
+ */
+export function decode<N extends MessageName>(
+  name: N,
+  bytes: Uint8Array,
+  nestedMessagesMax = Number.POSITIVE_INFINITY,
+): Message<N> {
+  const reader = new Reader(bytes);
+  reader.messagesLeft = nestedMessagesMax;
+  return codecOf(name).readFields(reader) as Message<N>;
+}
+
+const writer = new Writer();
+
+/** `reservedBytes` in front of the message are left to the caller. */
+export function encode<N extends MessageName>(
+  name: N,
+  message: Draft<N>,
+  reservedBytes = 0,
+): Uint8Array {
+  writer.clear();
+  codecOf(name).writeFields(writer, message);
+  return writer.written(reservedBytes);
+}

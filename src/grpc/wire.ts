@@ -1,0 +1,141 @@
+/** The wire types of protobuf: varints, and values behind their length. */
+import { MalformedMessage } from "../etcd/protocol/messages";
+
+export const VARINT = 0;
+export const FIXED_64 = 1;
+export const LENGTH_DELIMITED = 2;
+export const FIXED_32 = 5;
+export const TWO_POW_32 = 2 ** 32;
+
+const FIRST_BYTES = 4096;
+const KEPT_BYTES_MAX = 65_536;
+
+/** Reads front to back. */
+export class Reader {
+  at = 0;
+  depth = 0;
+  /** How many more nested messages may be read. */
+  messagesLeft = Number.POSITIVE_INFINITY;
+  /** The halves of the last varint. */
+  low = 0;
+  high = 0;
+
+  constructor(
+    private readonly bytes: Uint8Array,
+    /** Where the message ends that is being read. */
+    public end = bytes.length,
+  ) {}
+
+  varint(): void {
+    let low = 0;
+    let high = 0;
+    for (let shift = 0; shift < 70; shift += 7) {
+      if (this.at >= this.end) throw new MalformedMessage("the message is cut off");
+      const byte = this.bytes[this.at++] ?? 0;
+      const bits = byte & 0x7f;
+      if (shift < 28) low |= bits << shift;
+      else if (shift === 28) {
+        low |= bits << 28;
+        high = bits >>> 4;
+      } else high |= bits << (shift - 32);
+      if (byte < 0x80) {
+        this.low = low >>> 0;
+        this.high = high >>> 0;
+        return;
+      }
+    }
+    throw new MalformedMessage("a number has more than 64 bits");
+  }
+
+  /** A length, and the position behind that many bytes. */
+  endOfNext(): number {
+    this.varint();
+    const end = this.at + this.low;
+    if (this.high !== 0 || end > this.end) throw new MalformedMessage("the message is cut off");
+    return end;
+  }
+
+  /** Shares memory with the message. */
+  next(): Uint8Array {
+    const end = this.endOfNext();
+    const bytes = this.bytes.subarray(this.at, end);
+    this.at = end;
+    return bytes;
+  }
+
+  skip(wireType: number): void {
+    if (wireType === VARINT) this.varint();
+    else if (wireType === LENGTH_DELIMITED) this.at = this.endOfNext();
+    else if (wireType === FIXED_64) this.at += 8;
+    else if (wireType === FIXED_32) this.at += 4;
+    else throw new MalformedMessage(`there is no wire type ${wireType}`);
+    if (this.at > this.end) throw new MalformedMessage("the message is cut off");
+  }
+}
+
+/** Writes back to front, so that the length of a nested message is known when it is written. */
+export class Writer {
+  private bytes = new Uint8Array(FIRST_BYTES);
+  /** Where the first written byte is. */
+  private at = this.bytes.length;
+
+  /** Distance from the end, which stays the same when the memory grows. */
+  get length(): number {
+    return this.bytes.length - this.at;
+  }
+
+  /** Makes room in front, and moves there. */
+  private reserve(count: number): number {
+    if (count > this.at) {
+      const larger = new Uint8Array(2 * this.bytes.length + count);
+      larger.set(this.bytes.subarray(this.at), larger.length - this.length);
+      this.at = larger.length - this.length;
+      this.bytes = larger;
+    }
+    this.at -= count;
+    return this.at;
+  }
+
+  /** **Units**: `value` is a safe integer; a negative one is written in 64 bits. */
+  number(value: number): void {
+    this.varint(value >>> 0, Math.floor(value / TWO_POW_32) >>> 0);
+  }
+
+  varint(lowHalf: number, highHalf: number): void {
+    let low = lowHalf;
+    let high = highHalf;
+    if (high === 0 && low < 0x80) {
+      const at = this.reserve(1);
+      this.bytes[at] = low;
+      return;
+    }
+    const bits = high === 0 ? 32 - Math.clz32(low) : 64 - Math.clz32(high);
+    let at = this.reserve(Math.ceil(bits / 7));
+    while (high !== 0 || low > 0x7f) {
+      this.bytes[at++] = (low & 0x7f) | 0x80;
+      low = ((low >>> 7) | (high << 25)) >>> 0;
+      high >>>= 7;
+    }
+    this.bytes[at] = low;
+  }
+
+  lengthDelimited(bytes: Uint8Array): void {
+    // Only then are `this.bytes` the ones with room.
+    const at = this.reserve(bytes.length);
+    this.bytes.set(bytes, at);
+    this.number(bytes.length);
+  }
+
+  /** A copy of what was written, behind `reservedBytes` zeros. */
+  written(reservedBytes: number): Uint8Array {
+    const copy = new Uint8Array(reservedBytes + this.length);
+    copy.set(this.bytes.subarray(this.at), reservedBytes);
+    return copy;
+  }
+
+  /** Begins anew. Memory that a rare large message needed is given back. */
+  clear(): void {
+    if (this.bytes.length > KEPT_BYTES_MAX) this.bytes = new Uint8Array(FIRST_BYTES);
+    this.at = this.bytes.length;
+  }
+}

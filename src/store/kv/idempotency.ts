@@ -1,0 +1,203 @@
+/**
+ * The first answers to commands with an idempotency key: a retry gets the same answer and has no
+ * second effect. The table is replicated state, so what it keeps depends on the entries alone.
+ */
+
+import type { ByteReader } from "../../codec/byte-reader";
+import type { ByteWriter } from "../../codec/byte-writer";
+import { type CommandInPlace, encodeCommand, type KeyCommandInPlace } from "../../codec/commands";
+import { TXN_REFUSALS } from "../../model/txn";
+import { type CommandResult, leaseId, logIndex, revision, term } from "../../model/types";
+import { Hash128 } from "./hash-128";
+import { readText, writeText } from "./item-bytes";
+import { detailOf, RESULT_KINDS } from "./state-hash";
+
+/** An answer is kept until it is older than the one *and* has more behind it than the other. */
+export interface IdempotencyLimits {
+  /** By the times of the entries, which only a leader advances. Units: ms. */
+  readonly ageMsMin: number;
+  /** How many newer keys. */
+  readonly newerKeysMin: number;
+  /**
+   * How many answers one entry may remove, so that no entry is slow after a pause. More than the
+   * one that an entry can add, so that the table shrinks.
+   */
+  readonly evictionsPerEntryMax: number;
+}
+
+/** The same on every node, hence not a setting. */
+export const IDEMPOTENCY_LIMITS: IdempotencyLimits = {
+  ageMsMin: 10 * 60 * 1000,
+  newerKeysMin: 100_000,
+  evictionsPerEntryMax: 4,
+};
+
+/**
+ * 128 bits of a request in four words. Two requests under one idempotency key that differ have the
+ * same fingerprint with a chance of about 2^-128.
+ */
+export interface Fingerprint {
+  readonly a: number;
+  readonly b: number;
+  readonly c: number;
+  readonly d: number;
+}
+
+/** What is kept of a command. */
+export interface RememberedAnswer {
+  /** The idempotency key. */
+  readonly key: string;
+  /** Of the command, so that the key's use for another one is noticed. */
+  readonly fingerprint: Fingerprint;
+  /** The entry's time. */
+  readonly timeMs: number;
+  readonly result: CommandResult;
+}
+
+interface Link extends RememberedAnswer {
+  newer: Link | null;
+}
+
+export class IdempotencyTable {
+  /** How many answers there are. */
+  size = 0;
+  readonly #byKey = new Map<string, Link>();
+  #oldest: Link | null = null;
+  #newest: Link | null = null;
+
+  constructor(readonly limits: IdempotencyLimits = IDEMPOTENCY_LIMITS) {}
+
+  get(key: string): RememberedAnswer | undefined {
+    return this.#byKey.get(key);
+  }
+
+  /** Remembers the answer to a key that is not in the table. */
+  add(answer: RememberedAnswer): void {
+    const { key, fingerprint, timeMs, result } = answer;
+    const link: Link = { key, fingerprint, timeMs, result, newer: null };
+    if (this.#newest === null) this.#oldest = link;
+    else this.#newest.newer = link;
+    this.#newest = link;
+    this.#byKey.set(key, link);
+    this.size++;
+  }
+
+  /** Lets go, oldest first, of what need not be kept at `nowMs`; tells of each. */
+  evict(nowMs: number, onEvicted: (answer: RememberedAnswer) => void): void {
+    for (let count = 0; count < this.limits.evictionsPerEntryMax; count++) {
+      const oldest = this.#oldest;
+      if (oldest === null || !this.#mayEvict(oldest, nowMs)) return;
+      this.#oldest = oldest.newer;
+      if (this.#oldest === null) this.#newest = null;
+      this.#byKey.delete(oldest.key);
+      this.size--;
+      onEvicted(oldest);
+    }
+  }
+
+  /**
+   * The answers that are in the table now, oldest first, also after later changes: a removed link
+   * keeps its reference to the next one.
+   */
+  cut(): Iterable<RememberedAnswer> {
+    const oldest = this.#oldest;
+    const newest = this.#newest;
+    return {
+      *[Symbol.iterator]() {
+        for (let link = oldest; link !== null; link = link.newer) {
+          yield link;
+          if (link === newest) return;
+        }
+      },
+    };
+  }
+
+  #mayEvict(oldest: RememberedAnswer, nowMs: number): boolean {
+    const newerKeys = this.size - 1;
+    return newerKeys >= this.limits.newerKeysMin && nowMs - oldest.timeMs > this.limits.ageMsMin;
+  }
+}
+
+/** Hashes everything in a command but its idempotency key. */
+export function fingerprintOf(command: CommandInPlace): Fingerprint {
+  const hash = new Hash128().text(command.op);
+  if (command.op === "set" || command.op === "delete") hashWrite(hash, command);
+  else hash.bytes(encodeCommand({ ...command, idempotencyKey: null }));
+  const { a, b, c, d } = hash.finish();
+  return { a, b, c, d };
+}
+
+function hashWrite(hash: Hash128, command: KeyCommandInPlace): void {
+  const { condition } = command;
+  hash.key(command.key);
+  if (condition === null) hash.numbers(0, 0);
+  else if (condition.kind === "keyIsAbsent") hash.numbers(1, 0);
+  else hash.numbers(2, condition.revision);
+  if (command.op === "set") hash.value(command.value);
+}
+
+export const sameFingerprint = (one: Fingerprint, other: Fingerprint): boolean =>
+  one.a === other.a && one.b === other.b && one.c === other.c && one.d === other.d;
+
+/**
+ * Writes a remembered answer: key · fingerprint · timeMs · kind of result · revision · term ·
+ * index · detail, and a transaction's path.
+ */
+export function writeAnswer(writer: ByteWriter, answer: RememberedAnswer): void {
+  const { fingerprint, key, result, timeMs } = answer;
+  writeText(writer, key);
+  writer
+    .u32(fingerprint.a)
+    .u32(fingerprint.b)
+    .u32(fingerprint.c)
+    .u32(fingerprint.d)
+    .f64(timeMs)
+    .u8(RESULT_KINDS.indexOf(result.kind))
+    .varint(result.revision)
+    .varint(result.term)
+    .varint(result.index)
+    .longVarint(detailOf(result));
+  if (result.kind === "txn") writeText(writer, result.path);
+}
+
+/** Errors: `MalformedError`. */
+export function readAnswer(reader: ByteReader): RememberedAnswer {
+  const key = readText(reader);
+  // As the hash leaves them: signed.
+  const word = () => reader.u32() | 0;
+  const fingerprint = { a: word(), b: word(), c: word(), d: word() };
+  return { key, fingerprint, timeMs: reader.f64(), result: readResult(reader) };
+}
+
+function readResult(reader: ByteReader): CommandResult {
+  const kind = RESULT_KINDS[reader.u8()] ?? reader.fail("unknown kind of answer");
+  const decision = {
+    revision: revision(reader.varint()),
+    term: term(reader.varint()),
+    index: logIndex(reader.varint()),
+  };
+  if (kind === "granted") return { kind, lease: leaseId(reader.longVarint()), ...decision };
+  const detail = reader.varint();
+  switch (kind) {
+    case "set":
+    case "idempotencyMismatch":
+    case "accessChanged":
+      return { kind, ...decision };
+    case "deleted":
+      return { kind, deleted: detail === 1, ...decision };
+    case "preconditionFailed":
+      return { kind, modRevision: revision(detail), ...decision };
+    case "txn":
+      return { kind, changes: detail, path: readText(reader), ...decision };
+    case "refused": {
+      const reason = TXN_REFUSALS[detail] ?? reader.fail(`unknown reason ${detail}`);
+      return { kind, reason, ...decision };
+    }
+    case "compacted":
+      return { kind, compactedRevision: revision(detail), ...decision };
+    case "levelRaised":
+    case "renewed":
+    case "revoked":
+      return reader.fail("an answer to a command that has no idempotency key");
+  }
+}

@@ -1,0 +1,163 @@
+/**
+ * An item as bytes, the same in memory and in a snapshot, so that the one is copied from the other:
+ *
+ *     kind of value · key · value · modRevision · modRevision - createRevision · version · lease
+ *
+ * An item is one version of a key. A deleted key's last one is a tombstone, whose value is empty.
+ * The key, text and JSON begin with twice their length in bytes; the lowest bit, which earlier
+ * versions set for ASCII, is ignored. Bytes begin with their length. The lease stands only where
+ * the kind says so.
+ *
+ * Written by hand rather than by msgpack, because there are millions of them: a third of the time
+ * either way, and less to compress.
+ */
+
+import { type ByteReader, readLatin1, readUtf8 } from "../../codec/byte-reader";
+import { ByteWriter, type Extent } from "../../codec/byte-writer";
+import type { ValueInPlace } from "../../codec/commands";
+import {
+  type Key,
+  type KeyValue,
+  type LeaseId,
+  leaseId,
+  NO_LEASE,
+  type Revision,
+  revision,
+  VALUE_KINDS,
+  type Value,
+} from "../../model/types";
+
+const encoder = new TextEncoder();
+const NOTHING = new Uint8Array(0);
+
+const NO_VALUE: Value = { kind: "text", text: "" };
+
+/** Kinds of values by the number of an item's kind; a tombstone's value is no bytes. */
+const KINDS: readonly Value["kind"][] = [...VALUE_KINDS, "bytes"];
+const TOMBSTONE = 3;
+/** Is added to a kind. */
+const HAS_LEASE = 0x08;
+
+/** One version of a key, its value where it stands. */
+export interface NewItem {
+  readonly key: Key;
+  /** null for a tombstone. */
+  readonly value: ValueInPlace | null;
+  readonly createRevision: Revision;
+  readonly modRevision: Revision;
+  readonly version: number;
+  /** To which the key is attached. */
+  readonly lease: LeaseId;
+}
+
+/** Used again for each item, because nothing else runs meanwhile. */
+const writer = new ByteWriter();
+
+/** An item's bytes, for use until the next call. */
+export function encodeItem(item: NewItem): Extent {
+  const { key, lease, value } = item;
+  const kind = value === null ? TOMBSTONE : VALUE_KINDS.indexOf(value.kind);
+  writer.u8(lease === 0 ? kind : kind | HAS_LEASE);
+  writer.varint(key.length * 2).key(key);
+  if (value === null) writer.u8(0);
+  else writeValue(writer, value);
+  writer
+    .varint(item.modRevision)
+    .varint(item.modRevision - item.createRevision)
+    .varint(item.version);
+  if (lease !== 0) writer.longVarint(lease);
+  return writer.lend();
+}
+
+function writeValue(writer: ByteWriter, value: ValueInPlace): void {
+  const length = value.end - value.start;
+  writer.varint(value.kind === "bytes" ? length : length * 2).copy(value);
+}
+
+/** Text behind its length, as the value of an item. */
+export function writeText(writer: ByteWriter, text: string): void {
+  const bytes = encoder.encode(text);
+  writeValue(writer, { kind: "text", bytes, start: 0, end: bytes.length });
+}
+export function readText(reader: ByteReader): string {
+  const start = reader.skip(Math.floor(reader.varint() / 2));
+  return readUtf8(reader.bytes, start, reader.position);
+}
+
+/**
+ * One item's fields as positions in its memory. No text is made of them before it is needed. Used
+ * again for each item.
+ */
+export class ItemFields {
+  bytes: Uint8Array = NOTHING;
+  /** Of the same memory. */
+  view: DataView = new DataView(NOTHING.buffer);
+  /** Where the item begins and, excluding, ends; likewise its key and its value. */
+  start = 0;
+  end = 0;
+  keyStart = 0;
+  keyEnd = 0;
+  valueStart = 0;
+  valueEnd = 0;
+  kind: Value["kind"] = "text";
+  isTombstone = false;
+  modRevision = revision(0);
+  createRevision = revision(0);
+  version = 0;
+  lease = NO_LEASE;
+
+  /** Takes the item apart at which `reader` stands. Errors: `MalformedError`. */
+  read(reader: ByteReader): this {
+    this.bytes = reader.bytes;
+    this.view = reader.view;
+    this.start = reader.position;
+    const mark = reader.u8();
+    const kind = mark & ~HAS_LEASE;
+    this.isTombstone = kind === TOMBSTONE;
+    this.kind = KINDS[kind] ?? reader.fail(`unknown kind ${mark} of value`);
+    this.keyStart = reader.skip(Math.floor(reader.varint() / 2));
+    this.keyEnd = reader.position;
+    const valueHead = reader.varint();
+    this.valueStart = reader.skip(this.kind === "bytes" ? valueHead : Math.floor(valueHead / 2));
+    this.valueEnd = reader.position;
+    this.modRevision = revision(reader.varint());
+    this.createRevision = revision(this.modRevision - reader.varint());
+    this.version = reader.varint();
+    this.lease = (mark & HAS_LEASE) === 0 ? NO_LEASE : leaseId(reader.longVarint());
+    this.end = reader.position;
+    return this;
+  }
+
+  /** Of key and value. */
+  get byteLength(): number {
+    return this.keyEnd - this.keyStart + this.valueEnd - this.valueStart;
+  }
+
+  key(): Key {
+    return readLatin1(this.bytes, this.keyStart, this.keyEnd) as Key;
+  }
+
+  /** It shares no memory with the bytes. `key` is the item's own, if it is known. */
+  toKeyValue(key = this.key()): KeyValue {
+    return this.#toKeyValue(key, this.#readValue());
+  }
+
+  /** The same without its value. */
+  toKeyOnly(key: Key): KeyValue {
+    return this.#toKeyValue(key, NO_VALUE);
+  }
+
+  #toKeyValue(key: Key, value: Value): KeyValue {
+    const { createRevision, lease, modRevision, version } = this;
+    const item = { key, value, createRevision, modRevision, version };
+    return lease === NO_LEASE ? item : { ...item, lease };
+  }
+
+  #readValue(): Value {
+    const { bytes, kind, valueEnd, valueStart } = this;
+    if (kind === "bytes")
+      return { kind, bytes: new Uint8Array(bytes.subarray(valueStart, valueEnd)) };
+    const text = readUtf8(bytes, valueStart, valueEnd);
+    return kind === "text" ? { kind, text } : { kind, json: text };
+  }
+}

@@ -1,0 +1,247 @@
+/**
+ * The key-value map: the fold of the committed entries, the same on every node. It looks at nothing
+ * but the entries: no clock, no randomness, no setting.
+ */
+
+import { assert } from "../../base/assert";
+import type { CommandInPlace, KeyCommandInPlace, SetInPlace } from "../../codec/commands";
+import { accountOf, openCommandIn } from "../../codec/entries";
+import { type AccessCommand, AccessTable } from "../../model/access";
+import type { Txn, TxnRefusal } from "../../model/txn";
+import {
+  type ClusterId,
+  type CommandResult,
+  type Decision,
+  type FinishRestoreCommand,
+  type GrantCommand,
+  type Key,
+  type LogEntry,
+  type LogIndex,
+  NO_LEASE,
+  type Revision,
+  type RevokeCommand,
+  revision,
+  type Term,
+} from "../../model/types";
+import { isAllowed } from "./access-fold";
+import { fingerprintOf, type RememberedAnswer, sameFingerprint } from "./idempotency";
+import type { ItemFields } from "./item-bytes";
+import type { KeyId } from "./key-index";
+import { KvReads } from "./kv-reads";
+import { holds, KvState, RESTORE_LEVEL } from "./kv-state";
+import { grant, renew, revoke } from "./lease-fold";
+import { type ScrubResult, StateScrub } from "./state-scrub";
+import { TxnFold } from "./txn-fold";
+
+/** The revision that an absent key has in answers; no key that exists has it. */
+const ABSENT = revision(0);
+
+export class KvProjection extends KvReads {
+  #scrub: StateScrub | null = null;
+
+  /**
+   * Folds the next entry in; null where it holds no command.
+   *
+   * Errors: `MalformedError` for a command that `encodeCommand` did not write; nothing has changed.
+   */
+  apply(entry: LogEntry): CommandResult | null {
+    const state = this.state;
+    assert(entry.index === state.lastIndex + 1, "entries are applied one after the other");
+    const command = entry.kind === "command" ? openCommandIn(entry) : null;
+    state.lastIndex = entry.index;
+    state.lastTerm = entry.term;
+    state.lastTimeMs = entry.timeMs;
+    if (state.answers.size > state.answers.limits.newerKeysMin) {
+      state.answers.evict(entry.timeMs, this.#forget);
+    }
+    const { end } = state.events;
+    const result = command === null ? null : this.#decide(command, entry);
+    if (state.isCollecting) state.collectBehind(state.events.end - end, command?.op === "compact");
+    return result;
+  }
+
+  /** Reads about `bytes` more of the state, and tells whether it still is what was written. */
+  scrub(bytes: number): ScrubResult {
+    if (this.#scrub?.state !== this.state) this.#scrub = new StateScrub(this.state);
+    return this.#scrub.read(bytes);
+  }
+
+  /** Decides a transaction that only reads, on the state as it is. */
+  read(txn: Txn): CommandResult {
+    return this.#transact(txn);
+  }
+
+  /**
+   * Takes the other's whole state over in place of its own; the other is left blank. Cuts of either
+   * go on over the state that they were taken of.
+   */
+  adopt(other: KvProjection): void {
+    assert(other !== this, "a projection adopts another one's state");
+    this.state = other.state;
+    other.state = new KvState(other.limits);
+  }
+
+  /** Begins with a state that was built elsewhere, in place of none. */
+  restore(state: KvState): void {
+    assert(this.state.lastIndex === 0, "only a blank projection is restored");
+    this.state = state;
+  }
+
+  /** Goes on as the state of a new cluster, at another place in its history: see `restore.ts`. */
+  refound(at: {
+    readonly index: LogIndex;
+    readonly term: Term;
+    readonly revision: Revision;
+    /** A provisional id, which makes the state wait for `finishRestore`. */
+    readonly clusterId?: ClusterId;
+  }): void {
+    const state = this.state;
+    state.forgetAnswers();
+    state.lastIndex = at.index;
+    state.lastTerm = at.term;
+    state.currentRevision = at.revision;
+    if (at.clusterId !== undefined) {
+      state.raiseLevel(RESTORE_LEVEL);
+      state.clusterId = at.clusterId;
+    }
+    // What the old cluster's clients saw between the backup and its end is not in this history.
+    state.beginHistory();
+    while (state.isCollecting) state.collectBehind(0, true);
+  }
+
+  #decide(command: CommandInPlace, entry: LogEntry): CommandResult {
+    if (this.state.access.isEnabled && !isAllowed(this.state, accountOf(entry), command)) {
+      return this.#refuse("forbidden");
+    }
+    const key = command.idempotencyKey;
+    return key === null ? this.#execute(command) : this.#executeOnce(command, key, entry.timeMs);
+  }
+
+  /** Exactly once: a retry gets the first answer, a failed condition included. */
+  #executeOnce(command: CommandInPlace, key: string, timeMs: number): CommandResult {
+    const fingerprint = fingerprintOf(command);
+    const first = this.state.answers.get(key);
+    if (first !== undefined) {
+      if (sameFingerprint(first.fingerprint, fingerprint)) return first.result;
+      return { kind: "idempotencyMismatch", ...this.#decision() };
+    }
+    const answer = { key, fingerprint, timeMs, result: this.#execute(command) };
+    this.state.remember(answer);
+    return answer.result;
+  }
+
+  #execute(command: CommandInPlace): CommandResult {
+    if (command.op === "set" || command.op === "delete") return this.#write(command);
+    switch (command.op) {
+      case "txn":
+        return this.#transact(command);
+      case "compact":
+        return this.#compact(command.revision);
+      case "grant":
+        return this.#grant(command);
+      case "renew":
+        return { kind: "renewed", ttlsMs: renew(this.state, command), ...this.#decision() };
+      case "revoke":
+        return this.#revoke(command);
+      case "access":
+        return this.#changeAccess(command);
+      case "finishRestore":
+        return this.#finishRestore(command);
+      case "raiseLevel":
+        this.state.raiseLevel(command.level);
+        return { kind: "levelRaised", level: this.state.level, ...this.#decision() };
+    }
+  }
+
+  #transact(txn: Txn): CommandResult {
+    const { changes, path, refusal } = new TxnFold(this.state).run(txn);
+    if (refusal !== null) return this.#refuse(refusal);
+    if (changes > 0) this.#nextRevision();
+    return { kind: "txn", path, changes, ...this.#decision() };
+  }
+
+  #compact(at: number): CommandResult {
+    const state = this.state;
+    if (at > state.currentRevision) return this.#refuse("futureRevision");
+    if (at < state.compactedRevision) return this.#refuse("compacted");
+    state.compact(revision(at));
+    return { kind: "compacted", compactedRevision: revision(at), ...this.#decision() };
+  }
+
+  /** Takes effect once. Revisions of other restores of the backup then count as compacted. */
+  #finishRestore(command: FinishRestoreCommand): CommandResult {
+    const state = this.state;
+    if (!this.isRestoring) return this.#refuse("forbidden");
+    state.clusterId = command.clusterId;
+    state.currentRevision = revision(Math.max(state.currentRevision, command.revision));
+    state.beginHistory();
+    return { kind: "compacted", compactedRevision: state.compactedRevision, ...this.#decision() };
+  }
+
+  #grant(command: GrantCommand): CommandResult {
+    const lease = grant(this.state, command);
+    if (typeof lease === "string") return this.#refuse(lease);
+    return { kind: "granted", lease, ...this.#decision() };
+  }
+
+  #revoke(command: RevokeCommand): CommandResult {
+    const changes = revoke(this.state, command);
+    if (changes === null) return this.#refuse("leaseNotFound");
+    if (changes > 0) this.#nextRevision();
+    return { kind: "revoked", changes, ...this.#decision() };
+  }
+
+  #changeAccess({ access, basis }: AccessCommand): CommandResult {
+    if (basis !== this.state.access.index) return this.#refuse("accessChanged");
+    this.state.setAccess(new AccessTable(this.state.lastIndex, access));
+    return { kind: "accessChanged", ...this.#decision() };
+  }
+
+  #refuse(reason: TxnRefusal): CommandResult {
+    return { kind: "refused", reason, ...this.#decision() };
+  }
+
+  #write(command: KeyCommandInPlace): CommandResult {
+    const id = this.state.versions.idOf(command.key);
+    const present = this.state.present(id);
+    if (!holds(command.condition, present)) {
+      const modRevision = present?.modRevision ?? ABSENT;
+      return { kind: "preconditionFailed", modRevision, ...this.#decision() };
+    }
+    if (command.op === "set") return this.#set(command, id, present);
+    return this.#delete(command.key, id, present !== null);
+  }
+
+  /** Without a lease; a set with one is a transaction, which `TxnFold` carries out. */
+  #set({ key, value }: SetInPlace, id: KeyId, present: ItemFields | null): CommandResult {
+    const state = this.state;
+    const modRevision = this.#nextRevision();
+    const createRevision = present?.createRevision ?? modRevision;
+    const version = (present?.version ?? 0) + 1;
+    const item = { key, value, createRevision, modRevision, version, lease: NO_LEASE };
+    state.put(id, item, present);
+    // Written out: to spread the decision would take as long as all the rest of this.
+    return { kind: "set", revision: modRevision, term: state.lastTerm, index: state.lastIndex };
+  }
+
+  #delete(key: Key, id: KeyId, isThere: boolean): CommandResult {
+    if (!isThere) return { kind: "deleted", deleted: false, ...this.#decision() };
+    const modRevision = this.#nextRevision();
+    this.state.remove(id, key, modRevision);
+    return { kind: "deleted", deleted: true, ...this.#decision() };
+  }
+
+  #nextRevision(): Revision {
+    this.state.currentRevision = revision(this.state.currentRevision + 1);
+    return this.state.currentRevision;
+  }
+
+  #decision(): Decision {
+    const { currentRevision, lastIndex, lastTerm } = this.state;
+    return { revision: currentRevision, term: lastTerm, index: lastIndex };
+  }
+
+  readonly #forget = (answer: RememberedAnswer): void => {
+    this.state.hash.removeAnswer(answer);
+  };
+}

@@ -1,0 +1,294 @@
+/**
+ * The event-sourced log on disk: append-only segments and group commit.
+ * Recovery is elsewhere (`open-store.ts`): this begins with a log that is whole and durable.
+ */
+import { AssertionError, assert } from "../../base/assert";
+import { FatalError } from "../../model/errors";
+import {
+  type HardState,
+  indexPlus,
+  type LogEntry,
+  type LogIndex,
+  type Term,
+} from "../../model/types";
+import { writeFailed } from "../directory/data-files";
+import type { HardStateFile } from "../directory/hard-state";
+import type { Reserve } from "../directory/reserve";
+import type { Positions } from "../kv/number-tables";
+import type { StoreLimits } from "../limits";
+import { type AppendOptions, type FileSystem, type LogStore, NoSpaceError } from "../ports";
+import { GroupCommit, type GroupCommitListeners } from "./group-commit";
+import { LogReader } from "./log-reader";
+import type { LogEnds } from "./replayed-log";
+import type { Segment } from "./segment";
+import { BATCH_HEADER_BYTES, encodeBatch } from "./segment-format";
+import type { SegmentRun } from "./segment-run";
+
+/**
+ * What `openStore` hands over: nothing of the recovered entries but their positions, for this is
+ * kept as long as the store lives.
+ */
+export interface StoreParts extends Pick<GroupCommitListeners, "onDurable" | "onSyncing"> {
+  readonly fileSystem: FileSystem;
+  readonly segments: SegmentRun;
+  readonly positions: Positions;
+  /** Where the recovered log begins and ends; all of it is durable. */
+  readonly ends: LogEnds;
+  readonly hardState: HardStateFile;
+  readonly reserve: Reserve;
+  readonly limits: StoreLimits;
+  readonly onFatal: (error: FatalError) => void;
+}
+
+export class SegmentedLog implements LogStore {
+  readonly #parts: StoreParts;
+  readonly #reader: LogReader;
+  readonly #commit: GroupCommit;
+  #ends: LogEnds;
+  #bytesWritten = 0;
+  #bytesSinceMark = 0;
+  #markIsRepeated = true;
+  /** Set by the first fault: from then on nothing is written and nothing is promised. */
+  #fault: FatalError | AssertionError | null = null;
+  #closed: (() => void) | null = null;
+
+  constructor(parts: StoreParts) {
+    const { ends, positions, segments } = parts;
+    this.#parts = parts;
+    this.#reader = new LogReader({ segments, positions });
+    this.#ends = ends;
+    const durable = { batch: ends.lastBatch, index: ends.lastIndex };
+    this.#commit = new GroupCommit(durable, {
+      ...parts,
+      onFatal: (error) => this.fail(error),
+      onSynced: () => this.#noteMark(),
+      releaseReserve: () => parts.reserve.release(),
+    });
+  }
+
+  get baseIndex(): LogIndex {
+    return this.#ends.baseIndex;
+  }
+  get lastIndex(): LogIndex {
+    return this.#ends.lastIndex;
+  }
+  get durableIndex(): LogIndex {
+    return this.#commit.durable.index;
+  }
+  get bytesWritten(): number {
+    return this.#bytesWritten;
+  }
+  get syncs(): number {
+    return this.#commit.syncs + this.#parts.hardState.syncs;
+  }
+  get isFull(): boolean {
+    return this.#commit.isStalled;
+  }
+  get hasRoom(): boolean {
+    return this.#parts.reserve.whole;
+  }
+
+  append(entries: readonly LogEntry[], options: AppendOptions): void {
+    const first = entries[0];
+    const last = entries.at(-1);
+    assert(first !== undefined && last !== undefined, "an append has entries");
+    assert(last.index - first.index === entries.length - 1, "an append's entries have no gap");
+    assert(first.index <= this.#ends.lastIndex + 1, "an append leaves no gap in the log");
+    assert(first.index > this.#ends.commitIndex, "a committed entry is never replaced");
+    if (this.#fault) throw this.#fault;
+    // What is written without a sync stays in memory, and must not pile up there.
+    if (this.#commit.isStalled) throw new NoSpaceError("a sync of the log waits for room");
+    this.#orFail(() => this.#write(entries, first.index, options));
+  }
+
+  read(first: LogIndex, last: LogIndex, bytesMax: number): readonly LogEntry[] {
+    assert(first > this.#ends.baseIndex, "a range begins behind the log's base");
+    assert(first <= last, "a range is not empty");
+    assert(last <= this.#ends.lastIndex, "a range ends within the log");
+    const range = { firstIndex: first, lastIndex: last };
+    return this.#orFail(() => this.#reader.read(range, bytesMax));
+  }
+
+  roll(): void {
+    const { limits, segments } = this.#parts;
+    segments.roll(limits.preallocateBytes);
+  }
+
+  cut(baseIndex: LogIndex): void {
+    assert(baseIndex <= this.durableIndex, "what is cut off was durable");
+    if (this.#fault) throw this.#fault;
+    if (baseIndex <= this.#ends.baseIndex) return;
+    this.#ends = { ...this.#ends, baseIndex };
+    this.#parts.positions.cut(baseIndex);
+    this.#orFail(() => this.#parts.segments.cut(baseIndex));
+  }
+
+  reset(last: { readonly index: LogIndex; readonly term: Term }): void {
+    assert(last.index >= this.#ends.commitIndex, "a snapshot replaces no entry known committed");
+    if (this.#fault) throw this.#fault;
+    const { fileSystem, hardState, positions, segments } = this.#parts;
+    // It counts as a batch: a mark of the log before, with a higher index, is no promise any more.
+    const mark = { batch: this.#ends.lastBatch + 1, index: last.index };
+    const head = { previousBatch: mark.batch, previousIndex: mark.index };
+    try {
+      this.#orFail(() => segments.startAnew(head));
+    } catch (error) {
+      if (!(error instanceof NoSpaceError)) throw error;
+      // The snapshot has its name already, so that the next start resets the log.
+      const fatal = writeFailed(fileSystem.describe(""), error);
+      this.fail(fatal);
+      throw fatal;
+    }
+    positions.clear();
+    const { batch, index } = mark;
+    this.#ends = { baseIndex: index, lastIndex: index, lastBatch: batch, commitIndex: index };
+    this.#commit.startAnew(mark);
+    hardState.note(mark);
+    this.#markIsRepeated = false;
+    this.repeatMark();
+  }
+
+  prepareReset(): boolean {
+    if (this.#fault) throw this.#fault;
+    try {
+      this.#orFail(() => this.#parts.segments.prepareAnew());
+      return true;
+    } catch (error) {
+      if (error instanceof NoSpaceError) return false;
+      throw error;
+    }
+  }
+
+  persistHardState(hardState: HardState, done: () => void): void {
+    if (!this.#fault) this.#parts.hardState.persist(hardState, done);
+  }
+
+  repeatMark(): void {
+    if (this.#fault) return;
+    this.#commit.retry();
+    this.#parts.hardState.retry();
+    if (this.#markIsRepeated) return;
+    this.#markIsRepeated = true;
+    this.#bytesSinceMark = 0;
+    this.#parts.hardState.repeatMark();
+  }
+
+  clearForgotten(): void {
+    if (!this.#fault) this.#parts.hardState.clearForgotten();
+  }
+
+  restoreReserve(): void {
+    if (this.#fault || this.#commit.isStalled) return;
+    this.#orFail(() => this.#parts.reserve.restore());
+  }
+
+  close(done: () => void): void {
+    this.#closed = done;
+    if (this.#fault) {
+      this.#release();
+      return;
+    }
+    const { hardState } = this.#parts;
+    this.#commit.whenIdle(() => {
+      hardState.whenIdle(() => {
+        this.#orFail(() => hardState.writeLast());
+        this.#release();
+      });
+    });
+  }
+
+  /** Stops the store. Also called when work in the background fails. */
+  fail(error: FatalError): void {
+    if (this.#fault) return;
+    this.#die(error);
+    this.#parts.onFatal(error);
+    this.#release();
+  }
+
+  #write(entries: readonly LogEntry[], firstIndex: LogIndex, options: AppendOptions): void {
+    const { hardState, limits, positions } = this.#parts;
+    const before = this.#ends;
+    const lastIndex = indexPlus(firstIndex, entries.length - 1);
+    // What a leader said is no use to a node that may forget the leader's term: it could follow one
+    // of an earlier term then, who knows of no such commit.
+    const isKept = hardState.isDurable && options.commitIndex > before.commitIndex;
+    const commitIndex = isKept ? options.commitIndex : before.commitIndex;
+    const number = before.lastBatch + 1;
+    const durableBatch = this.#commit.durable.batch;
+    const header = { number, firstIndex, count: entries.length, durableBatch, commitIndex };
+    const bytes = encodeBatch(header, entries);
+    const segment = this.#segmentFor(bytes.length);
+    const growth = Math.min(limits.preallocateBytes, limits.segmentBytesMax - segment.end);
+    let offset = segment.append(bytes, growth) + BATCH_HEADER_BYTES;
+
+    // It is written: from here on nothing fails.
+    if (firstIndex <= before.lastIndex) this.#commit.truncated(firstIndex);
+    for (const entry of entries) {
+      positions.set(entry.index, segment.sequence, offset);
+      offset += entry.record.length;
+    }
+    this.#ends = { ...before, lastIndex, lastBatch: number, commitIndex };
+    this.#bytesWritten += bytes.length;
+    this.#bytesSinceMark += bytes.length;
+    this.#commit.appended({ ...options, batch: number, index: lastIndex, segment });
+  }
+
+  /** The segment that a batch of `length` bytes goes to: the last one, or a new one. */
+  #segmentFor(length: number): Segment {
+    const { limits, segments } = this.#parts;
+    const last = segments.segments.at(-1);
+    const isDue = segments.isRolling || (last?.end ?? 0) + length > limits.segmentBytesMax;
+    if (last !== undefined && (!isDue || last.isEmpty)) return last;
+    const mark = { batch: this.#ends.lastBatch, index: this.#ends.lastIndex };
+    const head = { previousBatch: mark.batch, previousIndex: mark.index, startsAnew: false };
+    const segment = segments.add(head, limits.preallocateBytes);
+    this.#commit.syncedBefore(mark);
+    if (last) this.#noteMark();
+    this.repeatMark();
+    return segment;
+  }
+
+  #noteMark(): void {
+    this.#parts.hardState.note(this.#commit.durable);
+    this.#markIsRepeated = false;
+    if (this.#bytesSinceMark >= this.#parts.limits.markEveryBytes) this.repeatMark();
+  }
+
+  #die(fault: FatalError | AssertionError): void {
+    this.#fault = fault;
+    this.#commit.stop();
+  }
+
+  /** Stops the store on any error but a full disk, which the reserve's room may mend. */
+  #orFail<Result>(work: () => Result): Result {
+    try {
+      return work();
+    } catch (error) {
+      if (error instanceof NoSpaceError) {
+        if (this.#parts.reserve.release()) return this.#orFail(work);
+        throw error;
+      }
+      if (error instanceof AssertionError) {
+        this.#die(error);
+        this.#release();
+        throw error;
+      }
+      const directory = this.#parts.fileSystem.describe("");
+      const fatal = error instanceof FatalError ? error : writeFailed(directory, error);
+      this.fail(fatal);
+      throw fatal;
+    }
+  }
+
+  #release(): void {
+    const closed = this.#closed;
+    if (!closed) return;
+    this.#closed = null;
+    this.#commit.stop();
+    this.#parts.segments.close();
+    this.#parts.hardState.close();
+    this.#parts.reserve.close();
+    this.#parts.fileSystem.unlock();
+    closed();
+  }
+}

@@ -1,0 +1,253 @@
+/**
+ * A snapshot's file, the same on disk, on the wire and as a backup:
+ *
+ *     preamble                                            magic and version
+ *     record: HEAD     · msgpack fields                   what it is a snapshot of
+ *     record: ITEMS    · u32 length · compressed items    in key order; as many as it takes
+ *     record: ANSWERS  · u32 length · compressed answers  from the oldest; as many as it takes
+ *     record: HISTORY  · u32 length · compressed changes  likewise; from format 2 on
+ *     record: LEASES   · u32 length · compressed leases   likewise; from format 3 on
+ *     record: END      · u32 records before it · u32 CRC-32 of all bytes before it
+ *
+ * Each record carries its own checksum (see `ByteWriter.beginRecord`). `length` is that of the
+ * block before it was compressed. The last record tells a whole file from one that was cut, and its
+ * checksum over all the others stands for the file: it can be read from the end at once.
+ */
+
+import { assert } from "../../base/assert";
+import { crc32 } from "../../base/crc32";
+import { decodeAccess, encodeAccess } from "../../codec/access";
+import { ByteReader, MalformedError } from "../../codec/byte-reader";
+import { ByteWriter, RECORD_HEADER_BYTES, RECORD_PAYLOAD_BYTES_MAX } from "../../codec/byte-writer";
+import {
+  learnerFields,
+  memberFields,
+  readLearner,
+  readMember,
+  readRemoved,
+  removedFields,
+} from "../../codec/configurations";
+import { packFields, unpackFields } from "../../codec/field-types";
+import { AccessTable, NO_ACCESS } from "../../model/access";
+import { clusterId, logIndex, revision, type SnapshotInfo, term } from "../../model/types";
+import { encodePreamble, type FileFormat } from "../directory/data-files";
+import type { StateCut } from "../kv/state-cut";
+import { memoryCorrupted } from "../kv/state-scrub";
+import { defaultStoreLimits } from "../limits";
+import type { SnapshotHead } from "../ports";
+import { compress, decompress } from "./zstd";
+
+/**
+ * Format 1 is the state without a history, format 2 without leases, format 3 without accounts,
+ * format 4 without long numbers of leases, format 5 without a cluster id that is part of the state;
+ * each file has the lowest format that can say it.
+ */
+export const SNAPSHOT_FORMAT = { magic: "BALSASNP", version: 6 } as const;
+export const formatOf = (level: number): FileFormat => ({
+  ...SNAPSHOT_FORMAT,
+  version: Math.min(level + 1, SNAPSHOT_FORMAT.version),
+});
+
+/** What a record holds: the first byte of its payload. The order is that of the file. */
+export const HEAD = 1;
+export const ITEMS = 2;
+export const ANSWERS = 3;
+export const END = 4;
+export const HISTORY = 5;
+export const LEASES = 6;
+
+/** No block holds more, however little it was compressed to. Units: bytes. */
+export const BLOCK_BYTES_MAX = RECORD_PAYLOAD_BYTES_MAX - 64 * 1024;
+/** The whole last record. Units: bytes. */
+export const END_BYTES = RECORD_HEADER_BYTES + 9;
+/** Longest id, address or hash. Units: UTF-16 units. */
+const TEXT_MAX = 512;
+
+/** What the last record says: number and checksum of all that stands before it. */
+export interface LastRecord {
+  readonly records: number;
+  readonly checksum: number;
+}
+
+/** Used again for each record, because nothing else runs meanwhile. */
+const writer = new ByteWriter();
+
+export function encodeHead(head: SnapshotHead): Uint8Array {
+  const { index, configuration } = head.configuration;
+  const { learners, removed, voters } = configuration;
+  // A leader's clock may stand before the epoch or between two milliseconds.
+  const time = writer.f64(head.timeMs).take();
+  const fields = packFields([
+    head.clusterId,
+    head.lastIndex,
+    head.lastTerm,
+    time,
+    head.revision,
+    head.keyCount,
+    head.answerCount,
+    head.stateHash,
+    index,
+    voters.length,
+    ...voters.flatMap(memberFields),
+    learners.length,
+    ...learners.flatMap(learnerFields),
+    removed.length,
+    ...removed.flatMap(removedFields),
+    ...(head.level === 0
+      ? []
+      : [head.level, head.compactedRevision, head.eventsFrom, head.eventCount]),
+    ...(head.access.index === 0 ? [] : [head.access.index, encodeAccess(head.access.access)]),
+  ]);
+  return encodeRecord(HEAD, fields);
+}
+
+/** Errors: `MalformedError`. */
+export function decodeHead(payload: Uint8Array): SnapshotHead {
+  const reader = unpackFields(payload.subarray(1), "snapshot");
+  const head = {
+    clusterId: clusterId(reader.text(TEXT_MAX)),
+    lastIndex: logIndex(reader.integer()),
+    lastTerm: term(reader.integer()),
+    timeMs: new ByteReader("snapshot", reader.bytesField()).f64(),
+    revision: revision(reader.integer()),
+    keyCount: reader.integer(),
+    answerCount: reader.integer(),
+    stateHash: reader.text(TEXT_MAX),
+  };
+  const index = logIndex(reader.integer());
+  const configuration = {
+    voters: reader.items(readMember, reader.integer()),
+    learners: reader.items(readLearner, reader.integer()),
+    removed: reader.items(readRemoved, reader.integer()),
+  };
+  const history = reader.isAtEnd
+    ? {
+        level: 0,
+        compactedRevision: head.revision,
+        eventsFrom: revision(head.revision + 1),
+        eventCount: 0,
+      }
+    : {
+        level: reader.positive(),
+        compactedRevision: revision(reader.integer()),
+        eventsFrom: revision(reader.integer()),
+        eventCount: reader.integer(),
+      };
+  const access = reader.isAtEnd
+    ? NO_ACCESS
+    : new AccessTable(logIndex(reader.positive()), decodeAccess(reader.bytesField()));
+  reader.end();
+  return { ...head, ...history, access, configuration: { index, configuration } };
+}
+
+export function encodeBlock(kind: number, block: Uint8Array): Uint8Array {
+  const start = writer.beginRecord();
+  return writer.u8(kind).u32(block.length).append(compress(block)).endRecord(start).take();
+}
+
+/** What was compressed. Errors: `MalformedError`. */
+export function decodeBlock(payload: Uint8Array): Uint8Array {
+  const reader = new ByteReader("snapshot", payload);
+  reader.skip(1);
+  const length = reader.u32();
+  if (length > BLOCK_BYTES_MAX) reader.fail("a block is too long");
+  const block = decompress(payload.subarray(reader.position), length);
+  return block ?? reader.fail("a block cannot be decompressed");
+}
+
+export function encodeEnd({ records, checksum }: LastRecord): Uint8Array {
+  const start = writer.beginRecord();
+  return writer.u8(END).u32(records).u32(checksum).endRecord(start).take();
+}
+
+/** Errors: `MalformedError`. */
+export function decodeEnd(payload: Uint8Array): LastRecord {
+  const reader = new ByteReader("snapshot", payload);
+  reader.skip(1);
+  const end = { records: reader.u32(), checksum: reader.u32() };
+  reader.end();
+  return end;
+}
+
+/** What the last bytes of a file say of the whole; null where no snapshot ends so. */
+export function readEnd(tail: Uint8Array): LastRecord | null {
+  const reader = new ByteReader("snapshot", tail);
+  if (tail.length !== END_BYTES || reader.checkRecord(0) !== "intact") return null;
+  if (tail[RECORD_HEADER_BYTES] !== END) return null;
+  return reader.recordEnd(0) === END_BYTES ? decodeEnd(tail.subarray(RECORD_HEADER_BYTES)) : null;
+}
+
+function encodeRecord(kind: number, body: Uint8Array): Uint8Array {
+  const start = writer.beginRecord();
+  return writer.u8(kind).append(body).endRecord(start).take();
+}
+
+/** Encodes a cut as a snapshot, piece by piece, with no file: a backup is a stream of the same. */
+
+/** What a snapshot says of itself that the state does not know. */
+export type SnapshotAbout = Pick<SnapshotHead, "clusterId" | "configuration">;
+
+/**
+ * The pieces of the snapshot's file in their order, each the work of a moment: at most about
+ * `blockBytes` of state, or one item where it is longer; then what it is called. The same cut
+ * always gives the same bytes. The caller releases the cut. Errors: `FatalError`
+ * `memory_corrupted` before the end of one that nobody could load.
+ */
+export function* encodeSnapshot(
+  cut: StateCut,
+  about: SnapshotAbout,
+  blockBytes = defaultStoreLimits.snapshotBlockBytes,
+): Generator<Uint8Array, SnapshotInfo> {
+  const { lastIndex, lastTerm, level } = cut.head;
+  let checksum = 0;
+  let byteLength = 0;
+  let records = 0;
+  const count = (piece: Uint8Array): Uint8Array => {
+    checksum = crc32(piece, checksum);
+    byteLength += piece.length;
+    return piece;
+  };
+  yield count(encodePreamble(formatOf(level)));
+  try {
+    for (const record of encodeRecords(cut, about, blockBytes)) {
+      records++;
+      yield count(record);
+    }
+  } catch (error) {
+    throw error instanceof MalformedError ? memoryCorrupted() : error;
+  }
+  if (!cut.isWrittenTruly) throw memoryCorrupted();
+  const last = { records, checksum };
+  yield count(encodeEnd(last));
+  return { lastIndex, lastTerm, byteLength, checksum: last.checksum };
+}
+
+function* encodeRecords(
+  cut: StateCut,
+  { clusterId, configuration }: SnapshotAbout,
+  blockBytes: number,
+): Generator<Uint8Array, void> {
+  yield encodeHead({ clusterId: cut.clusterId ?? clusterId, configuration, ...cut.head });
+  yield* encodeBlocks(ITEMS, cut.keys(), cut.writeItem, blockBytes);
+  yield* encodeBlocks(ANSWERS, [cut.answers()], cut.writeAnswer, blockBytes);
+  yield* encodeBlocks(HISTORY, [cut.events()], cut.writeEvent, blockBytes);
+  yield* encodeBlocks(LEASES, [cut.leases], cut.writeLease, blockBytes);
+}
+
+function* encodeBlocks<Part>(
+  kind: number,
+  runs: Iterable<Iterable<Part>>,
+  write: (writer: ByteWriter, part: Part) => void,
+  blockBytes: number,
+): Generator<Uint8Array, void> {
+  const writer = new ByteWriter(blockBytes);
+  for (const run of runs) {
+    for (const part of run) {
+      write(writer, part);
+      if (writer.length < blockBytes) continue;
+      assert(writer.length <= BLOCK_BYTES_MAX, "a block keeps to its limit");
+      yield encodeBlock(kind, writer.take());
+    }
+  }
+  if (writer.length > 0) yield encodeBlock(kind, writer.take());
+}

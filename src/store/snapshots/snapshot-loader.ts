@@ -1,0 +1,301 @@
+/**
+ * Reads a snapshot back, one record for each step, so that other work can run in between. The state
+ * is used only after all of it was read and its hash is right.
+ */
+
+import { crc32 } from "../../base/crc32";
+import { ByteReader, MalformedError, readLatin1 } from "../../codec/byte-reader";
+import { RECORD_HEADER_BYTES } from "../../codec/byte-writer";
+import { isSameCluster } from "../../model/cluster-id";
+import type { ClusterId, Key, LogIndex, SnapshotInfo, Term } from "../../model/types";
+import { hasPreamble, PREAMBLE_BYTES } from "../directory/data-files";
+import { type IdempotencyLimits, type RememberedAnswer, readAnswer } from "../kv/idempotency";
+import { ItemFields } from "../kv/item-bytes";
+import type { KeyId } from "../kv/key-index";
+import type { KvProjection } from "../kv/kv-projection";
+import { KvState, RESTORE_LEVEL } from "../kv/kv-state";
+import { type Lease, readLease } from "../kv/leases";
+import { KEPT_VERSION, KEY_EVENT, VERSION_EVENT } from "../kv/state-cut";
+import { type File, SnapshotDamagedError, type SnapshotHead } from "../ports";
+import {
+  ANSWERS,
+  decodeBlock,
+  decodeEnd,
+  decodeHead,
+  END,
+  HEAD,
+  HISTORY,
+  ITEMS,
+  LEASES,
+  SNAPSHOT_FORMAT,
+} from "./snapshot-format";
+
+/** What a snapshot is read from. */
+export interface SnapshotSource extends Pick<File, "read" | "size"> {
+  /** For messages. */
+  readonly path: string;
+}
+
+/** What the snapshot must be, as far as the caller knows. */
+export interface ExpectedSnapshot {
+  readonly clusterId?: ClusterId;
+  readonly lastIndex?: LogIndex;
+  readonly lastTerm?: Term;
+  readonly checksum?: number;
+}
+
+export interface LoadedSnapshot {
+  readonly head: SnapshotHead;
+  readonly state: KvProjection;
+}
+
+export interface SnapshotLoaderOptions {
+  readonly file: SnapshotSource;
+  readonly expected: ExpectedSnapshot;
+  /** A blank one, to be filled. */
+  readonly makeProjection: () => KvProjection;
+}
+
+export class SnapshotLoader {
+  readonly #options: SnapshotLoaderOptions;
+  readonly #projection: KvProjection;
+  readonly #builder: StateBuilder;
+  readonly #item = new ItemFields();
+  readonly #byteLength: number;
+  /** Where the next record begins. */
+  #offset = 0;
+  /** Over everything before `#offset`. */
+  #checksum = 0;
+  #records = 0;
+  #head: SnapshotHead | null = null;
+  /** Of the last record: kinds never go back. */
+  #kind = 0;
+
+  constructor(options: SnapshotLoaderOptions) {
+    this.#options = options;
+    this.#projection = options.makeProjection();
+    this.#builder = new StateBuilder(this.#projection.limits);
+    this.#byteLength = options.file.size();
+  }
+
+  /**
+   * Reads one record more; the whole once it is there, null before. Errors: `SnapshotDamagedError`;
+   * `StartupError` for a snapshot of a later version.
+   */
+  step(): LoadedSnapshot | null {
+    try {
+      if (this.#offset === 0) this.#readPreamble();
+      return this.#readRecord();
+    } catch (error) {
+      if (error instanceof MalformedError) throw this.#damaged(error.detail);
+      throw error;
+    }
+  }
+
+  /** Of the whole, once it is there. */
+  infoOf({ lastIndex, lastTerm }: SnapshotHead): SnapshotInfo {
+    return { lastIndex, lastTerm, byteLength: this.#byteLength, checksum: this.#checksum };
+  }
+
+  #readPreamble(): void {
+    const bytes = this.#read(PREAMBLE_BYTES);
+    if (!hasPreamble(bytes, SNAPSHOT_FORMAT, this.#options.file.path, 1)) {
+      fail("it does not begin as a snapshot does");
+    }
+    this.#passed(bytes);
+  }
+
+  #readRecord(): LoadedSnapshot | null {
+    const header = this.#read(RECORD_HEADER_BYTES);
+    if (header.length < RECORD_HEADER_BYTES) fail("the file ends before its last record");
+    // A length that is damaged is never read to its end: a record is only read where it fits.
+    const claimed = new ByteReader("snapshot", header).recordEnd(0);
+    if (claimed > this.#byteLength - this.#offset) fail("the file ends within a record");
+    const record = this.#read(claimed);
+    if (new ByteReader("snapshot", record).checkRecord(0) !== "intact")
+      fail("a record's checksum does not hold");
+    const payload = record.subarray(RECORD_HEADER_BYTES);
+    const kind = payload[0];
+    if (kind === END) return this.#finish(payload, record.length);
+    this.#take(kind, payload);
+    this.#records++;
+    this.#passed(record);
+    return null;
+  }
+
+  #take(kind: number | undefined, payload: Uint8Array): void {
+    if (kind === HEAD && this.#head === null) {
+      this.#head = this.#check(decodeHead(payload));
+    } else if (kind === ITEMS && this.#head !== null && this.#kind <= ITEMS) {
+      const reader = new ByteReader("snapshot", decodeBlock(payload));
+      while (!reader.isAtEnd) this.#builder.addItem(this.#item.read(reader));
+    } else if (kind === ANSWERS && this.#head !== null && this.#kind <= ANSWERS) {
+      const reader = new ByteReader("snapshot", decodeBlock(payload));
+      while (!reader.isAtEnd) this.#builder.addAnswer(readAnswer(reader));
+    } else if (kind === HISTORY && this.#head !== null && this.#kind <= HISTORY) {
+      const reader = new ByteReader("snapshot", decodeBlock(payload));
+      while (!reader.isAtEnd) this.#addChange(reader);
+    } else if (kind === LEASES && this.#head !== null) {
+      const reader = new ByteReader("snapshot", decodeBlock(payload));
+      while (!reader.isAtEnd) this.#builder.addLease(readLease(reader));
+    } else {
+      fail("a record is out of order");
+    }
+    this.#kind = kind;
+  }
+
+  #addChange(reader: ByteReader): void {
+    const mark = reader.u8();
+    if (mark === KEY_EVENT) this.#builder.addPresent(readKey(reader));
+    else if (mark === VERSION_EVENT) this.#builder.addVersion(this.#item.read(reader), true);
+    else if (mark === KEPT_VERSION) this.#builder.addVersion(this.#item.read(reader), false);
+    else fail(`unknown kind ${mark} of change`);
+  }
+
+  #check(head: SnapshotHead): SnapshotHead {
+    const { clusterId, lastIndex, lastTerm } = this.#options.expected;
+    if (clusterId !== undefined && !isSameCluster(head.clusterId, clusterId)) {
+      fail(`it belongs to cluster ${head.clusterId}, not to ${clusterId}`);
+    }
+    const isDue =
+      head.lastIndex === (lastIndex ?? head.lastIndex) &&
+      head.lastTerm === (lastTerm ?? head.lastTerm);
+    if (!isDue) fail(`it ends with entry ${head.lastIndex} of term ${head.lastTerm}`);
+    return head;
+  }
+
+  #finish(payload: Uint8Array, byteLength: number): LoadedSnapshot {
+    const end = decodeEnd(payload);
+    if (this.#head === null) fail("a record is out of order");
+    if (end.records !== this.#records)
+      fail(`it holds ${this.#records} records, not ${end.records}`);
+    if (end.checksum !== this.#checksum) fail("the checksum of the whole does not hold");
+    if (end.checksum !== (this.#options.expected.checksum ?? end.checksum)) {
+      fail("it is whole, yet not the one that was announced");
+    }
+    if (this.#offset + byteLength !== this.#byteLength) fail("more follows the last record");
+    this.#projection.restore(this.#builder.finish(this.#head));
+    return { head: this.#head, state: this.#projection };
+  }
+
+  #read(length: number): Uint8Array {
+    try {
+      return this.#options.file.read(this.#offset, length);
+    } catch (error) {
+      // A sector that cannot be read is as good as one that was overwritten.
+      return fail(`it cannot be read: ${error}`);
+    }
+  }
+
+  #passed(bytes: Uint8Array): void {
+    this.#checksum = crc32(bytes, this.#checksum);
+    this.#offset += bytes.length;
+  }
+
+  #damaged(detail: string): SnapshotDamagedError {
+    const { path } = this.#options.file;
+    return new SnapshotDamagedError(`${path}: damaged at byte ${this.#offset} (${detail})`);
+  }
+}
+
+/** Loads the whole at once, and tells what it is called. Errors: as `SnapshotLoader.step`. */
+export function loadSnapshot(
+  options: SnapshotLoaderOptions,
+): LoadedSnapshot & { readonly info: SnapshotInfo } {
+  const loader = new SnapshotLoader(options);
+  for (;;) {
+    const loaded = loader.step();
+    if (loaded !== null) return { ...loaded, info: loader.infoOf(loaded.head) };
+  }
+}
+
+function readKey(reader: ByteReader): Key {
+  const start = reader.skip(reader.varint());
+  return readLatin1(reader.bytes, start, reader.position) as Key;
+}
+
+function fail(detail: string): never {
+  throw new MalformedError("snapshot", detail);
+}
+
+/** How many keys enter the order at once: a moment's work, on keys that were just read. */
+export const RUN_KEYS = 4096;
+
+/** Builds a state out of a snapshot's parts, and holds it against what the snapshot says of it. */
+export class StateBuilder {
+  readonly #state: KvState;
+  /** Keys in their order that the state's order lacks yet, and their ids. */
+  #run: Key[] = [];
+  #runIds: KeyId[] = [];
+  #lastKey: Key | null = null;
+
+  constructor(limits: IdempotencyLimits) {
+    this.#state = new KvState(limits);
+  }
+
+  /** Errors: `MalformedError` unless it is what it says, and comes behind all keys before it. */
+  addItem(item: ItemFields): void {
+    if (item.isTombstone) fail("a deleted key is among the present ones");
+    const key = item.key();
+    if (this.#lastKey !== null && this.#lastKey >= key) fail("keys are out of order");
+    this.#lastKey = key;
+    this.#run.push(key);
+    this.#runIds.push(this.#state.take(key, item));
+    if (this.#run.length === RUN_KEYS) this.#closeRun();
+  }
+
+  /** From the oldest to the newest. Errors: `MalformedError` for a key that was there before. */
+  addAnswer(answer: RememberedAnswer): void {
+    if (this.#state.answers.get(answer.key) !== undefined) fail("an answer is there twice");
+    this.#state.remember(answer);
+  }
+
+  /** A version that is no key's present one; `isEvent`: its change is kept. */
+  addVersion(item: ItemFields, isEvent: boolean): void {
+    this.#closeRun();
+    this.#state.takeVersion(item, isEvent);
+  }
+
+  /** The change that made the key's present version. Errors: `MalformedError` for another key. */
+  addPresent(key: Key): void {
+    this.#closeRun();
+    if (!this.#state.addPresentEvent(key)) fail("a change speaks of a key that is not there");
+  }
+
+  /** In the order in which they were granted. Errors: `MalformedError` for one that was there. */
+  addLease(lease: Lease): void {
+    if (this.#state.leases.get(lease.id) !== undefined) fail("a lease is there twice");
+    this.#state.setLease(lease);
+  }
+
+  /** Errors: `MalformedError` where the whole is not the state that `head` speaks of. */
+  finish(head: SnapshotHead): KvState {
+    const state = this.#state;
+    this.#closeRun();
+    state.currentRevision = head.revision;
+    state.lastIndex = head.lastIndex;
+    state.lastTerm = head.lastTerm;
+    state.lastTimeMs = head.timeMs;
+    state.level = head.level;
+    state.clusterId = head.level >= RESTORE_LEVEL ? head.clusterId : null;
+    state.compactedRevision = head.compactedRevision;
+    state.eventsFrom = head.eventsFrom;
+    state.setAccess(head.access);
+    if (state.keyCount !== head.keyCount) {
+      fail(`it holds ${state.keyCount} keys and speaks of ${head.keyCount}`);
+    }
+    if (state.answers.size !== head.answerCount) {
+      fail(`it holds ${state.answers.size} answers and speaks of ${head.answerCount}`);
+    }
+    if (!state.leases.isWhole) fail("a key belongs to a lease that is not there");
+    if (state.digest !== head.stateHash) fail("the state does not have the hash it should have");
+    return state;
+  }
+
+  #closeRun(): void {
+    if (this.#run.length === 0) return;
+    this.#state.versions.appendOrder(this.#run, this.#runIds);
+    this.#run = [];
+    this.#runIds = [];
+  }
+}

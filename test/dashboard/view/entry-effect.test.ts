@@ -1,0 +1,10 @@
+import { expect, test } from "bun:test";
+import { effectNote } from "../../../src/dashboard/view/log";
+
+test("only entries that took effect stand without a note", () => {
+  expect(effectNote({ took_effect: true, reason: null })).toBeNull();
+  expect(effectNote({ took_effect: false, reason: "precondition_failed" })).toBe(
+    "condition failed",
+  );
+  expect(effectNote({ took_effect: null, reason: null })).toBe("effect unknown");
+});

@@ -1,0 +1,45 @@
+import { expect, test } from "bun:test";
+import { foldersOf, foundRows, treeRows } from "../../../src/dashboard/view/key-tree";
+
+const itemsOf = (...keys: readonly string[]) =>
+  keys.map((key) => ({ key, create_revision: 1, mod_revision: 1, version: 1 }));
+
+/** Rows as lines: indented, folders with their count. */
+const drawn = (keys: readonly string[], isOpen: (folder: string) => boolean) =>
+  treeRows(itemsOf(...keys), isOpen).map((row) => {
+    const indent = "  ".repeat(row.depth);
+    return "item" in row ? indent + row.title : `${indent}${row.title} (${row.count})`;
+  });
+
+test("keys are a tree whose levels begin at each slash", () => {
+  const keys = ["config/mail/from", "config/mail/to", "config/port", "motd"];
+  expect(drawn(keys, () => false)).toEqual(["config/ (3)", "motd"]);
+  expect(drawn(keys, (folder) => folder === "config/")).toEqual([
+    ...["config/ (3)", "  mail/ (2)", "  port", "motd"],
+  ]);
+  expect(drawn(keys, () => true)).toEqual([
+    ...["config/ (3)", "  mail/ (2)", "    from", "    to", "  port", "motd"],
+  ]);
+});
+
+test("each key has one row, wherever its slashes are", () => {
+  const keys = ["/", "/x", "a", "a-b", "a/", "a//b", "a/b"];
+  const rows = treeRows(itemsOf(...keys), () => true);
+  expect(rows.flatMap((row) => ("item" in row ? row.item.key : []))).toEqual(keys);
+  expect(rows.map(({ parent, title }) => parent + title)).toEqual([
+    ...["/", "/", "/x", "a", "a-b", "a/", "a/", "a//", "a//b", "a/b"],
+  ]);
+  expect(rows.every(({ title }) => title !== "")).toBe(true);
+});
+
+test("a search finds text anywhere in a key, in either case", () => {
+  const items = itemsOf("config/prod/Checkout", "config/prod/mail", "services/checkout/1");
+  expect(foundRows(items, "checkout").map(({ title }) => title)).toEqual([
+    ...["config/prod/Checkout", "services/checkout/1"],
+  ]);
+});
+
+test("the folders of a key are those to open for it", () => {
+  expect(foldersOf("config/prod/mail")).toEqual(["config/", "config/prod/"]);
+  expect(foldersOf("motd")).toEqual([]);
+});

@@ -1,0 +1,35 @@
+import { expect, test } from "bun:test";
+import {
+  ALL_RIGHTS,
+  mayChange,
+  readablePrefixes,
+  readLimitOf,
+  rightsOf,
+} from "../../../src/dashboard/view/rights";
+
+const rights = (read: string[], write: string[] = []) => ({
+  cluster: "none" as const,
+  read,
+  write,
+});
+
+test("readable prefixes are disjoint, and lie within both the rights and the wanted prefix", () => {
+  const account = rights(["jobs/", "app/a/", "app/", "jobs/"]);
+  expect(readablePrefixes(account, "")).toEqual(["app/", "jobs/"]);
+  expect(readablePrefixes(account, "j")).toEqual(["jobs/"]);
+  expect(readablePrefixes(account, "app/b")).toEqual(["app/b"]);
+  expect(readablePrefixes(account, "other")).toEqual([]);
+});
+
+test("changing a key needs both rights", () => {
+  const account = rights(["a/", "b/"], ["b/", "c/"]);
+  expect(["a/1", "b/1", "c/1"].filter((key) => mayChange(account, key))).toEqual(["b/1"]);
+});
+
+test("an account has no limits while authentication is off", () => {
+  const account = { name: "dev", proof: "token" as const, expires_at: null, ...rights(["a/"]) };
+  expect(rightsOf({ enabled: false, account })).toEqual(ALL_RIGHTS);
+  expect(readLimitOf(ALL_RIGHTS)).toBeNull();
+  expect(readLimitOf(rightsOf({ enabled: true, account }))).toEndWith("outside a/");
+  expect(readLimitOf(rights([]))).toContain("any keys");
+});

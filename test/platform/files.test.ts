@@ -1,0 +1,248 @@
+/** The real file system: a real directory, real processes. */
+import { afterEach, describe, expect, test } from "bun:test";
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { constants, tmpdir } from "node:os";
+import { join } from "node:path";
+import { StartupError } from "../../src/model/errors";
+import { clusterId, diskId, logIndex, nodeId, term } from "../../src/model/types";
+import { notLockable } from "../../src/platform/directory-lock";
+import { DataDirectory } from "../../src/platform/files";
+import { writeFailed } from "../../src/store/directory/data-files";
+import { openStore } from "../../src/store/directory/open-store";
+import { NoSpaceError } from "../../src/store/ports";
+import { founders, makeEntries, tinyLimits } from "../store/store-rig";
+
+const directories: string[] = [];
+
+function newDirectory(): string {
+  const path = mkdtempSync(join(tmpdir(), "balsa-files-"));
+  directories.push(path);
+  return path;
+}
+
+afterEach(() => {
+  for (const path of directories.splice(0)) rmSync(path, { recursive: true });
+});
+
+/** Does `work` without the rights of root, for whom no folder is closed. */
+function asPlainUser(work: () => void): void {
+  const user = process.geteuid?.() ?? 0;
+  if (user === 0) process.seteuid?.(65_534);
+  try {
+    work();
+  } finally {
+    process.seteuid?.(user);
+  }
+}
+
+/** Another process that takes the lock, says so, and holds it until it is killed. */
+async function lockElsewhere(path: string) {
+  const files = join(import.meta.dir, "../../src/platform/files.ts");
+  const script = `
+    const { DataDirectory } = await import(${JSON.stringify(files)});
+    new DataDirectory(${JSON.stringify(path)}).lock();
+    console.log("locked");
+    setInterval(() => {}, 1000);
+  `;
+  const child = Bun.spawn([process.execPath, "-e", script], { stdout: "pipe", stderr: "inherit" });
+  const { value } = await child.stdout.getReader().read();
+  expect(new TextDecoder().decode(value)).toBe("locked\n");
+  return child;
+}
+
+describe("the lock", () => {
+  test("excludes a second process, names it, and ends with kill -9", async () => {
+    const path = newDirectory();
+    const child = await lockElsewhere(path);
+    const directory = new DataDirectory(path);
+    expect(() => directory.lock()).toThrow(StartupError);
+    expect(() => directory.lock()).toThrow(`is held by process ${child.pid}`);
+    child.kill("SIGKILL");
+    await child.exited;
+    directory.lock();
+    expect(readFileSync(join(path, "lock"), "utf8")).toBe(`${process.pid}\n`);
+    directory.unlock();
+  });
+
+  test("excludes a second owner in the same process, until it is released", () => {
+    const path = newDirectory();
+    const first = new DataDirectory(path);
+    first.lock();
+    expect(() => new DataDirectory(path).lock()).toThrow(/stop that one/);
+    first.unlock();
+    const second = new DataDirectory(path);
+    second.lock();
+    second.unlock();
+  });
+
+  test("that cannot be had for another reason is not told as held", () => {
+    const { EACCES, EIO, ENOLCK, ENOTSUP } = constants.errno;
+    const told = [ENOLCK, ENOTSUP, EACCES, EIO, 4711].map((errno) => notLockable("/a/lock", errno));
+    expect(told.map(({ message }) => /\((.*)\): (\w+ \w+)/.exec(message)?.slice(1))).toEqual([
+      ["ENOLCK", "start the"],
+      ["ENOTSUP", "its file"],
+      ["EACCES", "let the"],
+      ["EIO", "check the"],
+      ["error 4711", "name another"],
+    ]);
+    expect(new Set(told.map(({ code }) => code))).toEqual(new Set(["data_unreadable"]));
+  });
+});
+
+describe("a directory", () => {
+  test("is created with its parents, and closed to other users", () => {
+    const path = join(newDirectory(), "a", "b");
+    new DataDirectory(path);
+    expect(statSync(path).isDirectory()).toBe(true);
+    expect(statSync(path).mode & 0o077).toBe(0);
+  });
+
+  test("that takes no new files cannot be locked, and stays free", () => {
+    const path = newDirectory();
+    const directory = new DataDirectory(path);
+    directory.lock();
+    directory.unlock();
+    chmodSync(path, 0o555);
+    chmodSync(join(path, "lock"), 0o666);
+    expect(() => asPlainUser(() => directory.lock())).toThrow("EACCES");
+    chmodSync(path, 0o755);
+    directory.lock();
+    expect(directory.list()).toEqual(["lock"]);
+    directory.unlock();
+  });
+
+  test("that others may enter has files that they cannot read", () => {
+    const path = newDirectory();
+    new DataDirectory(path).open("a", { create: true }).close();
+    expect(statSync(join(path, "a")).mode & 0o077).toBe(0);
+  });
+
+  test("that is deleted while a node runs is told as gone", () => {
+    const path = newDirectory();
+    const directory = new DataDirectory(path);
+    rmSync(path, { recursive: true });
+    let fault: unknown = null;
+    try {
+      directory.open("a", { create: true });
+    } catch (error) {
+      fault = error;
+    }
+    mkdirSync(path);
+    expect(writeFailed("a", fault).facts.nextStep).toStartWith("bring back the folder");
+  });
+
+  test("that is a file is refused with the next step", () => {
+    const path = join(newDirectory(), "a");
+    writeFileSync(path, "");
+    const advice = "name a folder with --data, not a file";
+    expect(() => new DataDirectory(path)).toThrow(advice);
+    expect(() => new DataDirectory(join(path, "b"))).toThrow(advice);
+  });
+
+  test("lists its files sorted, without folders", () => {
+    const path = newDirectory();
+    const directory = new DataDirectory(path);
+    for (const name of ["b", "a", "B"]) directory.open(name, { create: true }).close();
+    new DataDirectory(join(path, "folder"));
+    expect(directory.list()).toEqual(["B", "a", "b"]);
+    expect([directory.exists("a"), directory.exists("c")]).toEqual([true, false]);
+    directory.rename("a", "c");
+    directory.remove("b");
+    directory.syncDirectory();
+    expect(directory.list()).toEqual(["B", "c"]);
+    expect(directory.describe("c")).toBe(join(path, "c"));
+  });
+
+  test("opens an existing file without emptying it, and no missing one unasked", () => {
+    const directory = new DataDirectory(newDirectory());
+    const file = directory.open("a", { create: true });
+    file.write(0, Uint8Array.of(1, 2, 3));
+    file.close();
+    const again = directory.open("a", { create: true });
+    expect([...again.read(0, 10)]).toEqual([1, 2, 3]);
+    again.close();
+    expect(() => directory.open("b", { create: false })).toThrow("ENOENT");
+  });
+});
+
+describe("a file", () => {
+  test("reads and writes anywhere, and syncs both ways", async () => {
+    const directory = new DataDirectory(newDirectory());
+    const file = directory.open("a", { create: true });
+    file.write(5, Uint8Array.of(9, 8));
+    expect(file.size()).toBe(7);
+    expect([...file.read(3, 3)]).toEqual([0, 0, 9]);
+    expect([...file.read(6, 100)]).toEqual([8]);
+    expect([...file.read(50, 100)]).toEqual([]);
+    file.dataSync();
+    let isLater = false;
+    const synced = new Promise<Error | null>((resolve) => {
+      file.startDataSync((error) => {
+        expect(isLater).toBe(true);
+        resolve(error);
+      });
+    });
+    isLater = true;
+    expect(await synced).toBe(null);
+    file.close();
+  });
+
+  test.skipIf(!existsSync("/dev/full"))("tells a full disk from other faults", () => {
+    const directory = new DataDirectory("/dev");
+    const file = directory.open("full", { create: false });
+    expect(() => file.write(0, Uint8Array.of(1))).toThrow(NoSpaceError);
+    file.close();
+    expect(() => file.write(0, Uint8Array.of(1))).toThrow("EBADF");
+  });
+});
+
+describe("the store on it", () => {
+  /** Opens the store; `durable` resolves when `lastIndex` is reported. */
+  function open(path: string) {
+    let reached: (index: number) => void = () => {};
+    const options = {
+      nodeId: nodeId(1),
+      clusterId: clusterId("c"),
+      founders,
+      drawDiskId: () => diskId("d"),
+      onDurable: (index: number) => reached(index),
+      onFatal: (error: Error) => expect.unreachable(error.message),
+      limits: tinyLimits,
+    };
+    const opened = openStore(new DataDirectory(path), options);
+    const durable = (lastIndex: number) =>
+      new Promise<void>((resolve) => {
+        reached = (index) => index >= lastIndex && resolve();
+      });
+    return { ...opened, durable };
+  }
+
+  test("comes back with the same bytes over many segments", async () => {
+    const path = newDirectory();
+    const { store, durable } = open(path);
+    const entries = makeEntries(1, 60, 500);
+    const isDurable = durable(60);
+    for (let at = 0; at < entries.length; at += 3) {
+      store.append(entries.slice(at, at + 3), { generation: 0, commitIndex: logIndex(0) });
+    }
+    await isDurable;
+    const vote = { term: term(7), votedFor: nodeId(2) };
+    await new Promise<void>((done) => store.persistHardState(vote, done));
+    await new Promise<void>((done) => store.close(done));
+    const again = open(path);
+    const read = again.store.read(logIndex(1), logIndex(60), Number.POSITIVE_INFINITY);
+    expect(read.map(({ record }) => record)).toEqual(entries.map(({ record }) => record));
+    expect(again.recovered.hardState).toEqual(vote);
+    expect(Number(again.identity.incarnation)).toBe(2);
+    await new Promise<void>((done) => again.store.close(done));
+  });
+});

@@ -1,0 +1,54 @@
+/** A process whose connections have used up its open files. */
+import { expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { runProgram } from "../run-program";
+
+const source = (name: string) => JSON.stringify(join(import.meta.dir, "../../src", name));
+
+/** Uses them up, and then does what a node does. */
+const script = (folder: string) => `
+import { openSync } from "node:fs";
+import { DataDirectory } from ${source("platform/files")};
+import { isShortOfFiles, keepFilesBack, withOwnFiles } from ${source("platform/open-files")};
+import { bunTcp } from ${source("net/tcp")};
+import { readPem } from ${source("base/pem")};
+const directory = new DataDirectory(${JSON.stringify(folder)});
+const listener = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
+keepFilesBack();
+const before = isShortOfFiles();
+let code = null;
+while (code === null) {
+  try {
+    openSync("/dev/null", "r");
+  } catch (error) {
+    code = error.code;
+  }
+}
+const file = directory.open("log", { create: true });
+file.write(0, new Uint8Array(3));
+const certificate = withOwnFiles(() => readPem(${source("base/pem.ts")}));
+directory.syncDirectory();
+const link = await new Promise((resolve) =>
+  bunTcp.dial("127.0.0.1:" + listener.port, { onOpen: () => resolve("open"), onClose: resolve }));
+const found = [before, code, isShortOfFiles(), directory.list(), certificate !== "", link];
+console.log(JSON.stringify(found));
+process.exit();
+`;
+
+test.skipIf(process.platform !== "linux")(
+  "a node opens its own files and links when connections have used up all others",
+  async () => {
+    const folder = mkdtempSync(join(tmpdir(), "balsa-open-files-"));
+    try {
+      const limited = 'ulimit -n 96; exec "$0" -e "$1"';
+      const command = ["bash", "-c", limited, process.execPath, script(folder)];
+      const { stdout, stderr } = await runProgram(command);
+      expect(stderr).toBe("");
+      expect(JSON.parse(stdout)).toEqual([false, "EMFILE", true, ["log"], true, "open"]);
+    } finally {
+      rmSync(folder, { recursive: true });
+    }
+  },
+);

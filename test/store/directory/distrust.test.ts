@@ -1,0 +1,82 @@
+/** A state that was found to be wrong is discarded by the next start, even if that is cut short. */
+import { describe, expect, test } from "bun:test";
+import { logIndex } from "../../../src/model/types";
+import type { RecoverCommand } from "../../../src/program/flags";
+import { recover } from "../../../src/program/recover";
+import { DISTRUST_FILE, readDistrust, writeDistrust } from "../../../src/store/directory/distrust";
+import { StoreRig } from "../store-rig";
+
+const ENTRIES = 30;
+const reason = "a majority has another state";
+
+/** A node with a log and a vote that is told so, and is down. */
+function distrusted() {
+  const rig = new StoreRig();
+  const opened = rig.open();
+  for (let entry = 0; entry < ENTRIES; entry++) rig.append(opened, 1, { bytes: 400 });
+  rig.vote(opened, 2);
+  rig.close(opened);
+  rig.isDamaged = true;
+  const files = rig.disk.mount(rig.clock);
+  writeDistrust(files, { upTo: logIndex(ENTRIES), reason });
+  return { rig };
+}
+
+const blank = { entries: [], snapshot: null, forgottenUpTo: ENTRIES };
+
+describe("a distrusted state", () => {
+  test("goes with its log; vote and identity stay, and what it acknowledged", () => {
+    const { rig } = distrusted();
+    const { identity, recovered } = rig.open();
+    expect(recovered).toMatchObject({ ...blank, discarded: reason });
+    expect(recovered.hardState).toMatchObject({ votedFor: 2 });
+    expect(identity.diskId as string).toBe("d");
+    expect(rig.disk.has(DISTRUST_FILE)).toBe(false);
+  });
+
+  test("is never trusted in part, wherever the power fails while it is discarded", () => {
+    const counted = distrusted().rig;
+    const count = counted.operationsOf(() => counted.open());
+    expect(count).toBeGreaterThan(10);
+    for (let operation = 0; operation < count; operation++) {
+      const { rig } = distrusted();
+      rig.dieAt(operation);
+      expect(rig.survives(() => rig.open())).toBe(false);
+      rig.disk.crash(() => 0.5);
+      rig.disk.onOperation = () => null;
+      const { recovered } = rig.open();
+      expect([operation, recovered]).toMatchObject([operation, blank]);
+    }
+  });
+
+  test("is kept for recovery, which warns of it, and trusted if that is forced", async () => {
+    const { rig } = distrusted();
+    const told: string[] = [];
+    const run = (isForced: boolean) => {
+      const command = {
+        dataDirectory: "",
+        nodeId: null,
+        peerAddress: null,
+        isConfirmed: true,
+        isForced,
+      } satisfies RecoverCommand;
+      const files = rig.disk.mount(rig.clock);
+      const done = recover(files, command, {
+        wallMs: 1,
+        tell: (line) => told.push(line),
+        onFatal: (error) => {
+          throw error;
+        },
+      });
+      rig.clock.run();
+      return done;
+    };
+    expect(await run(false)).toBe(false);
+    expect(told.join("\n")).toContain(`warning: ${reason}`);
+    expect(readDistrust(rig.disk.mount(rig.clock))).not.toBeNull();
+    expect(await run(true)).toBe(true);
+    const { recovered } = rig.open();
+    expect(recovered.discarded).toBeNull();
+    expect(recovered.entries.length).toBe(ENTRIES + 1);
+  });
+});

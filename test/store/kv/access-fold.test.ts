@@ -1,0 +1,192 @@
+/** What the log's own judgement of commands refuses, whatever the nodes before it have let pass. */
+import { expect, test } from "bun:test";
+import { type Account, OPERATOR, type Rights } from "../../../src/model/access";
+import { keyOfText } from "../../../src/model/key";
+import type { Operation } from "../../../src/model/txn";
+import { accountId, type LeaseId, logIndex, revision, term } from "../../../src/model/types";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { ACCESS_LEVEL, LONG_LEASE_LEVEL } from "../../../src/store/kv/kv-state";
+import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
+import { snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
+import { AppliedLog, deleteCommand, keyIsAbsent, setCommand, text } from "./applied-log";
+
+const ADMIN = accountId(1);
+const WRITER = accountId(2);
+const STRANGER = accountId(3);
+const prefixes = (...texts: readonly string[]) => texts.map(keyOfText);
+const account = (id: number, rights: Partial<Rights>): Account => ({
+  ...{ id: accountId(id), name: `account-${id}`, cluster: "none", read: [], write: [], ...rights },
+  proof: { kind: "token", hash: `hash ${id}`, expiresMs: null },
+});
+const admin = account(ADMIN, { cluster: "administer", read: prefixes(""), write: prefixes("") });
+const writer = account(WRITER, { read: prefixes("a/"), write: prefixes("a/") });
+const stranger = account(STRANGER, { read: prefixes("b/"), write: prefixes("b/") });
+
+function guarded(
+  accounts: readonly Account[] = [admin, writer, stranger],
+  level = LONG_LEASE_LEVEL,
+) {
+  const kv = new KvProjection();
+  const log = new AppliedLog(kv);
+  log.command({ op: "raiseLevel", idempotencyKey: null, level });
+  const setAccounts = (next: readonly Account[], isEnabled = true, basis = kv.access.index) =>
+    log.command(
+      {
+        op: "access",
+        idempotencyKey: null,
+        basis,
+        access: { accounts: next, isEnabled, lastId: accountId(next.length) },
+      },
+      kv.access.isEnabled ? ADMIN : undefined,
+    );
+  expect(setAccounts(accounts).kind).toBe("accessChanged");
+  return { kv, log, setAccounts };
+}
+const forbidden = { kind: "refused", reason: "forbidden" };
+/** What another node has that was sent a snapshot. */
+const restored = (kv: KvProjection): KvProjection => {
+  const file = sourceOf(snapshotOf(kv).bytes);
+  return loadSnapshot({ file, expected: {}, makeProjection: () => new KvProjection() }).state;
+};
+
+test("refuses what comes behind the end of a right, though a node let it pass before", () => {
+  const { kv, log, setAccounts } = guarded();
+  expect(log.command(setCommand("a/1", "1"), WRITER).kind).toBe("set");
+  setAccounts([admin, stranger]);
+  expect(log.command(setCommand("a/1", "2"), WRITER)).toMatchObject(forbidden);
+  // Another account under the same name has another number.
+  setAccounts([admin, stranger, { ...writer, id: accountId(4) }]);
+  expect(log.command(setCommand("a/1", "3"), WRITER)).toMatchObject(forbidden);
+  expect(kv.get(keyOfText("a/1"))?.value).toEqual(text("1"));
+});
+
+test("refuses commands of no account, but for those that nodes propose by themselves", () => {
+  const { log } = guarded();
+  const lease = 9 as LeaseId;
+  expect(log.command(setCommand("a/1", "1"))).toMatchObject(forbidden);
+  expect(log.command(deleteCommand("a/1"))).toMatchObject(forbidden);
+  const grant = { op: "grant", idempotencyKey: null, lease, ttlMs: 5000 } as const;
+  expect(log.command(grant)).toMatchObject(forbidden);
+  expect(log.command(grant, WRITER).kind).toBe("granted");
+  const end = { op: "revoke", idempotencyKey: null, leases: [lease], isExpiry: false } as const;
+  expect(log.command(end)).toMatchObject(forbidden);
+  log.timeMs += 5000;
+  expect(log.command({ ...end, isExpiry: true }).kind).toBe("revoked");
+  const compact = { op: "compact", idempotencyKey: null, revision: 0 } as const;
+  expect(log.command(compact).kind).toBe("compacted");
+});
+
+test("lets whoever starts nodes turn accounts off, and do nothing else", () => {
+  const { kv, log } = guarded();
+  const { access, index: basis } = kv.access;
+  expect(log.command(setCommand("a/1", "1"), OPERATOR)).toMatchObject(forbidden);
+  const open = { ...access, isEnabled: false };
+  const command = { op: "access", idempotencyKey: null, basis, access: open } as const;
+  expect(log.command(command)).toMatchObject(forbidden);
+  expect(log.command(command, OPERATOR).kind).toBe("accessChanged");
+  expect(log.command(setCommand("a/1", "1")).kind).toBe("set");
+});
+
+test("remembers no refusal: the same request succeeds once it is allowed", () => {
+  const { log, setAccounts } = guarded();
+  const keyed = setCommand("b/1", "1", { idempotencyKey: "once" });
+  expect(log.command(keyed, WRITER)).toMatchObject(forbidden);
+  setAccounts([admin, { ...writer, write: prefixes("") }]);
+  expect(log.command(keyed, WRITER).kind).toBe("set");
+});
+
+test("needs the right to read for conditions and deletes, which tell what was there", () => {
+  const blind = account(4, { write: prefixes("a/") });
+  const { log } = guarded([admin, blind]);
+  const id = blind.id;
+  expect(log.command(setCommand("a/1", "1"), id).kind).toBe("set");
+  const ifAbsent = setCommand("a/2", "1", { condition: keyIsAbsent });
+  expect(log.command(ifAbsent, id)).toMatchObject(forbidden);
+  expect(log.command(deleteCommand("a/1"), id)).toMatchObject(forbidden);
+});
+
+const LEASE = 9 as LeaseId;
+/** Sets a key that ends with the lease. */
+const attach = (key: string) => {
+  const put = { op: "put", key: keyOfText(key), value: text("1"), lease: LEASE } as const;
+  const success: readonly Operation[] = [{ ...put, wantsPrevious: false }];
+  return { op: "txn", idempotencyKey: null, compares: [], success, failure: [] } as const;
+};
+const grant = { op: "grant", idempotencyKey: null, lease: LEASE, ttlMs: 5000 } as const;
+
+test("ends no lease with a stranger's key, and attaches none to a stranger's lease", () => {
+  const { log } = guarded();
+  expect(log.command(grant, WRITER).kind).toBe("granted");
+  const revoke = { op: "revoke", idempotencyKey: null, leases: [LEASE], isExpiry: false } as const;
+  expect(log.command(attach("a/1"), WRITER)).toMatchObject({ changes: 1 });
+  expect(log.command(attach("b/1"), STRANGER)).toMatchObject(forbidden);
+  expect(log.command(revoke, STRANGER)).toMatchObject(forbidden);
+  expect(log.command(revoke, WRITER)).toMatchObject({ kind: "revoked", changes: 1 });
+});
+
+test("judges the use of a lease alike on nodes that took it from a snapshot", () => {
+  const owner = account(4, { read: prefixes("a/", "b/"), write: prefixes("a/", "b/") });
+  const { kv, log } = guarded([admin, writer, stranger, owner]);
+  log.command(grant, owner.id);
+  for (const key of ["b/1", "a/1"]) log.command(attach(key), owner.id);
+  const other = restored(kv);
+  const copy = new AppliedLog(other);
+  copy.lastIndex = log.lastIndex;
+  for (const id of [WRITER, STRANGER]) {
+    const answer = log.command(attach("a/2"), id);
+    expect(copy.command(attach("a/2"), id)).toEqual(answer);
+  }
+  expect(other.stateHash).toBe(kv.stateHash);
+});
+
+test("judges the use of a lease by its first key as long as members do that know no more", () => {
+  const owner = account(4, { read: prefixes("a/", "b/"), write: prefixes("a/", "b/") });
+  const { log } = guarded([admin, writer, stranger, owner], ACCESS_LEVEL);
+  log.command(grant, owner.id);
+  for (const key of ["b/1", "a/1"]) log.command(attach(key), owner.id);
+  expect(log.command(attach("b/2"), STRANGER)).toMatchObject({ changes: 1 });
+  expect(log.command(attach("a/2"), WRITER)).toMatchObject(forbidden);
+});
+
+test("refuses a change of accounts that was made of older ones", () => {
+  const { kv, setAccounts } = guarded();
+  const basis = kv.access.index;
+  expect(setAccounts([admin], true, basis).kind).toBe("accessChanged");
+  expect(setAccounts([admin, writer], true, basis)).toMatchObject({ reason: "accessChanged" });
+  expect(kv.access.access.accounts).toEqual([admin]);
+});
+
+test("carries accounts in snapshots, and into a cluster that is founded from one", () => {
+  const { kv, log } = guarded();
+  const state = restored(kv);
+  expect(state.stateHash).toBe(kv.stateHash);
+  expect(state.access.access).toEqual(kv.access.access);
+  expect(state.access.index).toBe(kv.access.index);
+  const copy = new AppliedLog(state);
+  copy.lastIndex = log.lastIndex;
+  expect(copy.command(setCommand("b/1", "1"), WRITER)).toMatchObject(forbidden);
+  state.refound({ index: logIndex(1e9), term: term(1), revision: revision(1e9) });
+  expect(state.access.isEnabled).toBe(true);
+});
+
+test("has another hash for other accounts", () => {
+  const { stateHash } = guarded([admin]).kv;
+  expect(guarded([admin]).kv.stateHash).toBe(stateHash);
+  expect(guarded([admin, writer]).kv.stateHash).not.toBe(stateHash);
+});
+
+test("a snapshot keeps the answer to a change of accounts, whose retry gets it again", () => {
+  const { kv, log } = guarded();
+  const command = {
+    op: "access",
+    idempotencyKey: "change",
+    basis: kv.access.index,
+    access: { accounts: [admin], isEnabled: true, lastId: accountId(3) },
+  } as const;
+  const answer = log.command(command, ADMIN);
+  expect(answer.kind).toBe("accessChanged");
+  const state = restored(kv);
+  const retries = new AppliedLog(state);
+  retries.lastIndex = state.appliedIndex;
+  expect(retries.command(command, ADMIN)).toEqual(answer);
+});

@@ -1,0 +1,227 @@
+/** History beside a model that keeps every state whole: reads, compaction, pins and snapshots. */
+import { describe, expect, test } from "bun:test";
+import { encodeCommand } from "../../../src/codec/commands";
+import { keyOfText } from "../../../src/model/key";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { encodeSnapshot } from "../../../src/store/snapshots/snapshot-format";
+import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
+import { randomFrom, seededRandom } from "../../seeded-random";
+import { about, snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
+import { AppliedLog, text } from "./applied-log";
+
+const LEVEL = { op: "raiseLevel", idempotencyKey: null, level: 1 };
+const compactTo = (revision) => ({ op: "compact", idempotencyKey: null, revision });
+const KEYS = ["a", "a/b", "a/é", "b", "hot"];
+
+function withHistory() {
+  const kv = new KvProjection();
+  const log = new AppliedLog(kv);
+  log.command(LEVEL);
+  return { kv, log };
+}
+
+/** All keys and their texts at a revision. */
+const stateAt = (kv, revision) =>
+  Object.fromEntries(
+    KEYS.flatMap((key) => {
+      const item = kv.get(keyOfText(key), revision);
+      return item === undefined ? [] : [[key, item.value.text]];
+    }),
+  );
+
+const restored = (bytes) =>
+  loadSnapshot({
+    file: sourceOf(bytes),
+    expected: {},
+    makeProjection: () => new KvProjection(),
+  }).state;
+
+describe("a state with history", () => {
+  test("answers each kept revision as it was, through compaction, pins and snapshots", () => {
+    const seeds = seededRandom("history");
+    for (let round = 0; round < 12; round++) {
+      const { below, pick } = randomFrom(seeds.below(2 ** 31));
+      const { kv, log } = withHistory();
+      const states = [{}];
+      const cuts = [];
+      let compacted = 0;
+      for (let step = 0; step < 400; step++) {
+        const key = below(3) === 0 ? "hot" : pick(KEYS);
+        const present = { ...states.at(-1) };
+        if (below(3) === 0) {
+          const { deleted } = log.delete(key);
+          expect(deleted).toBe(key in present);
+          delete present[key];
+          if (deleted) states.push(present);
+        } else {
+          log.set(key, `${step}`);
+          states.push({ ...present, [key]: `${step}` });
+        }
+        if (below(40) === 0) {
+          compacted += below(kv.revision - compacted + 1);
+          expect(log.command(compactTo(compacted)).kind).toBe("compacted");
+        }
+        if (below(40) === 0) cuts.push({ cut: kv.cut(), state: states.at(-1) });
+        if (cuts.length > 0 && below(60) === 0) cuts.shift().cut.release();
+        if (below(60) === 0) {
+          const copy = restored(snapshotOf(kv).bytes);
+          expect(copy.stateHash).toBe(kv.stateHash);
+          kv.adopt(copy);
+          cuts.length = 0;
+        }
+        const at = compacted + below(kv.revision - compacted + 1);
+        expect(stateAt(kv, at)).toEqual(states[at]);
+      }
+      for (let at = compacted; at <= kv.revision; at++) expect(stateAt(kv, at)).toEqual(states[at]);
+      for (const { cut, state } of cuts) {
+        const items = [...cut.items()].map(({ key, value }) => [key, value.text]);
+        const expected = Object.entries(state).map(([key, text]) => [keyOfText(key), text]);
+        expect(items).toEqual(expected.sort(([one], [other]) => (one < other ? -1 : 1)));
+      }
+    }
+  });
+
+  test("is the same after the same entries, whatever a node has pinned or restored", () => {
+    const [one, other] = [new KvProjection(), new KvProjection()];
+    const log = new AppliedLog(one, other);
+    log.command(LEVEL);
+    const { below, pick } = seededRandom("history hash");
+    const pins = [];
+    for (let step = 0; step < 2_000; step++) {
+      if (below(2) === 0) log.set(pick(KEYS), `${step}`);
+      else log.delete(pick(KEYS));
+      if (below(30) === 0) log.command(compactTo(Math.max(0, one.revision - below(5))));
+      if (below(20) === 0) pins.push(other.cut());
+      if (below(20) === 0) pins.shift()?.release();
+      if (below(200) === 0) {
+        other.adopt(restored(snapshotOf(other).bytes));
+        pins.length = 0;
+      }
+      expect(other.stateHash).toBe(one.stateHash);
+    }
+  });
+
+  test("gives a whole snapshot though keys come and go while it is written", () => {
+    const { below, pick } = seededRandom("slow snapshots");
+    const { kv, log } = withHistory();
+    const change = () => {
+      if (below(2) === 0) log.set(pick(KEYS), `${below(1000)}`);
+      else log.delete(pick(KEYS));
+    };
+    for (let round = 0; round < 100; round++) {
+      for (let step = below(8); step >= 0; step--) change();
+      if (kv.revision > kv.compactedRevision + 300) log.command(compactTo(kv.revision - 20));
+      const { stateHash } = kv;
+      const cut = kv.cut();
+      const pieces = [];
+      for (const piece of encodeSnapshot(cut, about, 400)) {
+        pieces.push(piece.slice());
+        change();
+      }
+      cut.release();
+      expect(restored(Buffer.concat(pieces)).stateHash).toBe(stateHash);
+    }
+  });
+
+  test("gives a whole snapshot while compacted changes are still being freed", () => {
+    const { kv, log } = withHistory();
+    for (let step = 0; step < 10_500; step++) log.set(`${step % 7}`, `${step}`);
+    log.command(compactTo(kv.revision - 3));
+    let cuts = 0;
+    for (; kv.isCollecting; log.noop()) {
+      expect(restored(snapshotOf(kv).bytes).stateHash).toBe(kv.stateHash);
+      cuts++;
+    }
+    expect(cuts).toBeGreaterThan(1);
+  });
+
+  test("keeps what a half-freed transaction leaves to later changes, in snapshots too", () => {
+    const { kv, log } = withHistory();
+    for (let step = 0; step < 9_950; step++) log.set("hot", `${step}`);
+    const names = Array.from({ length: 100 }, (_, at) => `${at}`);
+    const put = (name) => ({ op: "put", key: keyOfText(name), value: text(""), lease: 0 });
+    const success = names.map((name) => ({ ...put(name), wantsPrevious: false }));
+    log.command({ op: "txn", idempotencyKey: null, compares: [], success, failure: [] });
+    for (const name of names) log.set(name, "again");
+    log.command(compactTo(kv.revision));
+    expect(kv.isCollecting).toBe(true);
+    expect(restored(snapshotOf(kv).bytes).stateHash).toBe(kv.stateHash);
+  });
+
+  test("restores the last of two versions of a key that one revision has made", () => {
+    const { kv, log } = withHistory();
+    log.set("a", "old");
+    const put = { op: "put", key: keyOfText("a"), value: text("new"), lease: 0 };
+    const success = [put, put].map((operation) => ({ ...operation, wantsPrevious: false }));
+    log.command({ op: "txn", idempotencyKey: null, compares: [], success, failure: [] });
+    const copy = restored(snapshotOf(kv).bytes);
+    expect(copy.get(keyOfText("a"))).toEqual(kv.get(keyOfText("a")));
+    const both = new AppliedLog(kv, copy);
+    both.lastIndex = kv.appliedIndex;
+    both.set("a", "newer");
+    expect(copy.stateHash).toBe(kv.stateHash);
+  });
+
+  test("lists a cut's keys once, though new ones come and go meanwhile", () => {
+    const { kv, log } = withHistory();
+    for (const key of ["a", "hot"]) log.set(key, "old");
+    const cut = kv.cut();
+    log.set("b", "new");
+    const items = cut.items();
+    const first = items.next().value;
+    // Gone for good: its place is taken by the next version of another key.
+    log.delete("b");
+    log.set("a", "newer");
+    log.command(compactTo(kv.revision));
+    log.set("hot", "newer");
+    const told = [first, ...items].map(({ key, value }) => [key, value.text]);
+    expect(told).toEqual([
+      ["a", "old"],
+      ["hot", "old"],
+    ]);
+  });
+
+  test("begins with the change after its level, and a compaction to there changes nothing", () => {
+    const kv = new KvProjection();
+    const log = new AppliedLog(kv);
+    log.set("a", "1");
+    log.command(LEVEL);
+    log.command(compactTo(1));
+    expect([kv.compactedRevision, kv.changes.oldestRevision]).toEqual([1, 2]);
+  });
+
+  test("refuses a revision that is not kept any more, or has not been yet", () => {
+    const { kv, log } = withHistory();
+    for (let count = 0; count < 5; count++) log.set("a", `${count}`);
+    expect(log.command(compactTo(6))).toMatchObject({ kind: "refused", reason: "futureRevision" });
+    expect(log.command(compactTo(3))).toMatchObject({ kind: "compacted", compactedRevision: 3 });
+    expect(log.command(compactTo(2))).toMatchObject({ kind: "refused", reason: "compacted" });
+    expect(kv.compactedRevision).toBe(3);
+  });
+
+  test("leaves memory as it was, however much is written, once it is compacted", () => {
+    const { kv, log } = withHistory();
+    const write = (count) => {
+      for (let at = 0; at < count; at++) log.set(`${at % 50}`, "x".repeat(100));
+      log.command(compactTo(kv.revision));
+      // Each entry frees a part of what is due.
+      while (kv.isCollecting) log.noop();
+    };
+    write(5_000);
+    const { historyBytes } = kv;
+    write(20_000);
+    expect(kv.historyBytes).toBeLessThanOrEqual(historyBytes);
+    expect(kv.size).toBe(50);
+  });
+
+  test("is none before its level: what is replaced is gone", () => {
+    const kv = new KvProjection();
+    const log = new AppliedLog(kv);
+    log.set("a", "1");
+    log.set("a", "2");
+    log.delete("a");
+    expect(kv.historyBytes).toBe(0);
+    expect(kv.compactedRevision).toBe(3);
+    expect(encodeCommand(LEVEL)).toEqual(new Uint8Array([0x93, 2, 0, 1]));
+  });
+});

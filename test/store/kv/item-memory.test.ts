@@ -1,0 +1,132 @@
+/** The items' bytes in memory: found whatever moves, and let go when they are not used any more. */
+import { describe, expect, test } from "bun:test";
+import type { Extent } from "../../../src/codec/byte-writer";
+import { encodeItem } from "../../../src/store/kv/item-bytes";
+import {
+  CHUNK_BYTES_MAX,
+  CHUNK_BYTES_MIN,
+  ItemMemory,
+  type Slot,
+} from "../../../src/store/kv/item-memory";
+import { randomFrom, seededRandom } from "../../seeded-random";
+import { newItem } from "./new-item";
+
+const encoded = (...item: Parameters<typeof newItem>) => encodeItem(newItem(...item));
+
+type Expected = ReadonlyMap<Slot, { readonly key: string; readonly text: string }>;
+
+function expectItems(memory: ItemMemory, expected: Expected): void {
+  for (const [slot, { key, text }] of expected) {
+    const item = memory.open(slot).toKeyValue();
+    expect(item.key).toBe(key);
+    expect(item.value).toEqual({ kind: "text", text });
+  }
+}
+
+/** Another item in the place of the one in `slot`. */
+function replace(memory: ItemMemory, slot: Slot, item: Extent): Slot {
+  memory.remove(slot);
+  return memory.add(item);
+}
+
+describe("an item memory", () => {
+  test("knows every item, whatever comes, goes and moves", () => {
+    const seeds = seededRandom("item memory");
+    for (let round = 0; round < 12; round++) {
+      const { below, pick } = randomFrom(seeds.below(2 ** 31));
+      const memory = new ItemMemory();
+      const items = new Map<Slot, { key: string; text: string }>();
+      // Some are longer than the first chunks, and some than any.
+      const lengths = pick([[20], [20, 3_000], [20, 900]]);
+      for (let step = 0; step < 300; step++) {
+        const [key, text] = [
+          `key ${step}`,
+          "x".repeat(step % 97 === 96 ? CHUNK_BYTES_MAX + 1 : below(pick(lengths))),
+        ];
+        const slot = items.size > 0 ? pick([...items.keys()]) : 0;
+        const chance = below(10);
+        if (items.size > 0 && chance < 5) {
+          items.delete(slot);
+          items.set(replace(memory, slot, encoded(key, text)), { key, text });
+        } else if (items.size > 0 && chance < 7) {
+          memory.remove(slot);
+          items.delete(slot);
+        } else {
+          const added = memory.add(encoded(key, text));
+          expect(items.has(added)).toBe(false);
+          items.set(added, { key, text });
+        }
+      }
+      expectItems(memory, items);
+    }
+  });
+
+  test("takes what another one wrote, as it stands", () => {
+    const [memory, other] = [new ItemMemory(), new ItemMemory()];
+    const slot = other.add(encoded("ä", "€"));
+    const fields = other.open(slot);
+    const copied = memory.add(fields);
+    expect(memory.open(copied).toKeyValue()).toEqual(other.open(slot).toKeyValue());
+  });
+
+  test("takes a few KiB for a few items, and at most about twice what many are", () => {
+    const memory = new ItemMemory();
+    const slots = [memory.add(encoded("k", "v"))];
+    expect(memory.byteLength).toBe(CHUNK_BYTES_MIN);
+    const text = "x".repeat(980);
+    for (let count = 1; count < 4_000; count++) slots.push(memory.add(encoded(`${count}`, text)));
+    const { below } = seededRandom("item memory space");
+    let largest = 0;
+    for (let write = 0; write < 40_000; write++) {
+      const at = below(slots.length);
+      slots[at] = replace(memory, slots[at] ?? 0, encoded(`${write}`, text));
+      largest = Math.max(largest, memory.byteLength);
+    }
+    expect(largest).toBeLessThan(2 * 4_000 * 1_000 + 2 * CHUNK_BYTES_MAX);
+    for (const slot of slots) memory.remove(slot);
+    // What is written to last is kept.
+    expect(memory.byteLength).toBeLessThanOrEqual(CHUNK_BYTES_MAX);
+  });
+
+  test("lets go of what one key left behind, however long its values were", () => {
+    const memory = new ItemMemory();
+    memory.add(encoded("still", "here"));
+    let slot = memory.add(encoded("hot", "1"));
+    for (let write = 0; write < 20; write++) {
+      const text = "x".repeat(write % 2 === 0 ? 3 * CHUNK_BYTES_MAX : 10);
+      slot = replace(memory, slot, encoded("hot", text));
+    }
+    expect(memory.byteLength).toBeLessThan(5 * CHUNK_BYTES_MAX);
+    expect(memory.open(slot).toKeyValue().value).toEqual({ kind: "text", text: "x".repeat(10) });
+  });
+
+  test("leaves next to nothing behind for short items between long ones that come and go", () => {
+    // Longer than a chunk; as long; and such that no two of them share one.
+    for (const length of [2 * CHUNK_BYTES_MAX, CHUNK_BYTES_MAX - 100, 0.7 * CHUNK_BYTES_MAX]) {
+      const memory = new ItemMemory();
+      const long = () => encoded("long", "x".repeat(length));
+      let slot = memory.add(long());
+      const texts = Array.from({ length: 100 }, (_, at) => `${at} `.repeat(500));
+      const slots = texts.map((text, at) => {
+        slot = replace(memory, slot, long());
+        return memory.add(encoded(`short ${at}`, text));
+      });
+      expect(memory.byteLength).toBeLessThan(
+        length + 2 * CHUNK_BYTES_MAX + 2 * texts.join("").length,
+      );
+      expectItems(
+        memory,
+        new Map(slots.map((short, at) => [short, { key: `short ${at}`, text: texts[at] ?? "" }])),
+      );
+      expect(memory.open(slot).key()).toBe("long");
+    }
+  });
+
+  test("gives a slot away again", () => {
+    const memory = new ItemMemory();
+    const slot = memory.add(encoded("old", "1"));
+    memory.remove(slot);
+    expect(() => memory.open(slot)).toThrow("a slot that is in use has a place");
+    expect(memory.add(encoded("new", "2"))).toBe(slot);
+  });
+});

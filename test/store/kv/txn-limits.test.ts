@@ -1,0 +1,69 @@
+/** How many keys one transaction may cover: all nodes stand still while they fold it. */
+import { expect, test } from "bun:test";
+import { endOfPrefix, keyOfText } from "../../../src/model/key";
+import type { Compare, Operation } from "../../../src/model/txn";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { DELETED_KEYS_MAX } from "../../../src/store/kv/txn-fold";
+import { AppliedLog, text } from "./applied-log";
+
+const below = (prefix: string) => {
+  const key = keyOfText(prefix);
+  return { key, end: endOfPrefix(key) ?? keyOfText("") };
+};
+const remove = (prefix: string): Operation => ({
+  op: "delete",
+  ...below(prefix),
+  wantsPrevious: false,
+});
+const exist = (prefix: string): Compare => ({
+  ...below(prefix),
+  target: "version",
+  relation: "greater",
+  operand: 0,
+});
+const put = (name: string): Operation => ({
+  op: "put",
+  key: keyOfText(name),
+  value: text(""),
+  lease: 0,
+  wantsPrevious: false,
+});
+
+test("deletes and conditions on prefixes cover 100,000 keys at most, of all that there are", () => {
+  const kv = new KvProjection();
+  const log = new AppliedLog(kv);
+  log.command({ op: "raiseLevel", idempotencyKey: null, level: 1 });
+  const fold = (compares: readonly Compare[], success: readonly Operation[]) =>
+    log.command({ op: "txn", idempotencyKey: null, compares, success, failure: [] });
+  const half = DELETED_KEYS_MAX / 2;
+  const count = DELETED_KEYS_MAX + 1;
+  const names = Array.from({ length: count }, (_, at) => `${at < half ? 0 : 1}/${1e6 + at}`);
+  fold([], names.map(put));
+
+  const refused = { kind: "refused", reason: "tooManyKeys" };
+  expect(fold([], [remove("")])).toMatchObject(refused);
+  expect(fold([], [remove("0/"), remove("1/")])).toMatchObject(refused);
+  expect(fold([exist("")], [put("new")])).toMatchObject(refused);
+  expect(fold([exist("0/"), exist("1/")], [put("new")])).toMatchObject(refused);
+  expect(kv.size).toBe(count);
+
+  // What was deleted hardly counts, or a store could not be emptied in parts.
+  expect(fold([exist("0/")], [remove("0/")])).toMatchObject({ path: "1", changes: half });
+  expect(fold([exist("")], [remove("")])).toMatchObject({ path: "1", changes: half + 1 });
+});
+
+test("a freed key does not count, though a snapshot still reads it on some node", () => {
+  const kv = new KvProjection();
+  const log = new AppliedLog(kv);
+  log.command({ op: "raiseLevel", idempotencyKey: null, level: 1 });
+  log.set("gone", "");
+  const cut = kv.cut();
+  log.delete("gone");
+  log.set("here", "");
+  log.command({ op: "compact", idempotencyKey: null, revision: kv.revision });
+  const fold = (success: readonly Operation[]) =>
+    log.command({ op: "txn", idempotencyKey: null, compares: [], success, failure: [] });
+  fold(Array.from({ length: DELETED_KEYS_MAX - 1 }, (_, at) => put(`${at}`)));
+  expect(fold([remove("")])).toMatchObject({ changes: DELETED_KEYS_MAX });
+  cut.release();
+});

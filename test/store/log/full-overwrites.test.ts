@@ -1,0 +1,112 @@
+/** Full disks that refuse overwrites, as on btrfs and ZFS, or notice only in a sync, as on NFS. */
+import { describe, expect, test } from "bun:test";
+import type { DiskOperation } from "../../../src/simulation/disk";
+import { NoSpaceError } from "../../../src/store/ports";
+import { StoreRig } from "../store-rig";
+
+function errorOf(work: () => void): unknown {
+  try {
+    work();
+  } catch (error) {
+    return error;
+  }
+  return null;
+}
+
+const refused = (work: () => void): boolean => errorOf(work) instanceof NoSpaceError;
+
+describe("a full disk that refuses overwrites and syncs", () => {
+  /** What of the operations on log and hard state finds no room. */
+  const fullFor = (rig: StoreRig, kinds: readonly DiskOperation["kind"][], times = Infinity) => {
+    let refusals = 0;
+    rig.disk.onOperation = ({ kind, name }) =>
+      kinds.includes(kind) && /^(log|hard)-/.test(name) && refusals++ < times
+        ? { kind: "noSpace", bytesTaken: 100 }
+        : null;
+  };
+
+  test.each([["write"], ["sync"]] as const)(
+    "a %s: the reserve is spent before any other step",
+    (kind) => {
+      const rig = new StoreRig();
+      const opened = rig.open();
+      rig.append(opened, 1);
+      rig.clock.run();
+      // A refused batch is to be overwritten at once, which is refused as well.
+      fullFor(rig, [kind], kind === "write" ? 2 : 1);
+      rig.append(opened, 2);
+      rig.clock.run();
+      expect(opened.store.hasRoom).toBe(false);
+      expect([Number(opened.store.durableIndex), rig.fatal]).toEqual([3, []]);
+      rig.disk.crash(() => 0);
+      expect(Number(rig.open().store.lastIndex)).toBe(3);
+    },
+  );
+
+  test("a batch waits, and leaves nothing before the next segment", () => {
+    const rig = new StoreRig();
+    const opened = rig.open();
+    rig.append(opened, 1, { bytes: 3000 });
+    rig.clock.run();
+    fullFor(rig, ["write"]);
+    expect(refused(() => rig.append(opened, 2))).toBe(true);
+    expect(refused(() => rig.append(opened, 1, { bytes: 3000 }))).toBe(true);
+    rig.disk.onOperation = () => null;
+    rig.append(opened, 1, { bytes: 3000 });
+    rig.clock.run();
+    rig.disk.crash(() => 0);
+    expect([Number(rig.open().store.lastIndex), rig.fatal]).toEqual([2, []]);
+  });
+
+  test("what a sync has lost is written again before anything is called durable", () => {
+    const rig = new StoreRig();
+    const opened = rig.open();
+    rig.append(opened, 1);
+    rig.clock.run();
+    fullFor(rig, ["sync"]);
+    rig.append(opened, 2);
+    rig.append(opened, 1);
+    rig.clock.run();
+    expect(refused(() => rig.append(opened, 1))).toBe(true);
+    opened.store.repeatMark();
+    rig.clock.run();
+    expect([Number(opened.store.durableIndex), rig.fatal]).toEqual([1, []]);
+    rig.disk.onOperation = () => null;
+    opened.store.repeatMark();
+    rig.clock.run();
+    expect(Number(opened.store.durableIndex)).toBe(4);
+    rig.append(opened, 1);
+    rig.clock.run();
+    rig.disk.crash(() => 0);
+    expect(Number(rig.open().store.lastIndex)).toBe(5);
+  });
+
+  test.each([["write"], ["sync"]] as const)(
+    "a vote whose %s finds no room is cast later",
+    (kind) => {
+      const rig = new StoreRig();
+      const opened = rig.open();
+      fullFor(rig, [kind]);
+      rig.vote(opened, 2);
+      rig.clock.run();
+      expect(rig.fatal).toEqual([]);
+      rig.disk.onOperation = () => null;
+      opened.store.repeatMark();
+      rig.clock.run();
+      rig.disk.crash(() => 0);
+      expect(Number(rig.open().recovered.hardState.votedFor)).toBe(2);
+    },
+  );
+
+  test("does not keep a store from closing, nor from opening again", () => {
+    const rig = new StoreRig();
+    const opened = rig.open();
+    fullFor(rig, ["write", "sync"]);
+    rig.vote(opened, 2);
+    rig.clock.run();
+    rig.close(opened);
+    expect(errorOf(() => rig.open())).toMatchObject({ code: "disk_full" });
+    rig.disk.onOperation = () => null;
+    rig.open();
+  });
+});

@@ -1,0 +1,37 @@
+import { describe, expect, test } from "bun:test";
+import { compress, decompress, store, unpackStored } from "../../../src/store/snapshots/zstd";
+
+const LENGTHS = [0, 1, 255, 256, 65_791, 65_792, 131_072, 131_073, 300_000];
+const bytesOf = (length: number) => Uint8Array.from({ length }, (_, at) => (at * at) >>> 3);
+
+describe("compressed bytes", () => {
+  test("come back whole, whatever their length, and however they were packed", () => {
+    for (const length of LENGTHS) {
+      const bytes = bytesOf(length);
+      for (const packed of [compress(bytes), store(bytes)]) {
+        expect(Buffer.compare(decompress(packed, length) ?? Buffer.of(1), bytes)).toBe(0);
+        expect(decompress(packed, length + 1)).toBeNull();
+      }
+      expect(Buffer.compare(unpackStored(store(bytes), length) ?? Buffer.of(1), bytes)).toBe(0);
+    }
+  });
+
+  test("that say less than they hold are refused", () => {
+    const bomb = compress(new Uint8Array(2 ** 24));
+    const lying = new Uint8Array(bomb);
+    // Behind magic, descriptor and window.
+    new DataView(lying.buffer, lying.byteOffset).setUint32(6, 70_000, true);
+    expect(decompress(bomb, 2 ** 24)).not.toBeNull();
+    expect(decompress(lying, 70_000)).toBeNull();
+  });
+
+  test("that are cut or none at all are refused, natively and without help", () => {
+    const stored = store(bytesOf(1000));
+    for (let length = 0; length < stored.length; length++) {
+      expect(decompress(stored.subarray(0, length), 1000)).toBeNull();
+      expect(unpackStored(stored.subarray(0, length), 1000)).toBeNull();
+    }
+    expect(unpackStored(compress(new Uint8Array(1000)), 1000)).toBeNull();
+    expect(decompress(bytesOf(50), 50)).toBeNull();
+  });
+});
