@@ -264,7 +264,7 @@ type ReadText = (bytes: Uint8Array, start: number, end: number) => string;
 
 /** A byte order mark is a character like any other. */
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
-/** As browsers do it. Bun's `Buffer` needs no view of the bytes and takes half the time. */
+/** For Node and browsers. Bun's `Buffer` needs no view of the bytes and takes half the time. */
 export const readUtf8ByDecoder: ReadText = (bytes, start, end) =>
   decoder.decode(bytes.subarray(start, end));
 export const readLatin1ByCode: ReadText = (bytes, start, end) => {
@@ -272,14 +272,15 @@ export const readLatin1ByCode: ReadText = (bytes, start, end) => {
   for (let at = start; at < end; at++) text += String.fromCharCode(bytes[at] ?? 0);
   return text;
 };
-const hasBuffer = typeof Buffer !== "undefined";
+/** Only Bun's `Buffer.prototype.toString` accepts a plain `Uint8Array`; that of Node 20 throws. */
+const isBun = typeof Bun !== "undefined";
 
 /** The text whose UTF-8 stands from `start` up to, excluding, `end`. */
-export const readUtf8: ReadText = hasBuffer
+export const readUtf8: ReadText = isBun
   ? (bytes, start, end) => Buffer.prototype.toString.call(bytes, "utf8", start, end)
   : readUtf8ByDecoder;
 
 /** Text of which each byte is a character: ASCII, and keys. */
-export const readLatin1: ReadText = hasBuffer
+export const readLatin1: ReadText = isBun
   ? (bytes, start, end) => Buffer.prototype.toString.call(bytes, "latin1", start, end)
   : readLatin1ByCode;
