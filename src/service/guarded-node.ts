@@ -6,21 +6,24 @@
  * as new as the request: so a right that was revoked allows none of them.
  */
 
-import type {
-  Backup,
-  ChangeAnswer,
-  ChangesOptions,
-  ClusterStatus,
-  ListOptions,
-  LogPage,
-  Members,
-  NodeHandle,
-  ReadContext,
-  ReadOptions,
-  TxnAnswer,
-  TxnOptions,
+import {
+  type Backup,
+  type ChangeAnswer,
+  type ChangesOptions,
+  type ClusterStatus,
+  type Holdings,
+  type ListOptions,
+  type LogPage,
+  type Members,
+  type Metric,
+  type NodeHandle,
+  type NodeVitals,
+  type ReadContext,
+  type ReadOptions,
+  readTimeoutMs,
+  type TxnAnswer,
+  type TxnOptions,
 } from "../actors/node-handle";
-import { readTimeoutMs } from "../actors/node-handle";
 import {
   type AccessCommand,
   type Account,
@@ -35,6 +38,7 @@ import { LEASE_KEYS_SHOWN } from "../model/limits";
 import { isWriting, type KeySpan, type SpanPart, spanOfPrefix, type Txn } from "../model/txn";
 import type {
   AccountId,
+  Address,
   CommandResult,
   GrantCommand,
   Key,
@@ -59,20 +63,17 @@ import {
   readsAll,
   seesAll,
 } from "./judges";
-import { OpenNode } from "./open-node";
 
 const ALL = Number.POSITIVE_INFINITY;
 /** How long a call that this copy refuses may wait for a newer one. Units: ms. */
 const CATCH_UP_MS = 1000;
 
-export class GuardedNode extends OpenNode implements NodeHandle {
+export class GuardedNode implements NodeHandle {
   constructor(
-    node: NodeHandle,
+    protected readonly node: NodeHandle,
     private readonly account: AccountId,
     readonly isExpired: (account: Account) => boolean,
-  ) {
-    super(node);
-  }
+  ) {}
 
   /** Why the account may not do it as things stand; null where it may, or nobody needs a right. */
   refusal(isEnough: Judge): RequestError | null {
@@ -83,6 +84,63 @@ export class GuardedNode extends OpenNode implements NodeHandle {
     return isEnough(account) ? null : forbidden(`account ${account.name}`);
   }
 
+  // These need no right: they reveal no keys or values.
+  get access() {
+    return this.node.access;
+  }
+  get leaderJudgesOperators(): boolean {
+    return this.node.leaderJudgesOperators;
+  }
+  get peerSessionKeys(): readonly (string | null)[] {
+    return this.node.peerSessionKeys;
+  }
+  get hasHistory(): boolean {
+    return this.node.hasHistory;
+  }
+  get admitsWrites(): boolean {
+    return this.node.admitsWrites;
+  }
+  get leaving(): boolean {
+    return this.node.leaving;
+  }
+  get stopping(): boolean {
+    return this.node.stopping;
+  }
+  get electionTimeoutMs(): number {
+    return this.node.electionTimeoutMs;
+  }
+  get isCaughtUp(): boolean {
+    return this.node.isCaughtUp;
+  }
+  vitals(): NodeVitals {
+    return this.node.vitals();
+  }
+  holdings(): Holdings {
+    return this.node.holdings();
+  }
+  unreadiness(): string | null {
+    return this.node.unreadiness();
+  }
+  metrics(): readonly Metric[] {
+    return this.node.metrics();
+  }
+  announcedApiAddresses(): readonly Address[] {
+    return this.node.announcedApiAddresses();
+  }
+  catchUp(timeoutMs: number): Promise<void> {
+    return this.node.catchUp(timeoutMs);
+  }
+  onAccessChanged(listener: () => void): () => void {
+    return this.node.onAccessChanged(listener);
+  }
+  awaitAdmission(timeoutMs: number): Promise<void> {
+    return this.node.awaitAdmission(timeoutMs);
+  }
+  awaitMemory(bytes: number, timeoutMs: number): Promise<() => void> {
+    return this.node.awaitMemory(bytes, timeoutMs);
+  }
+
+  // Any account may see the cluster.
   status(timeoutMs: number): Promise<ClusterStatus> {
     return this.#when(isAnyone, timeoutMs, () => this.node.status(timeoutMs));
   }
