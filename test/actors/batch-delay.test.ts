@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { BatchDelay } from "../../src/actors/requests/request-queue";
+import { BatchDelay } from "../../src/actors/requests/batch-delay";
 import { StillClock } from "../still-clock";
 
 const delaying = (waitMsMax = 1) => {

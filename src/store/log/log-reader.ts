@@ -6,7 +6,7 @@ import { decodeEntryAt } from "../../codec/entries";
 import { FatalError } from "../../model/errors";
 import { type IndexRange, indexPlus, type LogEntry } from "../../model/types";
 import { REPLACE_THIS_NODE } from "../directory/data-files";
-import type { Position, Positions } from "../kv/number-tables";
+import type { Position, Positions } from "./positions";
 import type { SegmentRun } from "./segment-run";
 
 /** Read at a time; a longer record is read by itself. Units: bytes. */

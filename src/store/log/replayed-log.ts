@@ -11,8 +11,8 @@ import {
   type SnapshotInfo,
   term,
 } from "../../model/types";
-import { Positions } from "../kv/number-tables";
 import type { EntrySummary, Recovered } from "../ports";
+import { Positions } from "./positions";
 import type { Segment } from "./segment";
 import {
   type BatchHeader,

@@ -14,11 +14,11 @@ import {
 import { writeFailed } from "../directory/data-files";
 import type { HardStateFile } from "../directory/hard-state";
 import type { Reserve } from "../directory/reserve";
-import type { Positions } from "../kv/number-tables";
 import type { StoreLimits } from "../limits";
 import { type AppendOptions, type FileSystem, type LogStore, NoSpaceError } from "../ports";
 import { GroupCommit, type GroupCommitListeners } from "./group-commit";
 import { LogReader } from "./log-reader";
+import type { Positions } from "./positions";
 import type { LogEnds } from "./replayed-log";
 import type { Segment } from "./segment";
 import { BATCH_HEADER_BYTES, encodeBatch } from "./segment-format";

@@ -5,7 +5,7 @@ import { FatalError } from "../../../src/model/errors";
 import { logIndex, term } from "../../../src/model/types";
 import { HardStateFile } from "../../../src/store/directory/hard-state";
 import { RESERVE_FILE } from "../../../src/store/directory/reserve";
-import { Positions } from "../../../src/store/kv/number-tables";
+import { Positions } from "../../../src/store/log/positions";
 import type { File, FileSystem } from "../../../src/store/ports";
 import { CutLogRig } from "./cut-log-rig";
 
