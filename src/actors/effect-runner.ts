@@ -11,7 +11,7 @@ import {
   type NodeId,
 } from "../model/types";
 import type { KvProjection } from "../store/kv/kv-projection";
-import { LEASE_LEVEL } from "../store/kv/kv-state";
+import { HISTORY_LEVEL } from "../store/kv/kv-state";
 import type { LogStore } from "../store/ports";
 import type { SnapshotStore } from "../store/snapshots/snapshot-files";
 import type { Applier } from "./applier";
@@ -84,7 +84,7 @@ export class EffectRunner {
       openRound: ({ round }) => {
         rounds.onOpened(round);
         time.advance();
-        this.#tellsTime = options.projection.level >= LEASE_LEVEL;
+        this.#tellsTime = options.projection.level >= HISTORY_LEVEL;
       },
       confirmRound: ({ round }) => {
         rounds.onConfirmed(round, context().commitIndex, applier.appliedIndex);

@@ -17,14 +17,7 @@ import {
 } from "../model/errors";
 import type { LeaseDetail, LeaseRange, LeaseStatus, RenewalOptions } from "../model/lease";
 import { LEASE_KEYS_SHOWN } from "../model/limits";
-import {
-  byteLengthOf,
-  isWriting,
-  type KeySpan,
-  namesLongLease,
-  type SpanPart,
-  type Txn,
-} from "../model/txn";
+import { byteLengthOf, isWriting, type KeySpan, type SpanPart, type Txn } from "../model/txn";
 import {
   type AccountId,
   type Address,
@@ -45,7 +38,7 @@ import {
   type SnapshotInfo,
 } from "../model/types";
 import type { Watch, WatchRequest, WatchSink } from "../model/watch";
-import { ACCESS_LEVEL, HISTORY_LEVEL, LEASE_LEVEL, LONG_LEASE_LEVEL } from "../store/kv/kv-state";
+import { HISTORY_LEVEL } from "../store/kv/kv-state";
 import { encodeSnapshot } from "../store/snapshots/snapshot-format";
 import { Renewals } from "./leases/renewals";
 import { quorumAmong } from "./members/peer-reach";
@@ -85,10 +78,6 @@ interface Lookup<Found> {
 
 type SettleCommand = Settle<CommandResult>;
 
-/** What commands that name these leases need. */
-const levelFor = (leases: readonly LeaseId[]): number =>
-  leases.some((id) => typeof id === "bigint") ? LONG_LEASE_LEVEL : LEASE_LEVEL;
-
 export class LocalNode implements NodeHandle {
   private readonly options: NodeSettings;
   private readonly parts: NodeParts;
@@ -122,8 +111,8 @@ export class LocalNode implements NodeHandle {
   submit(command: Command, timeoutMs: number, settle: SettleCommand, account = NOBODY): void {
     // A lease may be renewed twice.
     const isRepeatable = command.idempotencyKey !== null || command.op === "renew";
-    // Below `ACCESS_LEVEL` there are no accounts, and members may not read an account's number.
-    const isUnsigned = account === ANONYMOUS && this.options.projection.level < ACCESS_LEVEL;
+    // At level 0 there are no accounts, and members may not read an account's number.
+    const isUnsigned = account === ANONYMOUS && !this.hasHistory;
     const bytes = encodeCommandOf(isUnsigned ? NOBODY : account, command);
     const { proposals } = this.parts;
     proposals.submit({ command: bytes, isRepeatable, isForwarded: false, timeoutMs, settle });
@@ -138,7 +127,7 @@ export class LocalNode implements NodeHandle {
     timeoutMs: number,
     account?: AccountId,
   ): Promise<CommandResult> {
-    return this.propose(command, await this.enabled(ACCESS_LEVEL, timeoutMs), account);
+    return this.propose(command, await this.enabled(timeoutMs), account);
   }
 
   onAccessChanged(listener: () => void): () => void {
@@ -185,8 +174,7 @@ export class LocalNode implements NodeHandle {
   async transact(txn: Txn, options: TxnOptions): Promise<TxnAnswer> {
     const { limits, projection } = this.options;
     const { account, answerBytesMax: bytesMax, idempotencyKey } = options;
-    const level = namesLongLease(txn) ? LONG_LEASE_LEVEL : HISTORY_LEVEL;
-    const timeoutMs = await this.enabled(level, options.timeoutMs);
+    const timeoutMs = await this.enabled(options.timeoutMs);
     const decide = (result: CommandResult): TxnAnswer => {
       const isReadable = result.kind === "txn" && projection.appliedIndex >= result.index;
       return { result, results: isReadable ? projection.resultsOf(txn, result, bytesMax) : null };
@@ -237,7 +225,7 @@ export class LocalNode implements NodeHandle {
     withinMs: number,
     account?: AccountId,
   ): Promise<CommandResult> {
-    const timeoutMs = await this.enabled(HISTORY_LEVEL, withinMs);
+    const timeoutMs = await this.enabled(withinMs);
     const command = { op: "compact", idempotencyKey: null, revision } as const;
     const result = await this.propose(command, timeoutMs, account);
     if (result.kind !== "refused" || result.reason === "forbidden") return result;
@@ -281,22 +269,22 @@ export class LocalNode implements NodeHandle {
   }
 
   /** `whenEnabled` as a promise. */
-  private enabled(level: number, timeoutMs: number): Promise<number> {
-    return promised((settle) => this.whenEnabled(level, timeoutMs, settle));
+  private enabled(timeoutMs: number): Promise<number> {
+    return promised((settle) => this.whenEnabled(timeoutMs, settle));
   }
 
   /**
-   * Calls back with the time that is left once the commands of `level` are in use. A new cluster
+   * Calls back with the time that is left once the cluster has `HISTORY_LEVEL`. A new cluster
    * takes a moment for that, and a node that starts has to read it in its log. Errors:
-   * `not_enabled` while a member cannot apply them, and those of a read.
+   * `not_enabled` while a member cannot apply its commands, and those of a read.
    */
-  private whenEnabled(level: number, timeoutMs: number, settle: Settle<number>): void {
-    const { clock, projection } = this.options;
+  private whenEnabled(timeoutMs: number, settle: Settle<number>): void {
+    const { clock } = this.options;
     const dueMs = clock.nowMs() + timeoutMs;
     const look = () => {
       this.#awaitingLevel.delete(look);
       const leftMs = dueMs - clock.nowMs();
-      if (projection.level >= level) settle(leftMs);
+      if (this.hasHistory) settle(leftMs);
       else if (this.stopping) settle(shuttingDown());
       else if (leftMs <= 0 || this.parts.upkeep.heldBackBy().length > 0) settle(this.notEnabled());
       else {
@@ -304,7 +292,7 @@ export class LocalNode implements NodeHandle {
         clock.setTimeout(() => this.#awaitingLevel.has(look) && look(), LEVEL_POLL_MS);
       }
     };
-    if (projection.level >= level) settle(timeoutMs);
+    if (this.hasHistory) settle(timeoutMs);
     else
       this.whenReadable(timeoutMs, (error) => {
         if (error === null) look();
@@ -352,7 +340,7 @@ export class LocalNode implements NodeHandle {
       else settle(this.#startWatch(request, request.from ?? nextRevision(), sink));
     };
     const nextRevision = () => revision(projection.revision + 1);
-    this.whenEnabled(HISTORY_LEVEL, timeoutMs, (end) => {
+    this.whenEnabled(timeoutMs, (end) => {
       const isKnown = request.from !== null && request.from <= nextRevision();
       if (end instanceof RequestError) settle(end);
       else if (isKnown) begin(null);
@@ -373,15 +361,14 @@ export class LocalNode implements NodeHandle {
     timeoutMs: number,
     account?: AccountId,
   ): Promise<CommandResult> {
-    const level = levelFor(command.op === "grant" ? [command.lease] : command.leases);
-    return this.propose(command, await this.enabled(level, timeoutMs), account);
+    return this.propose(command, await this.enabled(timeoutMs), account);
   }
 
   async renewLeases(
     leases: readonly LeaseId[],
     options: RenewalOptions,
   ): Promise<readonly number[]> {
-    const timeoutMs = await this.enabled(levelFor(leases), options.timeoutMs);
+    const timeoutMs = await this.enabled(options.timeoutMs);
     return promised((settle) => this.renewals.renew(leases, { ...options, timeoutMs }, settle));
   }
 

@@ -10,7 +10,7 @@ import type { Command, Configuration, NodeId, Revision, StartId, Term } from "..
 import { membersOf } from "../model/types";
 import { restoredRevision } from "../store/directory/restore";
 import type { KvProjection } from "../store/kv/kv-projection";
-import { HISTORY_LEVEL, LONG_LEASE_LEVEL, RESTORE_LEVEL } from "../store/kv/kv-state";
+import { HISTORY_LEVEL, RESTORE_LEVEL } from "../store/kv/kv-state";
 import type { Identity } from "../store/ports";
 import { LeaseExpiry, type LeaseExpiryOptions } from "./leases/lease-expiry";
 import type { NodeLimits } from "./limits";
@@ -19,7 +19,7 @@ import type { Logger } from "./logger";
 /** The commands that this version can apply. A greeting says it to the other members. */
 export const LEVEL_MAX = RESTORE_LEVEL;
 /** The level that a leader raises the cluster to. Only restored clusters need a higher one. */
-export const LEVEL_TARGET = LONG_LEASE_LEVEL;
+export const LEVEL_TARGET = HISTORY_LEVEL;
 
 /** How much of the past is kept; whichever is reached first. */
 export interface HistorySettings {

@@ -243,7 +243,7 @@ export type PeerRequest =
   /** To the leader: an index that a linearizable read must wait for (Thesis §6.4). */
   | { readonly type: "readIndex" }
   | { readonly type: "report" }
-  /** The hashes of the state that this node has noted; only from level 1 on. */
+  /** The hashes of the state that this node has noted; not sent at level 0. */
   | { readonly type: "stateMarks" }
   /** To the leader: change who takes part. */
   | ({ readonly type: "changeMembers"; readonly change: MembershipChange } & OperatorRequest)

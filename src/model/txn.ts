@@ -131,15 +131,6 @@ export const containsPut = ({ failure, success }: Txn): boolean =>
     operation.op === "txn" ? containsPut(operation) : operation.op === "put",
   );
 
-/** Whether it names a lease whose number only a `bigint` holds. */
-export const namesLongLease = ({ compares, failure, success }: Txn): boolean =>
-  compares.some(({ operand }) => typeof operand === "bigint") ||
-  [...success, ...failure].some((operation) =>
-    operation.op === "txn"
-      ? namesLongLease(operation)
-      : operation.op === "put" && typeof operation.lease === "bigint",
-  );
-
 /** Of the values in the answers, about. Units: bytes. */
 export const byteLengthOf = (results: readonly OperationResult[]): number =>
   results.reduce((sum, result) => {

@@ -4,7 +4,6 @@ import type { NodeHandle } from "../../src/actors/node-handle";
 import { keyOfText } from "../../src/model/key";
 import { leaseId, NO_LEASE } from "../../src/model/types";
 import { type Simulation, simulate } from "../../src/simulation";
-import { ACCESS_LEVEL } from "../../src/store/kv/kv-state";
 import { EarlierVersion } from "../simulation/earlier-version";
 
 const key = keyOfText("a");
@@ -54,36 +53,4 @@ test("a cluster with a member of an earlier version names it at once", async () 
   const refusal = { code: "not_enabled", facts: { detail, outcome: "not_applied" } };
   expect(await askAll(sim)).toMatchObject([refusal, refusal, refusal]);
   expect(sim.nowMs - startedAtMs).toBeLessThan(200);
-});
-
-test("a member that can read no long numbers of leases is sent none", async () => {
-  const sim = simulate({
-    seed: "long leases",
-    nodes: 3,
-    wrapTransport: (transport, { id }) => ({
-      ...transport,
-      start: (handlers) =>
-        transport.start({
-          ...handlers,
-          hello: () => ({ ...handlers.hello(), ...(id === 1 && { levelMax: ACCESS_LEVEL }) }),
-        }),
-    }),
-  });
-  const raise = { op: "raiseLevel", idempotencyKey: null, level: ACCESS_LEVEL } as const;
-  const lease = leaseId(2n ** 62n);
-  const revoke = { op: "revoke", idempotencyKey: null, leases: [lease], isExpiry: false } as const;
-  const compare = { target: "lease", relation: "equal", key, end: null, operand: lease } as const;
-  const options = { idempotencyKey: null, timeoutMs };
-  sim.leader().running?.actor.handle.submit(raise, timeoutMs, () => {});
-  sim.until(() => sim.nodes.every(({ running }) => running?.projection.level === ACCESS_LEVEL));
-  const ends = await ask(sim, (handle) => [
-    handle.changeLease(grant, timeoutMs),
-    handle.changeLease({ ...grant, lease }, timeoutMs),
-    handle.changeLease(revoke, timeoutMs),
-    handle.renewLeases([lease], { timeoutMs }),
-    handle.transact({ ...txn, success: [{ ...put, lease }] }, options),
-    handle.transact({ ...txn, compares: [compare] }, options),
-  ]);
-  const refusal = { code: "not_enabled", facts: { outcome: "not_applied" } };
-  expect(ends).toMatchObject([{ kind: "granted" }, ...Array.from({ length: 5 }, () => refusal)]);
 });

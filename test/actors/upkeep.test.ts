@@ -114,10 +114,10 @@ describe("the operator is told", () => {
     const { clock, lines, log, start } = leading();
     clock.advance(SECOND_MS + 1);
     expect(lines).toEqual([]);
-    log.command({ ...raised, level: 1 });
+    log.command(raised);
     clock.advance(3 * SECOND_MS);
     expect(lines).toHaveLength(1);
-    expect(lines[0]).toStartWith("commands of level 1 are in use; versions without them can no");
+    expect(lines[0]).toStartWith("commands of level 4 are in use; versions without them can no");
     start();
     clock.advance(3 * SECOND_MS);
     expect(lines).toHaveLength(1);

@@ -119,7 +119,7 @@ describe("the status", () => {
       term: 3,
       leader: { id: 2, address: null },
       quorum: { voters: 2, needed: 2, reachable: 1 },
-      level: 1,
+      level: 4,
       level_held_back_by: [],
       nodes: [
         {

@@ -26,7 +26,7 @@ import {
 } from "../../src/model/types";
 import { IDEMPOTENCY_LIMITS } from "../../src/store/kv/idempotency";
 import { KvProjection } from "../../src/store/kv/kv-projection";
-import { KvState, LONG_LEASE_LEVEL } from "../../src/store/kv/kv-state";
+import { HISTORY_LEVEL, KvState } from "../../src/store/kv/kv-state";
 
 export class MapState {
   readonly items = new Map<string, KeyValue>();
@@ -43,7 +43,7 @@ export class MapState {
 
   constructor() {
     const state = new KvState(IDEMPOTENCY_LIMITS);
-    state.raiseLevel(LONG_LEASE_LEVEL);
+    state.raiseLevel(HISTORY_LEVEL);
     this.projection.restore(state);
   }
 

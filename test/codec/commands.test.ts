@@ -143,7 +143,7 @@ describe("bytes that are no command", () => {
   });
 
   test("a later command with a field too many, or too few", () => {
-    const raise = encodeCommand({ op: "raiseLevel", level: 1, idempotencyKey: null });
+    const raise = encodeCommand({ op: "raiseLevel", level: 4, idempotencyKey: null });
     for (const header of [0x92, 0x94]) {
       expect(() => decodeCommand(new Uint8Array([header, ...raise.slice(1)]))).toThrow("fields");
     }

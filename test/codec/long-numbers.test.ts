@@ -14,7 +14,7 @@ import { decode, encode } from "../../src/grpc/protobuf";
 import { leaseId } from "../../src/model/types";
 import { simulate } from "../../src/simulation";
 import { KvProjection } from "../../src/store/kv/kv-projection";
-import { LONG_LEASE_LEVEL } from "../../src/store/kv/kv-state";
+import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
 import { loadSnapshot } from "../../src/store/snapshots/snapshot-loader";
 import { seededRandom } from "../seeded-random";
 import { awaited, handleOf } from "../simulation/awaited";
@@ -94,7 +94,7 @@ test("commands keep every lease id", () => {
 test("snapshots keep every lease id: in leases, keys and cached results", () => {
   const before = new KvProjection();
   const log = new AppliedLog(before);
-  log.command({ op: "raiseLevel", idempotencyKey: null, level: LONG_LEASE_LEVEL });
+  log.command({ op: "raiseLevel", idempotencyKey: null, level: HISTORY_LEVEL });
   for (const lease of LEASES) {
     log.command(grant(lease));
     log.command(attach(lease));

@@ -5,7 +5,7 @@ import { configurationOf } from "../../src/machines/raft/context";
 import { NOBODY } from "../../src/model/types";
 import { GuardedNode } from "../../src/service/guarded-node";
 import { simulate } from "../../src/simulation";
-import { ACCESS_LEVEL } from "../../src/store/kv/kv-state";
+import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
 
 const TIMEOUT_MS = 3_000;
 const rights = { read: [""], write: [""], cluster: "administer" };
@@ -24,7 +24,7 @@ function withLaggard({ isEnabled }) {
   };
   const propose = (command) =>
     settled(leader.running.actor.handle.propose({ ...command, idempotencyKey: null }, TIMEOUT_MS));
-  sim.until(() => follower.running.projection.level >= ACCESS_LEVEL);
+  sim.until(() => follower.running.projection.level >= HISTORY_LEVEL);
   const { lease } = propose({ op: "grant", lease: 0, ttlMs: 60_000 });
   for (const value of ["old", "new"]) sim.set("a", value).wait();
   const { handle } = follower.running.actor;

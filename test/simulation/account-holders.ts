@@ -23,7 +23,7 @@ import type { Life } from "../../src/simulation/life";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { ClusterObserver } from "../../src/simulation/observer";
 import { InvariantViolation } from "../../src/simulation/violation";
-import { ACCESS_LEVEL } from "../../src/store/kv/kv-state";
+import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
 import {
   commandOf,
   type DeedKind,
@@ -116,7 +116,7 @@ export class AccountHolders {
 
   /** The administrator gives a client other rights. */
   change(node: SimulatedNode, { holder, rights }: RightsWish): void {
-    if ((node.running?.projection.level ?? 0) < ACCESS_LEVEL) return;
+    if ((node.running?.projection.level ?? 0) < HISTORY_LEVEL) return;
     const before = this.#accounts[holder] ?? NOBODY;
     const ask = async (guarded: GuardedNode) => {
       const { accounts, basis, lastId } = await guarded.readAccess(TIMEOUT_MS);

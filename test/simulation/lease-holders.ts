@@ -9,7 +9,7 @@ import { type LeaseId, NO_LEASE, type RevokeCommand } from "../../src/model/type
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { ClusterObserver } from "../../src/simulation/observer";
 import type { Seeded } from "../../src/simulation/seeded";
-import { LEASE_LEVEL } from "../../src/store/kv/kv-state";
+import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
 import type { Run } from "./run";
 
 /** What a cluster breaks that ends a lease too early, or tells its holder something else. */
@@ -98,7 +98,7 @@ class LeaseHolder {
 
   begin(node: SimulatedNode): void {
     const { renewals, ttlMs } = this.#wish;
-    if ((node.running?.projection.level ?? 0) < LEASE_LEVEL) {
+    if ((node.running?.projection.level ?? 0) < HISTORY_LEVEL) {
       this.#later(PAUSE_MS, () => this.begin(this.#anyNode()));
       return;
     }

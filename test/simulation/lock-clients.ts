@@ -9,7 +9,7 @@ import type { HeldLock } from "../../src/service/lock-attempt";
 import { LockService } from "../../src/service/locks";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { Seeded } from "../../src/simulation/seeded";
-import { LEASE_LEVEL } from "../../src/store/kv/kv-state";
+import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
 import type { Run } from "./run";
 import { type Client, Continuations, VirtualHandle } from "./virtual-handle";
 
@@ -68,7 +68,7 @@ export class LockClients {
   #compete(node: SimulatedNode, competitor: Competitor): void {
     const { id, wish } = competitor;
     const { clock } = this.#run.cluster;
-    if ((node.running?.projection.level ?? 0) < LEASE_LEVEL) {
+    if ((node.running?.projection.level ?? 0) < HISTORY_LEVEL) {
       this.#competeAgain(competitor);
       return;
     }

@@ -14,7 +14,7 @@ import type { WaitClock } from "../../src/service/lock-attempt";
 import type { Life } from "../../src/simulation/life";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { VirtualClock } from "../../src/simulation/virtual-clock";
-import { LEASE_LEVEL } from "../../src/store/kv/kv-state";
+import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
 import type { Run } from "./run";
 
 type Question<Answer> = Parameters<typeof SimulatedNode.prototype.ask<Answer | RequestError>>[1];
@@ -162,7 +162,7 @@ export class VirtualHandle {
     const sentMs = this.#run.cluster.clock.nowMs;
     // As in the product, a node first has to learn that there are leases.
     const { level = 0 } = this.#node.running?.projection ?? {};
-    if (level < LEASE_LEVEL) await this.#catchUp(options.timeoutMs);
+    if (level < HISTORY_LEVEL) await this.#catchUp(options.timeoutMs);
     const ttlsMs = await this.#ask<readonly number[]>((actor, answer) =>
       actor.handle.renewals.renew(leases, options, answer),
     );

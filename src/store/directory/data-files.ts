@@ -67,15 +67,15 @@ export function encodePreamble(format: FileFormat): Uint8Array {
 }
 
 /**
- * Whether `bytes` begin with the preamble of `format`, or of an earlier version from `oldest` on.
- * Errors: `StartupError` `data_unreadable` when they were written by a later version, which we must
+ * Whether `bytes` begin with the preamble of `format`, or of one of its `earlier` versions.
+ * Errors: `StartupError` `data_unreadable` when they were written by another version, which we must
  * not take for damage.
  */
 export function hasPreamble(
   bytes: Uint8Array,
   format: FileFormat,
   path: string,
-  oldest = format.version,
+  earlier: readonly number[] = [],
 ): boolean {
   if (bytes.length < PREAMBLE_BYTES) return false;
   const view = viewOf(bytes);
@@ -83,7 +83,7 @@ export function hasPreamble(
   if (crc32(bytes.subarray(0, MAGIC_LETTERS + 4)) !== checksum) return false;
   if (new TextDecoder().decode(bytes.subarray(0, MAGIC_LETTERS)) !== format.magic) return false;
   const version = view.getUint32(MAGIC_LETTERS);
-  if (version >= oldest && version <= format.version) return true;
+  if (version === format.version || earlier.includes(version)) return true;
   throw new StartupError(
     "data_unreadable",
     `${path} has format ${version}, this version of Balsa reads ${format.version}: start the ` +

@@ -13,7 +13,7 @@ import {
 } from "../../model/access";
 import type { Txn } from "../../model/txn";
 import { type AccountId, type LeaseId, NOBODY } from "../../model/types";
-import { type KvState, LONG_LEASE_LEVEL } from "./kv-state";
+import type { KvState } from "./kv-state";
 
 export function isAllowed(
   state: KvState,
@@ -50,9 +50,7 @@ const isOfNode = (command: JudgedCommand): boolean =>
  */
 function mayJoin(state: KvState, account: Account, lease: LeaseId): boolean {
   const keys = state.leases.keysOf(lease);
-  // Members that know no higher level ask for the first one only, and must judge alike.
-  const asked = state.level < LONG_LEASE_LEVEL ? keys.values().take(1) : keys.values();
-  return keys.size === 0 || asked.some((key) => mayChange(account, spanOf(state, key)));
+  return keys.size === 0 || keys.values().some((key) => mayChange(account, spanOf(state, key)));
 }
 
 const spanOf = ({ versions }: KvState, id: number) => ({

@@ -2,6 +2,7 @@
  * What a projection holds: all of it is replicated state, and only committed commands change it,
  * through `KvProjection` and the folds of transactions and leases.
  */
+import { assert } from "../../base/assert";
 import { type AccessTable, NO_ACCESS } from "../../model/access";
 import {
   type ClusterId,
@@ -22,14 +23,11 @@ import { type Lease, LeaseTable } from "./leases";
 import { EventQueue } from "./number-tables";
 import { digestOf, StateHash, type StateMarks } from "./state-hash";
 
-/** From this level on the state keeps history. `actors/upkeep.ts` raises levels. */
-export const HISTORY_LEVEL = 1;
-/** From this one on there are leases. */
-export const LEASE_LEVEL = 2;
-/** From this one on there are accounts. */
-export const ACCESS_LEVEL = 3;
-/** From this one on leases may have numbers of 64 bits, and all keys of a lease say whose it is. */
-export const LONG_LEASE_LEVEL = 4;
+/**
+ * Adds history, transactions, leases and accounts to the plain keys of level 0. A release adds at
+ * most one level, and none has used 1 to 3. `actors/upkeep.ts` raises the level.
+ */
+export const HISTORY_LEVEL = 4;
 /** From this one on the state holds the cluster's id. Only restored clusters have this level. */
 export const RESTORE_LEVEL = 5;
 /** What a version takes in memory beside its key and value, for the bound of the history. */
@@ -40,7 +38,7 @@ const EVENTS_FREED_MAX = 10_000;
 
 export class KvState {
   readonly versions = new KeyVersions();
-  /** Every version that is kept, in the order in which they were made; empty below level 1. */
+  /** Every version that is kept, in the order in which they were made; empty at level 0. */
   readonly events = new EventQueue();
   answers: IdempotencyTable;
   readonly leases = new LeaseTable();
@@ -117,7 +115,7 @@ export class KvState {
       this.byteLength += added.byteLength;
       this.keyCount++;
     }
-    // Below level 1 nothing is kept but the present.
+    // At level 0 nothing is kept but the present.
     if (this.level < HISTORY_LEVEL) this.#forgetBefore(slot);
     else this.events.push(slot);
   }
@@ -162,6 +160,7 @@ export class KvState {
 
   raiseLevel(level: number): void {
     if (level <= this.level) return;
+    assert(level >= HISTORY_LEVEL, "the log was written by a release, so it has no level 1 to 3");
     if (this.level < HISTORY_LEVEL) this.beginHistory();
     this.level = level;
   }

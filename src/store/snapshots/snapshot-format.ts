@@ -5,8 +5,8 @@
  *     record: HEAD     · msgpack fields                   what it is a snapshot of
  *     record: ITEMS    · u32 length · compressed items    in key order; as many as it takes
  *     record: ANSWERS  · u32 length · compressed answers  from the oldest; as many as it takes
- *     record: HISTORY  · u32 length · compressed changes  likewise; from format 2 on
- *     record: LEASES   · u32 length · compressed leases   likewise; from format 3 on
+ *     record: HISTORY  · u32 length · compressed changes  likewise; from format 5 on
+ *     record: LEASES   · u32 length · compressed leases   likewise; from format 5 on
  *     record: END      · u32 records before it · u32 CRC-32 of all bytes before it
  *
  * Each record carries its own checksum (see `ByteWriter.beginRecord`). `length` is that of the
@@ -38,11 +38,12 @@ import type { SnapshotHead } from "../ports";
 import { compress, decompress } from "./zstd";
 
 /**
- * Format 1 is the state without a history, format 2 without leases, format 3 without accounts,
- * format 4 without long numbers of leases, format 5 without a cluster id that is part of the state;
- * each file has the lowest format that can say it.
+ * A file has the format of its state's level, so that every member can read it: format 1 holds keys
+ * and cached results, format 5 adds history, leases and accounts, and format 6 the cluster id.
  */
 export const SNAPSHOT_FORMAT = { magic: "BALSASNP", version: 6 } as const;
+/** The formats that earlier releases wrote. */
+export const EARLIER_SNAPSHOT_VERSIONS = [1, 5] as const;
 export const formatOf = (level: number): FileFormat => ({
   ...SNAPSHOT_FORMAT,
   version: Math.min(level + 1, SNAPSHOT_FORMAT.version),

@@ -22,6 +22,7 @@ import {
   decodeBlock,
   decodeEnd,
   decodeHead,
+  EARLIER_SNAPSHOT_VERSIONS,
   END,
   HEAD,
   HISTORY,
@@ -99,7 +100,7 @@ export class SnapshotLoader {
 
   #readPreamble(): void {
     const bytes = this.#read(PREAMBLE_BYTES);
-    if (!hasPreamble(bytes, SNAPSHOT_FORMAT, this.#options.file.path, 1)) {
+    if (!hasPreamble(bytes, SNAPSHOT_FORMAT, this.#options.file.path, EARLIER_SNAPSHOT_VERSIONS)) {
       fail("it does not begin as a snapshot does");
     }
     this.#passed(bytes);

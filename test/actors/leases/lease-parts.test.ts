@@ -18,7 +18,7 @@ function expiring(keysOfEach, limits = {}) {
   const clock = new StillClock();
   const projection = new KvProjection();
   const log = new AppliedLog(projection);
-  log.command({ op: "raiseLevel", idempotencyKey: null, level: 2 });
+  log.command({ op: "raiseLevel", idempotencyKey: null, level: 4 });
   const leases = keysOfEach.map((count) => {
     const grant = { op: "grant", idempotencyKey: null, lease: 0, ttlMs: TTL_MS };
     const { lease } = log.command(grant);

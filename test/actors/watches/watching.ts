@@ -45,7 +45,7 @@ export function watching(limits: Partial<NodeLimits> = {}) {
     return result;
   };
   const log = new AppliedLog({ apply });
-  log.command({ op: "raiseLevel", idempotencyKey: null, level: 1 });
+  log.command({ op: "raiseLevel", idempotencyKey: null, level: 4 });
   const watch = (
     spans: readonly KeySpan[],
     { from = projection.revision + 1, room = Number.POSITIVE_INFINITY, wantsPrevious = false } = {},

@@ -10,7 +10,7 @@ import {
 } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { ACCESS_LEVEL } from "../../../src/store/kv/kv-state";
+import { HISTORY_LEVEL } from "../../../src/store/kv/kv-state";
 import type { DeedKind } from "../account-deeds";
 import { RIGHTS, type RightsWish } from "../account-holders";
 import { leaveBehind } from "./lagging";
@@ -25,7 +25,7 @@ const SEEDS_MAX = 20;
 
 /** The administrator gives a client these rights to keys; null for none at all. */
 function allow({ kit, run }: Stage, rights: RightsWish["rights"]): void {
-  kit.until(() => (kit.leader().running?.projection.level ?? 0) >= ACCESS_LEVEL);
+  kit.until(() => (kit.leader().running?.projection.level ?? 0) >= HISTORY_LEVEL);
   run.cluster.act(() => run.accountHolders.change(kit.leader(), { holder: 0, rights }));
   kit.run(400);
 }

@@ -3,7 +3,7 @@ import { encodeCommand } from "../../../src/codec/commands";
 import { decodeCommandIn, encodeEntry } from "../../../src/codec/entries";
 import type { CommandResult, LogEntry } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { LEASE_LEVEL } from "../../../src/store/kv/kv-state";
+import { HISTORY_LEVEL } from "../../../src/store/kv/kv-state";
 import { LEASES, type LeaseWish, NOT_ENDED } from "../lease-holders";
 import type { Mutant } from "./mutant";
 import { clockOf, partsOf, renewalsOf } from "./parts";
@@ -15,7 +15,7 @@ const SHORT_TTL_MS = 1500;
 
 /** A client holds a lease at the leader, which it can always reach. */
 function hold({ kit, run }: Stage, wish: Partial<LeaseWish>): void {
-  kit.until(() => (kit.leader().running?.projection.level ?? 0) >= LEASE_LEVEL);
+  kit.until(() => (kit.leader().running?.projection.level ?? 0) >= HISTORY_LEVEL);
   const whole = { ttlMs: TTL_MS, keys: 1, renewals: 0, isGivenBack: false, isLoyal: true };
   run.cluster.act(() => run.leaseHolders.add(kit.leader(), { ...whole, ...wish }));
 }
@@ -138,7 +138,7 @@ export const leaseMutants: readonly Mutant[] = [
       play({ kit }) {
         const old = kit.leader();
         // From then on a leader tells the time.
-        kit.until(() => (old.running?.projection.level ?? 0) >= LEASE_LEVEL);
+        kit.until(() => (old.running?.projection.level ?? 0) >= HISTORY_LEVEL);
         kit.set("key", "before").wait();
         kit.run(500);
         kit.kill(old);
@@ -167,7 +167,7 @@ export const leaseMutants: readonly Mutant[] = [
       seedsMax: 1,
       play({ kit }) {
         const old = kit.leader();
-        kit.until(() => (old.running?.projection.level ?? 0) >= LEASE_LEVEL);
+        kit.until(() => (old.running?.projection.level ?? 0) >= HISTORY_LEVEL);
         kit.set("key", "before").wait();
         kit.isolate(old);
         kit.leader({ except: [old] });

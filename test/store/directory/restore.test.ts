@@ -5,7 +5,7 @@ import { accountId, clusterId, diskId, logIndex, revision } from "../../../src/m
 import type { StoreOptions } from "../../../src/store/directory/open-store";
 import { RESTORE_STEP } from "../../../src/store/directory/restore";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { ACCESS_LEVEL } from "../../../src/store/kv/kv-state";
+import { HISTORY_LEVEL } from "../../../src/store/kv/kv-state";
 import { randomFrom } from "../../seeded-random";
 import { AppliedLog } from "../kv/applied-log";
 import { foldOf, itemsOf, SnapshotRig, snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
@@ -57,7 +57,7 @@ describe("a directory that is founded from a backup", () => {
   test("needs the accounts of the backup", () => {
     const old = new KvProjection();
     const log = new AppliedLog(old);
-    log.command({ op: "raiseLevel", idempotencyKey: null, level: ACCESS_LEVEL });
+    log.command({ op: "raiseLevel", idempotencyKey: null, level: HISTORY_LEVEL });
     const proof = { kind: "token", hash: "hash", expiresMs: null } as const;
     const rights = { read: [], write: [], cluster: "administer" } as const;
     const admin = { id: accountId(1), name: "admin", proof, ...rights };
@@ -71,7 +71,7 @@ describe("a directory that is founded from a backup", () => {
   test("has no history, so that a watch from before cannot miss the changes that were lost", () => {
     const old = new KvProjection();
     const log = new AppliedLog(old);
-    log.command({ op: "raiseLevel", idempotencyKey: null, level: 1 } as const);
+    log.command({ op: "raiseLevel", idempotencyKey: null, level: 4 } as const);
     for (const value of ["1", "2"]) log.set("a", value);
     log.delete("a");
     log.set("b", "1");

@@ -5,7 +5,7 @@ import { keyOfText } from "../../../src/model/key";
 import type { Operation } from "../../../src/model/txn";
 import { accountId, type LeaseId, logIndex, revision, term } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { ACCESS_LEVEL, LONG_LEASE_LEVEL } from "../../../src/store/kv/kv-state";
+import { HISTORY_LEVEL } from "../../../src/store/kv/kv-state";
 import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
 import { snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
 import { AppliedLog, deleteCommand, keyIsAbsent, setCommand, text } from "./applied-log";
@@ -22,13 +22,10 @@ const admin = account(ADMIN, { cluster: "administer", read: prefixes(""), write:
 const writer = account(WRITER, { read: prefixes("a/"), write: prefixes("a/") });
 const stranger = account(STRANGER, { read: prefixes("b/"), write: prefixes("b/") });
 
-function guarded(
-  accounts: readonly Account[] = [admin, writer, stranger],
-  level = LONG_LEASE_LEVEL,
-) {
+function guarded(accounts: readonly Account[] = [admin, writer, stranger]) {
   const kv = new KvProjection();
   const log = new AppliedLog(kv);
-  log.command({ op: "raiseLevel", idempotencyKey: null, level });
+  log.command({ op: "raiseLevel", idempotencyKey: null, level: HISTORY_LEVEL });
   const setAccounts = (next: readonly Account[], isEnabled = true, basis = kv.access.index) =>
     log.command(
       {
@@ -137,15 +134,6 @@ test("judges the use of a lease alike on nodes that took it from a snapshot", ()
     expect(copy.command(attach("a/2"), id)).toEqual(answer);
   }
   expect(other.stateHash).toBe(kv.stateHash);
-});
-
-test("judges the use of a lease by its first key as long as members do that know no more", () => {
-  const owner = account(4, { read: prefixes("a/", "b/"), write: prefixes("a/", "b/") });
-  const { log } = guarded([admin, writer, stranger, owner], ACCESS_LEVEL);
-  log.command(grant, owner.id);
-  for (const key of ["b/1", "a/1"]) log.command(attach(key), owner.id);
-  expect(log.command(attach("b/2"), STRANGER)).toMatchObject({ changes: 1 });
-  expect(log.command(attach("a/2"), WRITER)).toMatchObject(forbidden);
 });
 
 test("refuses a change of accounts that was made of older ones", () => {

@@ -9,7 +9,7 @@ import { randomFrom, seededRandom } from "../../seeded-random";
 import { about, snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
 import { AppliedLog, text } from "./applied-log";
 
-const LEVEL = { op: "raiseLevel", idempotencyKey: null, level: 1 };
+const LEVEL = { op: "raiseLevel", idempotencyKey: null, level: 4 };
 const compactTo = (revision) => ({ op: "compact", idempotencyKey: null, revision });
 const KEYS = ["a", "a/b", "a/é", "b", "hot"];
 
@@ -214,6 +214,11 @@ describe("a state with history", () => {
     expect(kv.size).toBe(50);
   });
 
+  test.each([1, 2, 3])("stops at level %d, which no release has written", (level) => {
+    const log = new AppliedLog(new KvProjection());
+    expect(() => log.command({ ...LEVEL, level })).toThrow("no level 1 to 3");
+  });
+
   test("is none before its level: what is replaced is gone", () => {
     const kv = new KvProjection();
     const log = new AppliedLog(kv);
@@ -222,6 +227,6 @@ describe("a state with history", () => {
     log.delete("a");
     expect(kv.historyBytes).toBe(0);
     expect(kv.compactedRevision).toBe(3);
-    expect(encodeCommand(LEVEL)).toEqual(new Uint8Array([0x93, 2, 0, 1]));
+    expect(encodeCommand(LEVEL)).toEqual(new Uint8Array([0x93, 2, 0, 4]));
   });
 });

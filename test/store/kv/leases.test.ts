@@ -33,7 +33,7 @@ const txn = (...success) => ({
 function leasing() {
   const kv = new KvProjection();
   const log = new AppliedLog(kv);
-  log.command({ op: "raiseLevel", idempotencyKey: null, level: 2 });
+  log.command({ op: "raiseLevel", idempotencyKey: null, level: 4 });
   const keys = () =>
     kv.list({ prefix: "", after: null, limit: 99, bytesMax: 1e9 }).items.map(({ key }) => key);
   return { keys, kv, log };
@@ -165,7 +165,7 @@ test("answers as the model does, and a snapshot keeps all of it", () => {
         return answer;
       },
     });
-    log.command({ op: "raiseLevel", idempotencyKey: null, level: 2 });
+    log.command({ op: "raiseLevel", idempotencyKey: null, level: 4 });
     const ids = [7];
     for (let step = 0; step < 200; step++) {
       log.timeMs += below(900);

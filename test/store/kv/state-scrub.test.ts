@@ -9,7 +9,7 @@ import { randomFrom, seededRandom } from "../../seeded-random";
 import { snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
 import { AppliedLog } from "./applied-log";
 
-const raiseLevel = { op: "raiseLevel", idempotencyKey: null, level: 1 } as const;
+const raiseLevel = { op: "raiseLevel", idempotencyKey: null, level: 4 } as const;
 
 /** A state that the test can reach into. */
 function openState() {

@@ -32,7 +32,7 @@ const put = (name: string): Operation => ({
 test("deletes and conditions on prefixes cover 100,000 keys at most, of all that there are", () => {
   const kv = new KvProjection();
   const log = new AppliedLog(kv);
-  log.command({ op: "raiseLevel", idempotencyKey: null, level: 1 });
+  log.command({ op: "raiseLevel", idempotencyKey: null, level: 4 });
   const fold = (compares: readonly Compare[], success: readonly Operation[]) =>
     log.command({ op: "txn", idempotencyKey: null, compares, success, failure: [] });
   const half = DELETED_KEYS_MAX / 2;
@@ -55,7 +55,7 @@ test("deletes and conditions on prefixes cover 100,000 keys at most, of all that
 test("a freed key does not count, though a snapshot still reads it on some node", () => {
   const kv = new KvProjection();
   const log = new AppliedLog(kv);
-  log.command({ op: "raiseLevel", idempotencyKey: null, level: 1 });
+  log.command({ op: "raiseLevel", idempotencyKey: null, level: 4 });
   log.set("gone", "");
   const cut = kv.cut();
   log.delete("gone");

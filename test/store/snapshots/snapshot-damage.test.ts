@@ -167,6 +167,11 @@ describe("a snapshot that is whole, yet another one", () => {
     expect(damage(sample.bytes, { ...info, lastTerm: term(2) })).toContain("of term 1");
     expect(damage(sample.bytes, { ...info, checksum: 1 })).toContain("announced");
   });
+  test.each([2, 3, 4])("of the unreleased format %d is refused, but is not damage", (version) => {
+    const preamble = encodePreamble({ ...SNAPSHOT_FORMAT, version });
+    const bytes = Buffer.concat([preamble, sample.bytes.subarray(PREAMBLE_BYTES)]);
+    expect(() => load(bytes)).toThrow(StartupError);
+  });
   test("of a later version is no damage: it is left to the version that wrote it", () => {
     const later = encodePreamble({ ...SNAPSHOT_FORMAT, version: SNAPSHOT_FORMAT.version + 1 });
     const bytes = Buffer.concat([later, sample.bytes.subarray(PREAMBLE_BYTES)]);
