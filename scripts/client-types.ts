@@ -7,12 +7,9 @@ import type * as access from "../src/api/accounts/schemas";
 import type * as coordination from "../src/api/coordination/schemas";
 import type * as inspection from "../src/api/monitoring/schemas";
 import type * as schemas from "../src/api/schemas";
-import type * as accounts from "../src/client/accounts";
 import type * as answers from "../src/client/answers";
 import type { Client } from "../src/client/client";
 import type * as told from "../src/client/inspection-answers";
-import type * as leases from "../src/client/leases";
-import type * as locks from "../src/client/locks";
 import type { Storable } from "../src/client/values";
 
 /** Writes a type out, so that an interface and an intersection can be compared. */
@@ -40,9 +37,9 @@ export type Checked = [
   Expect<Same<Omit<answers.LogPage, "items">, Omit<LogJson, "items">>>,
   Expect<Is<answers.SetAnswer, typeof schemas.SetAnswer>>,
   Expect<Is<answers.DeleteAnswer, typeof schemas.DeleteAnswer>>,
-  Expect<Is<leases.LeaseAnswer, typeof coordination.LeaseAnswer>>,
-  Expect<Is<leases.LeasePage, typeof coordination.LeasesAnswer>>,
-  Expect<Same<Facts<locks.Leader>, Facts<NonNullable<LeaderJson["leader"]>>>>,
+  Expect<Is<answers.LeaseAnswer, typeof coordination.LeaseAnswer>>,
+  Expect<Is<answers.LeasePage, typeof coordination.LeasesAnswer>>,
+  Expect<Same<Facts<answers.Leader>, Facts<NonNullable<LeaderJson["leader"]>>>>,
   Expect<Is<answers.CompactAnswer, typeof schemas.CompactAnswer>>,
   Expect<Is<answers.StatusAnswer, typeof schemas.StatusAnswer>>,
   Expect<Is<answers.MemberAnswer, typeof schemas.MemberAnswer>>,
@@ -50,8 +47,8 @@ export type Checked = [
   Expect<Is<answers.RemovedAnswer, typeof schemas.RemovedAnswer>>,
   Expect<Is<answers.TransferAnswer, typeof schemas.TransferAnswer>>,
   Expect<Is<answers.SnapshotAnswer, typeof schemas.SnapshotAnswer>>,
-  Expect<Is<accounts.Account, typeof access.AccountAnswer>>,
-  Expect<Is<accounts.MadeAccount, typeof access.MadeAccountAnswer>>,
+  Expect<Is<answers.Account, typeof access.AccountAnswer>>,
+  Expect<Is<answers.MadeAccount, typeof access.MadeAccountAnswer>>,
   Expect<Is<told.InspectAnswer, typeof inspection.InspectAnswer>>,
   Expect<Is<told.TransitionsAnswer, typeof inspection.TransitionsAnswer>>,
   Expect<Is<told.ChartAnswer, typeof inspection.ChartAnswer>>,

@@ -1,4 +1,5 @@
 /** Accounts, and what they may do. */
+import type { Account, MadeAccount, Rights } from "./answers";
 import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
 import { checkFields } from "./option-checks";
@@ -13,22 +14,6 @@ import {
   type Shape,
 } from "./shapes";
 
-export interface Rights {
-  /** Prefixes of keys; an empty one stands for all. */
-  read: string[];
-  write: string[];
-  /** `operate`: members, snapshots, compaction. `administer`: accounts, too. */
-  cluster: "none" | "operate" | "administer";
-}
-export interface Account extends Rights {
-  name: string;
-  proof: "token" | "password" | "certificate";
-  expires_at: string | null;
-}
-export interface MadeAccount extends Account {
-  /** Told once; null for an account without one. */
-  token: string | null;
-}
 export interface NewAccount extends Partial<Rights> {
   readonly name: string;
   /** When its token ends, in UTC. */

@@ -187,3 +187,99 @@ export interface Backup {
   /** The file, as it comes; it ends with an error where the node does. */
   readonly stream: ReadableStream<Uint8Array<ArrayBuffer>>;
 }
+
+export interface Rights {
+  /** Prefixes of keys; an empty one stands for all. */
+  read: string[];
+  write: string[];
+  /** `operate`: members, snapshots, compaction. `administer`: accounts, too. */
+  cluster: "none" | "operate" | "administer";
+}
+
+export interface Account extends Rights {
+  name: string;
+  proof: "token" | "password" | "certificate";
+  expires_at: string | null;
+}
+
+export interface MadeAccount extends Account {
+  /** Told once; null for an account without one. */
+  token: string | null;
+}
+
+/** A lease that was granted or renewed just now. */
+export interface LeaseAnswer {
+  lease: string;
+  /** Counted from the sending of the request. */
+  ttl_ms: number;
+}
+
+export interface LeaseStatus extends LeaseAnswer {
+  expires_in_ms: number;
+  key_count: number;
+  /** The first 100 keys that end with it. */
+  keys: { key: string; key_encoding?: "base64" }[];
+}
+
+export interface LeasePage {
+  items: LeaseStatus[];
+  /** `after` for the next page; null on the last. */
+  next_after: string | null;
+  revision: number;
+}
+
+/** The holder of a lock, or an elected leader. */
+export interface Leader<Value = StoredValue> {
+  readonly key: string;
+  readonly key_encoding?: "base64";
+  readonly token: number;
+  readonly lease?: string;
+  /** What it says of itself. */
+  readonly value: Value;
+}
+
+export interface Acquired {
+  readonly key: string;
+  readonly token: number;
+}
+
+/** What an operation answers: the members of its kind are there. */
+export interface OperationAnswer<Value = StoredValue> {
+  /** Of `set`. */
+  readonly key?: string;
+  readonly key_encoding?: "base64";
+  readonly version?: number;
+  /** Of `delete` and `delete_prefix`: how many keys there were. */
+  readonly deleted?: number;
+  /** Of `get`; null where there is no such key. */
+  readonly item?: KeyValue<Value> | null;
+  /** Of `list`. */
+  readonly items?: readonly ListedKey<Value>[];
+  readonly more?: boolean;
+  /** Of a transaction within. */
+  readonly succeeded?: boolean;
+  readonly results?: readonly OperationAnswer<Value>[];
+}
+
+export interface TxnAnswer<Value = StoredValue> {
+  /** Whether all conditions held: `then` was done. */
+  readonly succeeded: boolean;
+  /** One for each operation; null where they are too large, or no longer kept. */
+  readonly results: readonly OperationAnswer<Value>[] | null;
+  readonly revision: number;
+  readonly term: number;
+  readonly index: number;
+}
+
+/** A change of a key that is watched. */
+export type WatchedChange<Value = StoredValue> = KeyChange<Value> & {
+  /** With `previous`: null where the key was absent. */
+  readonly previous?: KeyValue<Value> | null;
+};
+
+/** All that one revision changed of the keys. */
+export interface WatchedRevision<Value = StoredValue> {
+  readonly revision: number;
+  /** None where it is only said, with `progress`, that nothing up to the revision is missing. */
+  readonly events: readonly WatchedChange<Value>[];
+}

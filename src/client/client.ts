@@ -5,12 +5,14 @@
 
 import { Accounts } from "./accounts";
 import type {
+  Acquired,
   Backup,
   CompactAnswer,
   DeleteAnswer,
   HistoryPage,
   KeyChange,
   KeyValue,
+  Leader,
   ListedKey,
   ListPage,
   LogPage,
@@ -19,6 +21,8 @@ import type {
   StaleRead,
   StatusAnswer,
   TransferAnswer,
+  TxnAnswer,
+  WatchedRevision,
 } from "./answers";
 import { openBackup } from "./backup";
 import type { CallOptions } from "./call";
@@ -33,16 +37,7 @@ import { Leases } from "./leases";
 import { leavable, withSchema } from "./leavable";
 import { LEASE_TTL_MS_DEFAULT, REOPEN_MS_MAX } from "./limits";
 import { guardLock } from "./lock-guard";
-import {
-  type Acquired,
-  acquire,
-  type Leader,
-  type LockOptions,
-  leaders,
-  mayPass,
-  timeoutOfWait,
-  type Work,
-} from "./locks";
+import { acquire, type LockOptions, leaders, mayPass, timeoutOfWait, type Work } from "./locks";
 import { Members } from "./members";
 import type {
   ClientOptions,
@@ -76,17 +71,9 @@ import {
 import { watchState } from "./state-watch";
 import { storable } from "./storable";
 import { pause } from "./surroundings";
-import {
-  checkTxn,
-  decodedItem,
-  decodedResults,
-  type Txn,
-  type TxnAnswer,
-  txnBody,
-  validatedResults,
-} from "./txn";
+import { checkTxn, decodedItem, decodedResults, type Txn, txnBody, validatedResults } from "./txn";
 import { JsonText, type NewValue, type Storable, type StoredValue, storedValue } from "./values";
-import { validatedRevision, type WatchedRevision, type WatchOptions, watch } from "./watch";
+import { validatedRevision, type WatchOptions, watch } from "./watch";
 
 type LeaseOptions = CallOptions & { readonly ttlMs?: number | undefined };
 

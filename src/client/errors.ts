@@ -5,7 +5,6 @@
 
 import type { Outcome, RequestErrorCode } from "../model/errors";
 import type { Staleness } from "./answers";
-import type { SchemaIssue } from "./schema";
 
 /** What can go wrong before a node has answered, or with what it answered. */
 type OwnErrorCode =
@@ -38,6 +37,12 @@ export interface ClientErrorFacts {
   readonly status: number | null;
   /** With writes: under this key another call finds out, or finishes, what this one began. */
   readonly idempotencyKey?: string;
+}
+
+/** What a schema finds wrong with a value. */
+export interface SchemaIssue {
+  readonly message: string;
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
 
 interface OwnFacts {

@@ -1,30 +1,42 @@
 /** The typed client of a Balsa cluster. */
-export type { Account, Accounts, MadeAccount, NewAccount, Rights } from "./accounts";
+export type { Accounts, NewAccount } from "./accounts";
 export type {
+  Account,
   Backup,
   CompactAnswer,
   DeleteAnswer,
   HistoryPage,
   KeyChange,
   KeyValue,
+  Leader,
+  LeaseAnswer,
+  LeasePage,
+  LeaseStatus,
   ListedKey,
   ListPage,
   LogItem,
   LogPage,
+  MadeAccount,
   MemberAnswer,
   MembersAnswer,
   NodeStatus,
+  OperationAnswer,
   RemovedAnswer,
+  Rights,
   SetAnswer,
   SnapshotAnswer,
   Staleness,
   StaleRead,
   StatusAnswer,
   TransferAnswer,
+  TxnAnswer,
+  WatchedChange,
+  WatchedRevision,
 } from "./answers";
 export type { CallOptions } from "./call";
 export { type Client, createClient } from "./client";
 export { parseEndpoint } from "./endpoints";
+export type { SchemaIssue } from "./errors";
 export {
   BalsaError,
   ClientError,
@@ -43,8 +55,8 @@ export type {
   WhyAnswer,
 } from "./inspection-answers";
 export type { Lease } from "./lease";
-export type { LeaseAnswer, LeasePage, LeaseStatus, Leases } from "./leases";
-export type { Leader, LockOptions, Work } from "./locks";
+export type { Leases } from "./leases";
+export type { LockOptions, Work } from "./locks";
 export type { AddMemberOptions } from "./members";
 export type {
   ClientOptions,
@@ -56,8 +68,8 @@ export type {
   WriteOptions,
 } from "./options";
 export type { Registration } from "./registration";
-export type { SchemaIssue, StandardSchema } from "./schema";
+export type { StandardSchema } from "./schema";
 export type { Fetch, Surroundings } from "./surroundings";
-export type { Compared, Condition, Operation, OperationAnswer, Txn, TxnAnswer } from "./txn";
+export type { Compared, Condition, Operation, Txn } from "./txn";
 export { JsonText, type JsonValue, type NewValue, type Storable, type StoredValue } from "./values";
-export type { WatchedChange, WatchedRevision, WatchOptions } from "./watch";
+export type { WatchOptions } from "./watch";

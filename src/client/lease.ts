@@ -1,8 +1,10 @@
 /** A lease that renews itself: what a program holds while it runs. */
+
+import type { LeaseAnswer } from "./answers";
 import type { CallOptions } from "./call";
 import { type ClientError, isClientError } from "./errors";
 import { causeOfDenial, fault, isDenial, readingFrom } from "./faults";
-import type { LeaseAnswer, Leases } from "./leases";
+import type { Leases } from "./leases";
 import { REOPEN_MS_MAX, TIMEOUT_MS_MAX } from "./limits";
 import { pause, type Surroundings } from "./surroundings";
 

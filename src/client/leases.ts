@@ -1,4 +1,5 @@
 /** Leases: a key that is set with one is deleted when the lease ends. */
+import type { LeaseAnswer, LeasePage, LeaseStatus } from "./answers";
 import type { CallOptions, Repetition } from "./call";
 import type { Calls } from "./calls";
 import { isClientError } from "./errors";
@@ -14,25 +15,6 @@ import {
   type Shape,
 } from "./shapes";
 import { pause } from "./surroundings";
-
-/** A lease that was granted or renewed just now. */
-export interface LeaseAnswer {
-  lease: string;
-  /** Counted from the sending of the request. */
-  ttl_ms: number;
-}
-export interface LeaseStatus extends LeaseAnswer {
-  expires_in_ms: number;
-  key_count: number;
-  /** The first 100 keys that end with it. */
-  keys: { key: string; key_encoding?: "base64" }[];
-}
-export interface LeasePage {
-  items: LeaseStatus[];
-  /** `after` for the next page; null on the last. */
-  next_after: string | null;
-  revision: number;
-}
 
 const PATH = "/v1/leases";
 

@@ -1,9 +1,10 @@
 /** Detects that a held lock's key is gone, which renewing its lease does not reveal. */
+
+import type { Acquired } from "./answers";
 import type { Calls } from "./calls";
 import { isClientError } from "./errors";
 import { isDenial } from "./faults";
 import type { Lease } from "./lease";
-import type { Acquired } from "./locks";
 import { ask } from "./requests";
 import { txnShape } from "./shapes";
 import { pause } from "./surroundings";

@@ -1,4 +1,5 @@
 /** Locks and elections: one holder at a time, in the order in which they came. */
+import type { Acquired, Leader } from "./answers";
 import type { Attempt, CallOptions } from "./call";
 import type { Calls } from "./calls";
 import { isClientError } from "./errors";
@@ -8,7 +9,6 @@ import { LOCK_TRY_MS, LOCK_WAIT_MS_MAX } from "./limits";
 import { ask } from "./requests";
 import { leaderShape, lockShape } from "./shapes";
 import { decodedItem, type Given, txnBody } from "./txn";
-import type { StoredValue } from "./values";
 
 export interface LockOptions extends CallOptions {
   /** How long the lock outlives a program that dies; 10 s where absent, at least 2 s. Units: ms. */
@@ -31,21 +31,6 @@ export type Work<Result> = (
   key: string,
   lease: Pick<Lease, "remainingMs" | "ttlMs">,
 ) => Result | Promise<Result>;
-
-/** The holder of a lock, or an elected leader. */
-export interface Leader<Value = StoredValue> {
-  readonly key: string;
-  readonly key_encoding?: "base64";
-  readonly token: number;
-  readonly lease?: string;
-  /** What it says of itself. */
-  readonly value: Value;
-}
-
-export interface Acquired {
-  readonly key: string;
-  readonly token: number;
-}
 
 /** Whether another try may help after `error`, though a first one may have been applied. */
 export const mayPass = (error: unknown): boolean =>

@@ -1,5 +1,7 @@
 /** Schemas that validate the values that are read. */
+
 import type { Outcome } from "../model/errors";
+import type { SchemaIssue } from "./errors";
 import { invalidValue } from "./faults";
 import type { StoredValue } from "./values";
 
@@ -15,12 +17,6 @@ export interface StandardSchema<Output> {
 type Validated<Output> =
   | { readonly value: Output; readonly issues?: undefined }
   | { readonly issues: readonly SchemaIssue[] };
-
-/** What a schema finds wrong with a value. */
-export interface SchemaIssue {
-  readonly message: string;
-  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
-}
 
 /** The value as `schema` gives it back. **Errors**: `invalid_value` for one that does not fit. */
 export async function validated<Value>(

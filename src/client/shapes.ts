@@ -4,25 +4,34 @@
  * and go with the version of a node.
  */
 
-import type { Account, MadeAccount } from "./accounts";
 import type {
+  Account,
+  Acquired,
   CompactAnswer,
   DeleteAnswer,
   HistoryPage,
   KeyChange,
   KeyValue,
+  Leader,
+  LeaseAnswer,
+  LeasePage,
+  LeaseStatus,
   ListedKey,
   ListPage,
   LogItem,
   LogPage,
+  MadeAccount,
   MemberAnswer,
   MembersAnswer,
   NodeStatus,
+  OperationAnswer,
   RemovedAnswer,
   SetAnswer,
   SnapshotAnswer,
   StatusAnswer,
   TransferAnswer,
+  TxnAnswer,
+  WatchedRevision,
 } from "./answers";
 import type {
   ChartAnswer,
@@ -32,11 +41,7 @@ import type {
   TransitionsAnswer,
   WhyAnswer,
 } from "./inspection-answers";
-import type { LeaseAnswer, LeasePage, LeaseStatus } from "./leases";
-import type { Acquired, Leader } from "./locks";
-import type { OperationAnswer, TxnAnswer } from "./txn";
 import type { Encoded } from "./values";
-import type { WatchedRevision } from "./watch";
 
 /** Whether an answer is what it should be. */
 export type Shape<Answer> = (part: unknown) => part is Answer;

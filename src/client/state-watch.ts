@@ -1,5 +1,5 @@
 /** Watches keys from their present state on, so that whoever applies all changes has the state. */
-import type { KeyValue } from "./answers";
+import type { KeyValue, WatchedChange, WatchedRevision } from "./answers";
 import type { Calls } from "./calls";
 import { isClientError } from "./errors";
 import { isTransient } from "./event-stream";
@@ -7,13 +7,7 @@ import { REOPEN_MS_MAX } from "./limits";
 import type { PageOptions } from "./options";
 import { readPage } from "./pages";
 import { pause } from "./surroundings";
-import {
-  spansOf,
-  type WatchedChange,
-  type WatchedRevision,
-  type WatchOptions,
-  watch,
-} from "./watch";
+import { spansOf, type WatchOptions, watch } from "./watch";
 
 /**
  * First tells all keys as they are, then each change. Where changes are no longer kept, as after a

@@ -1,5 +1,5 @@
 /** Transactions as a program has them, and as JSON carries them. */
-import type { KeyValue, ListedKey } from "./answers";
+import type { KeyValue, ListedKey, OperationAnswer } from "./answers";
 import { refused } from "./faults";
 import { checkFields } from "./option-checks";
 import { type StandardSchema, validatedItem, validatedItems } from "./schema";
@@ -53,33 +53,6 @@ export interface Txn {
   readonly if?: readonly Condition[] | undefined;
   readonly then?: readonly Operation[] | undefined;
   readonly else?: readonly Operation[] | undefined;
-}
-
-/** What an operation answers: the members of its kind are there. */
-export interface OperationAnswer<Value = StoredValue> {
-  /** Of `set`. */
-  readonly key?: string;
-  readonly key_encoding?: "base64";
-  readonly version?: number;
-  /** Of `delete` and `delete_prefix`: how many keys there were. */
-  readonly deleted?: number;
-  /** Of `get`; null where there is no such key. */
-  readonly item?: KeyValue<Value> | null;
-  /** Of `list`. */
-  readonly items?: readonly ListedKey<Value>[];
-  readonly more?: boolean;
-  /** Of a transaction within. */
-  readonly succeeded?: boolean;
-  readonly results?: readonly OperationAnswer<Value>[];
-}
-export interface TxnAnswer<Value = StoredValue> {
-  /** Whether all conditions held: `then` was done. */
-  readonly succeeded: boolean;
-  /** One for each operation; null where they are too large, or no longer kept. */
-  readonly results: readonly OperationAnswer<Value>[] | null;
-  readonly revision: number;
-  readonly term: number;
-  readonly index: number;
 }
 
 const TXN_FIELDS = ["if", "then", "else"];

@@ -1,5 +1,5 @@
 /** Watches keys, and goes on at another node when a stream breaks: behind what was told last. */
-import type { KeyChange, KeyValue } from "./answers";
+import type { KeyChange, KeyValue, WatchedChange, WatchedRevision } from "./answers";
 import type { Calls } from "./calls";
 import { type EventStream, type HearOptions, hearOn } from "./event-stream";
 import { fault, readingFrom, refused } from "./faults";
@@ -7,7 +7,6 @@ import { WATCH_SPANS_MAX } from "./limits";
 import { type StandardSchema, validatedItem } from "./schema";
 import { watchedShape } from "./shapes";
 import { decodedItem } from "./txn";
-import type { StoredValue } from "./values";
 
 /** What to watch: at least one key or prefix, up to 128. */
 export interface WatchOptions extends HearOptions {
@@ -26,19 +25,6 @@ export interface WatchOptions extends HearOptions {
   readonly previous?: boolean | undefined;
   /** Also tells, at the beginning and every 5 s, up to where nothing is missing. */
   readonly progress?: boolean | undefined;
-}
-
-/** A change of a key that is watched. */
-export type WatchedChange<Value = StoredValue> = KeyChange<Value> & {
-  /** With `previous`: null where the key was absent. */
-  readonly previous?: KeyValue<Value> | null;
-};
-
-/** All that one revision changed of the keys. */
-export interface WatchedRevision<Value = StoredValue> {
-  readonly revision: number;
-  /** None where it is only said, with `progress`, that nothing up to the revision is missing. */
-  readonly events: readonly WatchedChange<Value>[];
 }
 
 /**
