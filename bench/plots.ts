@@ -1,4 +1,5 @@
 /** Results as pictures: SVG, without a browser. */
+
 import * as echarts from "echarts";
 import {
   METRICS,
@@ -7,20 +8,9 @@ import {
   PEER_NAMES,
   type PeerName,
 } from "./measurement";
-import type { Scenario } from "./scenario";
+import type { Plot, Scenario } from "./scenario";
 import { type Selection, summarized, variantsIn } from "./summary";
 import { PEER_TITLES } from "./tables";
-
-/** What a scenario wants drawn. */
-export type Plot =
-  /** Medians, a group of bars for each variant. */
-  | { readonly kind: "bars"; readonly metric: MetricName }
-  /** The same as points on a logarithmic axis, on which bars would have no foot. */
-  | { readonly kind: "points"; readonly metric: MetricName }
-  /** The share of measurements up to each value. */
-  | { readonly kind: "distribution"; readonly metric: MetricName }
-  /** Medians of one metric over those of another. */
-  | { readonly kind: "line"; readonly metric: MetricName; readonly over: MetricName };
 
 const WIDTH = 760;
 const HEIGHT = 340;

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { findScenarios } from "./find-scenarios";
 import { headlineTable } from "./headlines";
 import type { Facts, Results } from "./measurement";
-import { drawn, type Plot } from "./plots";
-import type { Scenario } from "./scenario";
+import { drawn } from "./plots";
+import type { Plot, Scenario } from "./scenario";
 import { scenarioTable } from "./tables";
 import { measuredTargets, verdictTable } from "./verdict/verdict";
 

@@ -3,7 +3,6 @@ import type { Lab } from "./lab";
 import type { Load } from "./load/load";
 import type { Measurement, MetricName, PeerName } from "./measurement";
 import type { DrivenReport, Peer } from "./peers/peer";
-import type { Plot } from "./plots";
 import type { Requirement } from "./preflight";
 import { inTurns } from "./rounds";
 
@@ -72,6 +71,18 @@ const LOAD_COLUMNS = mediansOf(
   "cpuMsPerThousand",
   "residentBytes",
 );
+
+/** What a scenario wants drawn. */
+export type Plot =
+  /** Medians, a group of bars for each variant. */
+  | { readonly kind: "bars"; readonly metric: MetricName }
+  /** The same as points on a logarithmic axis, on which bars would have no foot. */
+  | { readonly kind: "points"; readonly metric: MetricName }
+  /** The share of measurements up to each value. */
+  | { readonly kind: "distribution"; readonly metric: MetricName }
+  /** Medians of one metric over those of another. */
+  | { readonly kind: "line"; readonly metric: MetricName; readonly over: MetricName };
+
 const LOAD_PLOTS: readonly Plot[] = [
   { kind: "bars", metric: "ratePerSecond" },
   { kind: "points", metric: "p99Ms" },

@@ -1,4 +1,5 @@
 /** Accounts and their rights, as administrators change them. */
+
 import {
   type Access,
   type Account,
@@ -16,7 +17,7 @@ import {
 } from "../model/limits";
 import { accountId, type Key } from "../model/types";
 import { decidedAs } from "./decisions";
-import type { GuardedNode } from "./guarded-node";
+import type { AccountChange, GuardedNode } from "./guarded-node";
 import { hashOfPassword, hashOfToken, makeToken } from "./secrets";
 import { assertPrefixSize } from "./sizes";
 
@@ -37,12 +38,6 @@ export interface Made {
   readonly account: ShownAccount;
   /** Told once: only its hash is kept. */
   readonly token: string | null;
-}
-
-/** What is to be done to accounts, in the words of the audit log. */
-export interface AccountChange {
-  readonly action: string;
-  readonly of: readonly string[];
 }
 
 /** Of a change that others overtake: scripts make many accounts at once. */

@@ -16,7 +16,7 @@ import type {
   Revision,
   RevokeCommand,
 } from "../model/types";
-import type { AccountChange } from "./accounts";
+import type { AccountChange } from "./guarded-node";
 import { GuardedNode } from "./guarded-node";
 
 export interface AuditRecord {

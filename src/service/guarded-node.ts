@@ -52,7 +52,6 @@ import type {
   SnapshotInfo,
 } from "../model/types";
 import type { Watch, WatchRequest, WatchSink } from "../model/watch";
-import type { AccountChange } from "./accounts";
 import {
   administers,
   isAnyone,
@@ -63,6 +62,12 @@ import {
   readsAll,
   seesAll,
 } from "./judges";
+
+/** What is to be done to accounts, in the words of the audit log. */
+export interface AccountChange {
+  readonly action: string;
+  readonly of: readonly string[];
+}
 
 const ALL = Number.POSITIVE_INFINITY;
 /** How long a call that this copy refuses may wait for a newer one. Units: ms. */

@@ -5,8 +5,9 @@ import type { NodeId } from "../../model/types";
 import type { LinkStatus } from "../links/transport";
 import type { ClusterStatus } from "../node-handle";
 import type { NodeSettings } from "../node-options";
-import type { NodeParts } from "../node-parts";
+import type { RaftHost } from "../raft-host";
 import { duration } from "../status/phrases";
+import type { ClusterView } from "./cluster-view";
 
 /** Another member, as it is reached from here. */
 export interface Reach {
@@ -30,7 +31,7 @@ export interface Reach {
 
 /** How every other member is reached from this node. */
 export function reachOf(
-  { host, view }: Pick<NodeParts, "host" | "view">,
+  { host, view }: { readonly host: RaftHost; readonly view: ClusterView },
   { clock, transport }: Pick<NodeSettings, "clock" | "transport">,
 ): readonly Reach[] {
   const { context } = host;

@@ -1,7 +1,6 @@
 /** The sending half of a connection: frames of all its streams, gathered into one write a turn. */
 import { DEFAULT_WINDOW, FLAG, FRAME, FrameBuffer, NO_BYTES } from "./frames";
 import { NO_TABLE } from "./hpack";
-import type { Http2Stream } from "./stream";
 
 /** What a connection is written to. */
 export interface Transport {
@@ -9,6 +8,14 @@ export interface Transport {
   write(bytes: Uint8Array): number;
   /** Closes the connection without losing what was written. Called once. */
   end(): void;
+}
+
+/** A stream as the sender uses it. */
+interface FrameSource {
+  /** Writes one frame. Returns whether another one can be sent. */
+  writeNext(): boolean;
+  /** Whether the stream waits for the connection's window. */
+  readonly isStarved: boolean;
 }
 
 /** Data moves from the streams into the next write as long as that has fewer bytes. */
@@ -36,9 +43,9 @@ export class Sender {
   private unreadBytes = 0;
   /** Calls that wait until the client has read more. */
   private readonly waiting: (() => void)[] = [];
-  private readonly ready = new Set<Http2Stream>();
+  private readonly ready = new Set<FrameSource>();
   /** Streams that wait for the connection's window. */
-  private readonly starved = new Set<Http2Stream>();
+  private readonly starved = new Set<FrameSource>();
   private isScheduled = false;
   private readonly pings: Uint8Array[] = [];
   private isFull = false;
@@ -64,13 +71,13 @@ export class Sender {
   }
 
   /** `stream` has something to send, and perhaps the window for it. */
-  add(stream: Http2Stream): void {
+  add(stream: FrameSource): void {
     const isNext = this.ready.size === 0 && this.out.length < WRITE_BYTES;
     if (!isNext || this.take(stream)) this.ready.add(stream);
     this.schedule();
   }
 
-  remove(stream: Http2Stream): void {
+  remove(stream: FrameSource): void {
     this.ready.delete(stream);
     this.starved.delete(stream);
   }
@@ -158,7 +165,7 @@ export class Sender {
   }
 
   /** Takes a frame from `stream`; false if it has no other one that can be sent. */
-  private take(stream: Http2Stream): boolean {
+  private take(stream: FrameSource): boolean {
     const hasMore = stream.writeNext();
     if (!hasMore && stream.isStarved) this.starved.add(stream);
     return hasMore;
