@@ -1,4 +1,13 @@
-import type { Scheduled } from "./virtual-clock";
+/** One future event. */
+export interface Scheduled {
+  dueUs: number;
+  readonly tieBreak: number;
+  readonly sequence: number;
+  readonly fire: () => void;
+  /** The process it happens to; null for the world outside. */
+  readonly life: Life | null;
+  isCancelled: boolean;
+}
 
 /**
  * One process, from its start to its end. Whatever is scheduled for it waits while it is paused and

@@ -16,8 +16,8 @@ import { Life } from "./life";
 import { type Endpoint, NOBODY, SimulatedNetwork } from "./network";
 import type { Seeded } from "./seeded";
 import { Stranger } from "./stranger";
+import type { Wire } from "./stream-connection";
 import { type Holder, StreamConnection } from "./stream-connection";
-import type { Wire } from "./stream-way";
 
 /** How often a dial that nobody answers is tried. Source: Linux, TCP_TIMEOUT_INIT. Units: ms. */
 const DIAL_AGAIN_MS = 1000;

@@ -3,20 +3,10 @@
  * event to event. Events are ordered by due time, then by a seeded tie-break, then by age: what
  * happens at the same moment happens in an order that the seed chooses.
  */
-import type { Clock } from "../actors/clock";
-import type { Life } from "./life";
-import type { Seeded } from "./seeded";
 
-/** One future event. */
-export interface Scheduled {
-  dueUs: number;
-  readonly tieBreak: number;
-  readonly sequence: number;
-  readonly fire: () => void;
-  /** The process it happens to; null for the world outside. */
-  readonly life: Life | null;
-  isCancelled: boolean;
-}
+import type { Clock } from "../actors/clock";
+import type { Life, Scheduled } from "./life";
+import type { Seeded } from "./seeded";
 
 /** Wall time at the start of a simulation. Units: ms since the epoch. */
 export const SIMULATION_EPOCH_MS = 1_700_000_000_000;

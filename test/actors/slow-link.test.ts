@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { defaultLimits } from "../../src/actors/limits";
 import { simulate } from "../../src/simulation";
 import { simulatedCompaction } from "../../src/simulation/cluster";
-import { OneWay } from "../../src/simulation/stream-way";
+import { OneWay } from "../../src/simulation/stream-connection";
 
 const VALUE_BYTES = 100_000;
 const VALUES = 12;

@@ -4,8 +4,8 @@ import { Life } from "../../src/simulation/life";
 import { calmNetwork, type NetworkFaults } from "../../src/simulation/network";
 import { Reachability } from "../../src/simulation/reachability";
 import { Seeded } from "../../src/simulation/seeded";
+import type { Wire } from "../../src/simulation/stream-connection";
 import { StreamConnection } from "../../src/simulation/stream-connection";
-import type { Wire } from "../../src/simulation/stream-way";
 import { VirtualClock } from "../../src/simulation/virtual-clock";
 import { ONE, TWO } from "./two-nodes";
 
