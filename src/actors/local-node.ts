@@ -38,6 +38,7 @@ import {
   type SnapshotInfo,
 } from "../model/types";
 import type { Watch, WatchRequest, WatchSink } from "../model/watch";
+import { spanOfPage } from "../store/kv/key-pages";
 import { HISTORY_LEVEL } from "../store/kv/kv-state";
 import { encodeSnapshot } from "../store/snapshots/snapshot-format";
 import { Renewals } from "./leases/renewals";
@@ -207,7 +208,7 @@ export class LocalNode implements NodeHandle {
   list(options: ListOptions): Promise<ListAnswer> {
     const { projection } = this.options;
     return this.read(options, {
-      byteLength: () => projection.byteLengthOfList(options),
+      byteLength: () => projection.byteLengthOfRange(spanOfPage(options), options),
       look: () => projection.list(options),
     });
   }
@@ -215,7 +216,7 @@ export class LocalNode implements NodeHandle {
   within(span: KeySpan, options: ReadOptions & SpanPart): ReturnType<NodeHandle["within"]> {
     const { projection } = this.options;
     return this.read(options, {
-      byteLength: () => (options.keysOnly ? 0 : projection.byteLengthWithin(span, options)),
+      byteLength: () => (options.keysOnly ? 0 : projection.byteLengthOfRange(span, options)),
       look: () => projection.within(span, options),
     });
   }

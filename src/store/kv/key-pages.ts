@@ -1,5 +1,6 @@
 /** Pages of keys, and of the versions of one key, at any revision that is kept. */
-import type { KeySpan, SpanPart } from "../../model/txn";
+import { endOfPrefix } from "../../model/key";
+import type { KeySpan } from "../../model/txn";
 import type { Key, KeyValue, Revision } from "../../model/types";
 import type { ItemFields } from "./item-bytes";
 import { NO_SLOT } from "./item-memory";
@@ -21,14 +22,21 @@ export interface KeyRange {
 }
 
 /** Some keys, in key order, and whether the range holds more. */
-export interface KeyPage<Item = KeyValue> {
-  readonly items: readonly Item[];
+export interface KeyPage {
+  readonly items: readonly KeyValue[];
   readonly more: boolean;
 }
 
-/** How much of a span is read, and of which revision: null for the present. */
-export interface SpanOptions extends Pick<SpanPart, "limit"> {
-  readonly revision?: Revision | null;
+/** How much of a span to read, and at which revision. */
+export interface RangeOptions extends Pick<KeyRange, "limit" | "revision"> {
+  /** Stop before keys and values exceed this size, but not before the first item. */
+  readonly bytesMax?: number;
+}
+
+export interface RangeResult {
+  readonly items: readonly KeyValue[];
+  /** The number of keys found, including those beyond `limit`. */
+  readonly count: number;
 }
 
 /** One change of a key: a version, or the end of its life. */
@@ -81,42 +89,39 @@ export function changesOf<Item>(
   return { changes, more: false };
 }
 
-/** Some of the keys of `state`, in the order of their bytes, each as `read` makes it. */
-export function pageOf<Item>(
-  state: KvState,
-  { prefix, after, limit, bytesMax, revision = null }: KeyRange,
-  read: (item: ItemFields, key: Key) => Item,
-): KeyPage<Item> {
-  const items: Item[] = [];
-  let bytes = 0;
-  const start = after !== null && after > prefix ? after : prefix;
-  for (const [key, id] of state.versions.from(start)) {
-    if (key === after) continue;
-    // Keys with one prefix lie side by side, as their bytes do.
-    if (!key.startsWith(prefix)) break;
-    const item = versionAt(state, id, revision);
-    if (item === null) continue;
-    if (items.length >= limit) return { items, more: true };
-    bytes += item.byteLength;
-    if (bytes > bytesMax && items.length > 0) return { items, more: true };
-    items.push(read(item, key));
-  }
-  return { items, more: false };
-}
+/** The span of the keys that have the prefix and follow `after`. */
+export const spanOfPage = ({ after, prefix }: KeyRange): KeySpan => ({
+  key: after !== null && after >= prefix ? (`${after}\0` as Key) : prefix,
+  end: endOfPrefix(prefix),
+});
 
-/** The first keys of a span, in the order of their bytes, and how many it has in all. */
-export function itemsWithin<Item>(
+/**
+ * Calls `visit` for the first keys of a span, in byte order, and returns the number of keys found.
+ * Keys beyond `limit` are only counted. The scan ends at `countMax` keys, or at the first key that
+ * exceeds `bytesMax`, which is counted but not visited.
+ */
+export function scanRange(
   state: KvState,
   span: KeySpan,
-  { limit, revision = null }: SpanOptions,
-  read: (item: ItemFields, key: Key) => Item,
-): { readonly items: readonly Item[]; readonly count: number } {
-  const items: Item[] = [];
+  { limit, bytesMax = Number.POSITIVE_INFINITY, revision = null }: RangeOptions,
+  countMax: number,
+  visit: (item: ItemFields, key: Key) => void,
+): number {
+  if (countMax === 0) return 0;
+  const { end } = span;
   let count = 0;
-  for (const [key, id] of keysWithin(state, span)) {
+  let bytes = 0;
+  // A single key is looked up directly. Other spans use the tree's iterator without a wrapper.
+  for (const [key, id] of end === null ? keysWithin(state, span) : state.versions.from(span.key)) {
+    if (end !== null && end !== "" && key >= end) break;
     const item = versionAt(state, id, revision);
     if (item === null) continue;
-    if (count++ < limit) items.push(read(item, key));
+    if (++count <= limit) {
+      bytes += item.byteLength;
+      if (bytes > bytesMax && count > 1) break;
+      visit(item, key);
+    }
+    if (count >= countMax) break;
   }
-  return { items, count };
+  return count;
 }

@@ -43,11 +43,12 @@ import type { KeyId } from "./key-index";
 import {
   type ChangeRange,
   changesOf,
-  itemsWithin,
   type KeyPage,
   type KeyRange,
-  pageOf,
-  type SpanOptions,
+  type RangeOptions,
+  type RangeResult,
+  scanRange,
+  spanOfPage,
   versionAt,
 } from "./key-pages";
 import { HISTORY_LEVEL, holds, KvState, RESTORE_LEVEL } from "./kv-state";
@@ -56,7 +57,7 @@ import type { LeaseTable } from "./leases";
 import { StateCut } from "./state-cut";
 import { digestOf } from "./state-hash";
 import { type ScrubResult, StateScrub } from "./state-scrub";
-import { keysWithin, TxnFold } from "./txn-fold";
+import { TxnFold } from "./txn-fold";
 import { resultsOf, type TxnDecision } from "./txn-results";
 
 /** The revision that an absent key has in answers; no key that exists has it. */
@@ -193,32 +194,21 @@ export class KvProjection {
 
   /** Some of the keys as of the last applied entry, in the order of their bytes. */
   list(range: KeyRange): KeyPage {
-    return pageOf(this.state, range, (item, key) => item.toKeyValue(key));
-  }
-
-  /** Of the keys and values that `list` would read. Units: bytes. */
-  byteLengthOfList(range: KeyRange): number {
-    const { items } = pageOf(this.state, range, (item) => item.byteLength);
-    return items.reduce((sum, bytes) => sum + bytes, 0);
+    const { count, items } = this.#read(spanOfPage(range), range, range.limit + 1, false);
+    return { items, more: count > items.length };
   }
 
   /** The first keys of a span, without their values if only keys are wanted, and its size. */
-  within(span: KeySpan, { keysOnly, ...options }: SpanOptions & SpanPart) {
-    return itemsWithin(this.state, span, options, (item, key) =>
-      keysOnly ? item.toKeyOnly(key) : item.toKeyValue(key),
-    );
+  within(span: KeySpan, options: RangeOptions & SpanPart): RangeResult {
+    return this.#read(span, options, Number.POSITIVE_INFINITY, options.keysOnly);
   }
 
-  /** Of the keys and values that `within` would read. Units: bytes. */
-  byteLengthWithin(span: KeySpan, { limit, revision = null }: SpanOptions): number {
+  /** Size of the keys and values that `list` or `within` would return. Units: bytes. */
+  byteLengthOfRange(span: KeySpan, options: RangeOptions): number {
     let bytes = 0;
-    let left = limit;
-    for (const [, id] of left > 0 ? keysWithin(this.state, span) : []) {
-      const item = versionAt(this.state, id, revision);
-      if (item === null) continue;
+    scanRange(this.state, span, options, options.limit, (item) => {
       bytes += item.byteLength;
-      if (--left === 0) break;
-    }
+    });
     return bytes;
   }
 
@@ -295,6 +285,14 @@ export class KvProjection {
     // What the old cluster's clients saw between the backup and its end is not in this history.
     state.beginHistory();
     while (state.isCollecting) state.collectBehind(0, true);
+  }
+
+  #read(span: KeySpan, options: RangeOptions, countMax: number, keysOnly: boolean): RangeResult {
+    const items: KeyValue[] = [];
+    const count = scanRange(this.state, span, options, countMax, (item, key) => {
+      items.push(keysOnly ? item.toKeyOnly(key) : item.toKeyValue(key));
+    });
+    return { items, count };
   }
 
   #versionAt(key: Key, at: Revision | null): ItemFields | null {

@@ -3,6 +3,7 @@ import { AssertionError } from "../../../src/base/assert";
 import { MalformedError } from "../../../src/codec/byte-reader";
 import { encodeEntry } from "../../../src/codec/entries";
 import { keyOfText, textOfKey } from "../../../src/model/key";
+import { spanOfPrefix } from "../../../src/model/txn";
 import { type LogEntry, logIndex, type Revision, term } from "../../../src/model/types";
 import type { KeyRange } from "../../../src/store/kv/key-pages";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
@@ -175,8 +176,8 @@ describe("listing", () => {
 
   test("its size is known without reading it", () => {
     const kv = listed();
-    expect(kv.byteLengthOfList({ ...everything, bytesMax: 24 })).toBe(24);
-    expect(kv.byteLengthOfList({ ...everything, prefix: "c" })).toBe(0);
+    expect(kv.byteLengthOfRange(spanOfPrefix(""), { ...everything, bytesMax: 24 })).toBe(24);
+    expect(kv.byteLengthOfRange(spanOfPrefix("c"), everything)).toBe(0);
     expect(["a/1", "é", "c"].map((name) => kv.byteLengthOf(keyOfText(name)))).toEqual([13, 12, 0]);
   });
 
