@@ -114,7 +114,7 @@ export class LockAttempt {
     const { idempotencyKey, signal, timeoutMs } = this.#options;
     // A retry is then told that the first try has made the key. With a new lease the grant says so.
     const sharedKey = waitMs > 0 && "id" in this.#wish.lease ? idempotencyKey : null;
-    const entered = await this.#enter(key, lease, sharedKey ?? once());
+    const entered = await this.#enter(key, lease, sharedKey);
     // Another try may have given the place up since, so only the queue tells.
     let token = sharedKey === null ? entered : null;
     while (token === null && !signal.aborted) {
@@ -125,7 +125,7 @@ export class LockAttempt {
       if (data !== undefined) throw blockedBy(data, "has the name of this lease's lock entry");
       const before = predecessorIn(queue, own);
       if (own === undefined && (before === undefined || sharedKey !== null)) {
-        token = await this.#enter(key, lease, once());
+        token = await this.#enter(key, lease, null);
       } else if (own === undefined && waitMs > 0) {
         throw refused("lease_not_found", "its place in the queue has ended with its lease");
       } else if (own === undefined) {
@@ -147,17 +147,26 @@ export class LockAttempt {
     throw invalidRequest("the connection broke before the lock was there");
   }
 
-  /** Takes a place in the queue, unless it is there; answers the token where it was empty. */
+  /**
+   * Takes a place in the queue, unless it is there. Returns the token if the queue was empty.
+   * `sharedKey` is the client's idempotency key, if its retries share this transaction.
+   */
   async #enter(
     key: Key,
     { id: lease }: GrantedLease,
-    idempotencyKey: string,
+    sharedKey: string | null,
   ): Promise<Revision | null> {
     const { name, value, waitMs } = this.#wish;
     const put: Operation = { op: "put", key, value, lease, wantsPrevious: false };
-    // Keys without a lease are data, and never hold a lock.
+    // Keys without a lease are data, and never hold a lock. A shared transaction must be identical
+    // in all releases, or a retry during an upgrade fails with `idempotency_mismatch`. Its stricter
+    // comparison is harmless: both branches put the key, and the caller then reads the queue.
+    const isEmpty =
+      sharedKey === null
+        ? ({ target: "lease", operand: NO_LEASE } as const)
+        : ({ target: "create", operand: 0 } as const);
     const ifEmpty: Txn = {
-      compares: [{ ...placesOf(name), target: "lease", relation: "equal", operand: NO_LEASE }],
+      compares: [{ ...placesOf(name), ...isEmpty, relation: "equal" }],
       success: [put],
       failure: waitMs > 0 ? [put] : [],
     };
@@ -166,7 +175,7 @@ export class LockAttempt {
       success: [{ op: "txn", ...ifEmpty }],
       failure: [],
     };
-    const options = { idempotencyKey, timeoutMs: this.#options.timeoutMs };
+    const options = { idempotencyKey: sharedKey ?? once(), timeoutMs: this.#options.timeoutMs };
     const { result } = await this.#node.transact(ifAbsent, options);
     const { path, revision: token } = decidedAs(["txn"], result);
     if (path === "11" || (path === "10" && waitMs > 0)) this.#place = token;
