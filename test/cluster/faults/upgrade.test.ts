@@ -20,6 +20,8 @@ import { lead } from "../harness/members";
 import type { NodeProcess } from "../harness/node-process";
 
 const RELEASED = "30e57bf";
+/** The first release with transactions, watches, leases and locks. */
+const WITH_LEASES = "4782e54";
 const canRun = hasVersion(RELEASED);
 if (!canRun)
   console.warn(`upgrades are skipped: this clone's history does not go back to ${RELEASED}`);
@@ -32,10 +34,17 @@ const flags = ["--snapshot-entries", "500", "--election-timeout", "1500ms"];
 const LOAD_BETWEEN_MS = 1_500;
 
 let version = "";
+let versionWithLeases = "";
 beforeAll(() => {
-  if (canRun) version = checkOutVersion(RELEASED);
+  if (!canRun) return;
+  version = checkOutVersion(RELEASED);
+  versionWithLeases = checkOutVersion(WITH_LEASES);
 });
-afterAll(() => rmSync(version, { recursive: true, force: true }));
+afterAll(() => {
+  for (const folder of [version, versionWithLeases]) {
+    rmSync(folder, { recursive: true, force: true });
+  }
+});
 
 interface Known {
   readonly value: string;
@@ -234,21 +243,133 @@ test.skipIf(!canRun)("a node goes back before the last is upgraded, with what it
   }),
 );
 
+async function exchangeSnapshots(cluster: Cluster): Promise<void> {
+  await writeBulk(cluster, { writes: 600, keys: 200, valueBytes: 100 });
+  await restartAs(cluster, 1);
+  for (const [leader, behind] of [
+    [1, 3],
+    [3, 1],
+  ] as const) {
+    await leaveBehind(cluster, cluster.node(behind));
+    await lead(cluster, cluster.node(leader));
+    cluster.node(behind).start();
+    await cluster.catchesUp(cluster.node(behind));
+    expect(installsOf(cluster.node(behind))).toBe(1);
+    await cluster.caughtUp();
+    await sameContents(cluster);
+  }
+}
+
 test.skipIf(!canRun)("nodes of both versions take over each other's snapshots", () =>
-  withCluster({ flags, version }, async (cluster) => {
-    await writeBulk(cluster, { writes: 600, keys: 200, valueBytes: 100 });
+  withCluster({ flags, version }, exchangeSnapshots),
+);
+
+const LEASE_TTL_MS = 10_000;
+
+/**
+ * Runs `story` while a lease is held and three clients take turns at a lock, in which each
+ * increments a key with a transaction. A watch must emit every increment once, in order.
+ */
+async function whileCoordinating(cluster: Cluster, story: () => Promise<void>): Promise<void> {
+  const client = clientOf(cluster);
+  const lease = await client.lease({ ttlMs: LEASE_TTL_MS });
+  const { revision } = await client.set("leased", true, { lease: lease.id });
+  let isOver = false;
+  let turns = 0;
+
+  const takeTurns = async (first: number) => {
+    const own = clientOf(cluster, first);
+    const work = async (token: number, _signal: AbortSignal, key: string) => {
+      const { succeeded } = await own.txn({
+        if: [{ key, create_revision: token }],
+        then: [{ set: "turns", value: ++turns }],
+      });
+      expect(succeeded).toBe(true);
+      await pause(50);
+    };
+    while (!isOver) await own.lock("turn", work, { ttlMs: LEASE_TTL_MS });
+  };
+  const watch = async () => {
+    const values = [];
+    for await (const { events } of client.watch({ key: "turns", from: revision })) {
+      for (const event of events) {
+        if (event.type === "delete") return values;
+        values.push(event.value);
+      }
+    }
+  };
+  const run = async () => {
+    const end = () => {
+      isOver = true;
+    };
+    await Promise.all([story().finally(end), ...[0, 1, 2].map(takeTurns)]).finally(end);
+    await client.delete("turns");
+  };
+
+  const [watched] = await Promise.all([watch(), run()]);
+  expect(turns).toBeGreaterThan(0);
+  expect(watched).toEqual(Array.from({ length: turns }, (_, at) => at + 1));
+  expect(lease.signal.aborted).toBe(false);
+  expect(await client.get("leased")).toMatchObject({ lease: lease.id });
+  await lease.end();
+}
+
+/** Waits until every node has compared its state hash with the others', and found no difference. */
+async function expectEqualHashes(cluster: Cluster): Promise<void> {
+  const { index } = await clientOf(cluster).set("compare", true);
+  for (const { apiPort, id } of cluster.nodes) {
+    const differing = await eventually(`node ${id} to compare states`, EVENT_MS_MAX, async () => {
+      const text = await (await fetch(`http://127.0.0.1:${apiPort}/metrics`)).text();
+      const metric = (name: string) => Number(text.match(`\n${name}\\S* (\\d+)`)?.[1]);
+      return metric("balsa_compared_index") >= index ? [metric("balsa_states_differing")] : null;
+    });
+    expect(differing).toEqual([0]);
+  }
+}
+
+test.skipIf(!canRun)(`a cluster of ${WITH_LEASES} is upgraded without a failed call`, () =>
+  withCluster({ flags, version: versionWithLeases }, async (cluster) => {
+    const upgrade = async () => {
+      await leadFor(cluster, 1);
+      await restartAs(cluster, 2);
+      await leadFor(cluster, 2);
+      await leadFor(cluster, 1);
+      await expectEqualHashes(cluster);
+      await restartAs(cluster, 1);
+      await leadFor(cluster, 1);
+      await leadFor(cluster, 3);
+      await restartAs(cluster, 3);
+      await leadFor(cluster, 3);
+    };
+    await whileServing(cluster, () => whileCoordinating(cluster, upgrade));
+    await cluster.caughtUp();
+    await sameContents(cluster);
+    await expectEqualHashes(cluster);
+  }),
+);
+
+test.skipIf(!canRun)(`nodes of ${WITH_LEASES} and of this version exchange snapshots`, () =>
+  withCluster({ flags, version: versionWithLeases }, exchangeSnapshots),
+);
+
+test.skipIf(!canRun)("a lock request that is retried on the other version keeps its place", () =>
+  withCluster({ flags, version: versionWithLeases }, async (cluster) => {
     await restartAs(cluster, 1);
-    for (const [leader, behind] of [
-      [1, 3],
-      [3, 1],
-    ] as const) {
-      await leaveBehind(cluster, cluster.node(behind));
-      await lead(cluster, cluster.node(leader));
-      cluster.node(behind).start();
-      await cluster.catchesUp(cluster.node(behind));
-      expect(installsOf(cluster.node(behind))).toBe(1);
-      await cluster.caughtUp();
-      await sameContents(cluster);
+    for (const ids of [
+      [1, 2],
+      [2, 1],
+    ]) {
+      const name = `from-${ids[0]}`;
+      const { lease } = await clientOf(cluster).leases.grant(EVENT_MS_MAX);
+      const results = [];
+      for (const id of ids) {
+        const url = `http://127.0.0.1:${cluster.node(id).apiPort}/v1/locks/${name}?wait=10s`;
+        const headers = { "content-type": "application/json", "idempotency-key": name };
+        const body = JSON.stringify({ lease });
+        results.push(await (await fetch(url, { method: "POST", headers, body })).json());
+      }
+      expect(results[0]).toMatchObject({ name, lease });
+      expect(results[1]).toEqual(results[0]);
     }
   }),
 );
