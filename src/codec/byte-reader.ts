@@ -273,14 +273,14 @@ export const readLatin1ByCode: ReadText = (bytes, start, end) => {
   return text;
 };
 /** Only Bun's `Buffer.prototype.toString` accepts a plain `Uint8Array`; that of Node 20 throws. */
-const isBun = typeof Bun !== "undefined";
+const hasBunBuffer = typeof Bun !== "undefined" && typeof Buffer !== "undefined";
 
 /** The text whose UTF-8 stands from `start` up to, excluding, `end`. */
-export const readUtf8: ReadText = isBun
+export const readUtf8: ReadText = hasBunBuffer
   ? (bytes, start, end) => Buffer.prototype.toString.call(bytes, "utf8", start, end)
   : readUtf8ByDecoder;
 
 /** Text of which each byte is a character: ASCII, and keys. */
-export const readLatin1: ReadText = isBun
+export const readLatin1: ReadText = hasBunBuffer
   ? (bytes, start, end) => Buffer.prototype.toString.call(bytes, "latin1", start, end)
   : readLatin1ByCode;
