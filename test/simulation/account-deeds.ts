@@ -11,10 +11,11 @@ import {
 import type { GuardedNode } from "../../src/service/guarded-node";
 
 export const DEEDS = ["read", "watch", "set", "change", "grant", "attach", "renew", "end"] as const;
-export type DeedKind = (typeof DEEDS)[number];
-export type WritingKind = Exclude<DeedKind, "read" | "watch" | "renew">;
+/** Random scenarios draw from `DEEDS`. Only scripts use the range requests. */
+export type DeedKind = (typeof DEEDS)[number] | "readRange" | "deleteRange";
+export type WritingKind = Exclude<DeedKind, "read" | "readRange" | "watch" | "renew">;
 
-/** The key that it is about, and one that a condition is over. */
+/** The key that it is about, and the key of a condition or the end of a range. */
 export type KeyPair = readonly [key: Key, other: Key];
 
 /** How long each step may take. Units: ms. */
@@ -24,8 +25,8 @@ const TTL_MS = 3000;
 const exists = (key: Key): Compare => ({
   ...{ key, end: null, target: "version", relation: "greater", operand: 0 },
 });
-const rangeOf = (key: Key): RangeOperation => ({
-  ...{ op: "range", key, end: null },
+const rangeOf = (key: Key, end: Key | null = null): RangeOperation => ({
+  ...{ op: "range", key, end },
   options: { limit: 0, revision: 0, keysOnly: false, countOnly: false },
 });
 
@@ -33,6 +34,12 @@ export const lookingAt = ([key, other]: KeyPair): Txn => ({
   compares: [exists(other)],
   success: [rangeOf(key)],
   failure: [rangeOf(key)],
+});
+
+export const readingRange = ([key, end]: KeyPair): Txn => ({
+  compares: [],
+  success: [rangeOf(key, end)],
+  failure: [],
 });
 
 export function commandOf(
@@ -50,6 +57,8 @@ export function commandOf(
       return { ...txn, compares: [exists(other)], success: [put], failure: [put] };
     case "attach":
       return { ...txn, success: [{ ...put, lease }] };
+    case "deleteRange":
+      return { ...txn, success: [{ op: "delete", key, end: other, wantsPrevious: false }] };
     case "grant":
       return { op: "grant", idempotencyKey: null, lease: NO_LEASE, ttlMs: TTL_MS };
     case "end":

@@ -29,6 +29,7 @@ import {
   type DeedKind,
   type KeyPair,
   lookingAt,
+  readingRange,
   submitTo,
   TIMEOUT_MS,
 } from "./account-deeds";
@@ -48,7 +49,7 @@ export interface Deed {
   readonly holder: number;
   readonly kind: DeedKind;
   readonly key: string;
-  /** A key that a condition is over. */
+  /** The key of a condition, or the end of a range, where "" means no end. */
   readonly other: string;
 }
 
@@ -152,6 +153,7 @@ export class AccountHolders {
     if (id === NOBODY) return;
     const keys: KeyPair = [keyOfText(key), keyOfText(other)];
     if (kind === "read") this.#read(node, id, keys);
+    else if (kind === "readRange") this.#readRange(node, id, keys);
     else if (kind === "watch") this.#watch(node, id, keys[0]);
     else if (kind === "renew") this.#renew(node, id);
     else {
@@ -194,6 +196,12 @@ export class AccountHolders {
     this.#ask(node, id, lookingAs(keys), (_, floor) => {
       for (const key of keys) this.#demand(id, reading({ key, end: null }), floor, LATEST);
     });
+  }
+
+  #readRange(node: SimulatedNode, id: AccountId, [key, end]: KeyPair): void {
+    const ask = (guarded: GuardedNode) =>
+      guarded.transact(readingRange([key, end]), { idempotencyKey: null, timeoutMs: TIMEOUT_MS });
+    this.#ask(node, id, ask, (_, floor) => this.#demand(id, reading({ key, end }), floor, LATEST));
   }
 
   #write(node: SimulatedNode, id: AccountId, command: Command): void {

@@ -4,13 +4,14 @@
  */
 import { RequestError } from "../../src/model/errors";
 import { keyOfText } from "../../src/model/key";
-import { logIndex } from "../../src/model/types";
+import { logIndex, type Revision } from "../../src/model/types";
 import type { HeldLock } from "../../src/service/lock-attempt";
 import { LockService } from "../../src/service/locks";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { Seeded } from "../../src/simulation/seeded";
 import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
 import type { Run } from "./run";
+import { textOf } from "./txn-model";
 import { type Client, Continuations, VirtualHandle } from "./virtual-handle";
 
 /** What a cluster breaks that gives a lock to two, or to one that came later. */
@@ -23,6 +24,8 @@ export interface LockWish {
   /** How long its holder works before it gives the lock back, or dies with it. */
   readonly holdMs: number;
   readonly isGivenBack: boolean;
+  /** The value that the holder proclaims, like an elected leader. Only scripts set it. */
+  readonly proclaims?: string;
 }
 
 interface Competitor extends Client {
@@ -124,12 +127,34 @@ export class LockClients {
     if (earlier.length > 0 || createRevision !== token) {
       cluster.violate(LOCKS, `${key} has the lock by token ${token}, and ${earlier} came earlier`);
     }
+    if (wish.proclaims !== undefined) this.#proclaim(node, { key, token }, competitor);
     cluster.clock.schedule(wish.holdMs, () => {
       const locks = this.#serviceOn(random.pick(cluster.nodes), competitor);
       const release = () => locks.release(keyOfText(wish.name), token, TIMEOUT_MS);
       // It may have ended by itself.
       if (wish.isGivenBack) release().catch(() => {});
     });
+  }
+
+  /** A proclamation changes the value of the holder's key, and keeps its token and its lease. */
+  #proclaim(node: SimulatedNode, held: Pick<HeldLock, "key" | "token">, holder: Competitor): void {
+    const { key, token } = held;
+    const { cluster, order } = this.#run;
+    const { name, proclaims = "" } = holder.wish;
+    const value = { kind: "text", text: proclaims } as const;
+    const versionAt = (at: Revision) => order.model.versionAt(key, order.model.indexOf(at));
+    const check = (at: Revision) => {
+      const after = versionAt(at);
+      const isInPlace = after.createRevision === token && after.lease === versionAt(token).lease;
+      if (isInPlace && after.value === textOf(value)) return;
+      cluster.violate(LOCKS, `${key} lost its token, its lease or the value that it proclaimed`);
+    };
+    this.#serviceOn(node, holder)
+      .proclaim(keyOfText(name), { token, value }, TIMEOUT_MS)
+      // The check runs as an event of its own, so that the promise cannot swallow a violation.
+      .then((at) => cluster.clock.schedule(0, () => check(at)))
+      // The lease may have expired, or the node may have failed.
+      .catch(() => {});
   }
 
   #serviceOn(node: SimulatedNode, client: Client): LockService {

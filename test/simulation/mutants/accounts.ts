@@ -2,6 +2,7 @@
 
 import { accountOf, decodeCommandIn } from "../../../src/codec/entries";
 import { AccessTable, type Account, mayPropose, NO_ACCESS } from "../../../src/model/access";
+import type { Operation } from "../../../src/model/txn";
 import {
   accountId,
   type Command,
@@ -30,10 +31,8 @@ function allow({ kit, run }: Stage, rights: RightsWish["rights"]): void {
   kit.run(400);
 }
 
-const act = ({ run }: Stage, node: SimulatedNode, kind: DeedKind): void =>
-  run.cluster.act(() =>
-    run.accountHolders.act(node, { holder: 0, kind, key: "acl/a1", other: "acl/b1" }),
-  );
+const act = ({ run }: Stage, node: SimulatedNode, kind: DeedKind, other = "acl/b1"): void =>
+  run.cluster.act(() => run.accountHolders.act(node, { holder: 0, kind, key: "acl/a1", other }));
 
 /** Units: ms. */
 const REMEMBERED_MS = 1000;
@@ -57,6 +56,36 @@ const askingSleeper = (kind: DeedKind, after: RightsWish["rights"]): Script => (
     kit.run(1000);
   },
 });
+
+/** No end, an end beyond the prefix `acl/`, and the end of that prefix. */
+const RANGE_ENDS = ["", "acl1", "acl0"];
+
+/** An account that is limited to `acl/` reads and deletes ranges that start in that prefix. */
+const leavingPrefix: Script = {
+  seedsMax: SEEDS_MAX,
+  play(stage) {
+    const { kit } = stage;
+    allow(stage, { read: [""], write: [""] });
+    kit.set("later", "outside the prefix").wait();
+    const [sleeper] = kit.others(kit.leader());
+    if (sleeper === undefined) throw new Error("three nodes");
+    // A node that still has the old rights forwards the request, so the state machine decides.
+    kit.pause(sleeper);
+    allow(stage, ALL);
+    act(stage, sleeper, "deleteRange", "");
+    kit.resume(sleeper);
+    kit.run(1000);
+    for (const kind of ["readRange", "deleteRange"] as const) {
+      for (const end of RANGE_ENDS) act(stage, kit.leader(), kind, end);
+      kit.run(200);
+    }
+    stage.demand(RIGHTS, () => kit.nodes.every((node) => kit.textAt(node, "later") !== null), 100);
+  },
+};
+
+/** Reduces a range without an end to its first key. */
+const firstKeyOnly = (operation: Operation): Operation =>
+  "end" in operation && operation.end === "" ? { ...operation, end: null } : operation;
 
 /** A state machine that carries some commands out without asking who may. */
 const sparing =
@@ -189,5 +218,17 @@ export const accountMutants: readonly Mutant[] = [
       },
     }),
     script: askingSleeper("set", { read: ["acl/"], write: [] }),
+  },
+  {
+    id: "A7",
+    bug: "A range without an end is authorized by its first key, so it reaches all later keys.",
+    source: "ours: an empty end sorts before the end of every prefix",
+    caughtBy: [RIGHTS, ORDER],
+    ports: sparing(
+      (command, account) =>
+        command.op === "txn" &&
+        mayPropose(account, { ...command, success: command.success.map(firstKeyOnly) }),
+    ),
+    script: leavingPrefix,
   },
 ];

@@ -6,6 +6,7 @@
 import { accountMutants } from "./accounts";
 import { statesNeverCompared } from "./c1-states-never-compared";
 import { memoryNeverRead } from "./c2-memory-never-read";
+import { electionMutants } from "./elections";
 import { freedTwice } from "./h1-freed-twice";
 import { freedAsSnapshotsAllow } from "./h2-freed-as-snapshots-allow";
 import { releasedUnderAPin } from "./h3-released-under-a-pin";
@@ -150,6 +151,7 @@ export const mutants: readonly Mutant[] = [
   ...leaseMutants,
   ...watchMutants,
   ...accountMutants,
+  ...electionMutants,
   readsBeforeTheTransaction,
   revisionWithoutAChange,
   refusedAfterAWrite,
