@@ -14,13 +14,13 @@ import {
   revision,
   term,
 } from "../../model/types";
+import { EventQueue } from "./event-queue";
 import { type IdempotencyLimits, IdempotencyTable, type RememberedAnswer } from "./idempotency";
 import type { ItemFields, NewItem } from "./item-bytes";
 import { NO_SLOT, type Slot } from "./item-memory";
 import { type KeyId, NO_KEY } from "./key-index";
 import { KeyVersions } from "./key-versions";
 import { type Lease, LeaseTable } from "./leases";
-import { EventQueue } from "./number-tables";
 import { digestOf, StateHash, type StateMarks } from "./state-hash";
 
 /**
