@@ -4,8 +4,8 @@
  */
 import { type Actor, createActor } from "xstate";
 import { isConfigurationPending, updated } from "../machines/raft/context";
-import { raftMachine } from "../machines/raft/raft.machine";
-import { isIn, stepPlainly } from "../machines/raft/steps";
+import type { raftMachine } from "../machines/raft/raft.machine";
+import { FastPath, isIn } from "../machines/raft/steps";
 import type { RaftContext, RaftEffect, RaftEvent, RaftInput } from "../machines/raft/types";
 import { FatalError } from "../model/errors";
 import type { NodeId, Role, Term } from "../model/types";
@@ -57,6 +57,7 @@ const roles: Readonly<Record<Standing["state"], Role>> = {
 export class RaftHost {
   readonly #options: RaftHostOptions;
   readonly #chart: Actor<RaftLogic>;
+  readonly #fastPath: FastPath;
   readonly #timers: RestartableTimers;
   readonly #waiting: Step[] = [];
   /** The chart's state, with what the steps since then have changed. */
@@ -71,6 +72,7 @@ export class RaftHost {
   constructor(options: RaftHostOptions) {
     this.#options = options;
     const { clock, input, machine } = options;
+    this.#fastPath = FastPath.of(machine);
     // Timers fire outside a step, so that each is a step of its own.
     this.#timers = new RestartableTimers(clock, (run) => this.#take({ run, cause: "a timer" }));
     this.#chart = createActor(this.#logicOf(machine), { id: "raft", input, clock: this.#timers });
@@ -161,13 +163,10 @@ export class RaftHost {
 
   /** Does without XState what leaves the chart where it is; null for all else. */
   #stepPlainly(cause: Cause<RaftEvent>): readonly RaftEffect[] | null {
-    // Where a test has provided other actions, the chart runs them all.
-    if (typeof cause === "string" || this.#options.machine !== raftMachine) return null;
+    if (typeof cause === "string") return null;
     const { context, value } = this.#state;
-    const update = stepPlainly(this.#state, cause);
+    const update = this.#fastPath.step(this.#state, cause, this.#timers);
     if (update === null) return null;
-    // A follower has heard its leader: the lease begins anew, as if `leased` was entered again.
-    if (cause.type === "received" && context.leadership === null) this.#timers.restart();
     this.#state = { value, context: updated(context, update) };
     return update.effects ?? [];
   }

@@ -1,10 +1,16 @@
 /**
  * Raft as a statechart: what a node does with each event in each state, and which state follows.
- * `setup.ts` binds the names in it to functions. What runs for each batch is also in `steps.ts`.
+ * `setup.ts` binds the names in it to functions. Transitions marked `fastIn` form the fast path.
  */
 import { ignoring } from "../ignoring";
 import { initialContext } from "./context";
 import { raftSetup } from "./setup";
+
+/**
+ * Marks a transition that runs for every batch. In the given state, the host calls its rule without
+ * XState (`steps.ts`). The transition must have one action and no guard, and must keep the state.
+ */
+const fastIn = (state: "follower.leased" | "leader.serving") => ({ meta: { fastIn: state } });
 
 /**
  * "If the leader's term … is at least as large as the candidate's current term, then the candidate
@@ -65,6 +71,7 @@ const follower = raftSetup.createStateConfig({
   },
   on: {
     ...onLeader,
+    AppendEntries: { ...onLeader.AppendEntries, ...fastIn("follower.leased") },
     "snapshot.loaded": [{ guard: "isAwaited", actions: ["installSnapshot", "acknowledge"] }, {}],
     "snapshot.failed": { actions: "forgetReceiving" },
     RequestVote: [
@@ -73,7 +80,7 @@ const follower = raftSetup.createStateConfig({
     ],
     PreVote: { actions: "answerPreVote" },
     TimeoutNow: { guard: "mayCampaign", target: "#raft.candidate", actions: "campaignAtOnce" },
-    "log.durable": { actions: "acknowledgeDurable" },
+    "log.durable": { actions: "acknowledgeDurable", ...fastIn("follower.leased") },
     ...onClientElsewhere,
     ...ofLeader,
     ...ignoring("PreVoteReply", "RequestVoteReply", "term.superseded", "hardState.durable"),
@@ -154,7 +161,7 @@ const leader = raftSetup.createStateConfig({
       entry: ownChanges,
       always: { guard: "isLeaving", target: "leaving" },
       on: {
-        "client.proposed": { actions: "appendProposals" },
+        "client.proposed": { actions: "appendProposals", ...fastIn("leader.serving") },
         "member.changeRequested": { actions: "changeMembers" },
         "transfer.requested": {
           guard: "hasTransferTarget",
@@ -203,9 +210,9 @@ const leader = raftSetup.createStateConfig({
     },
   },
   on: {
-    AppendEntriesReply: { actions: "receiveReply" },
+    AppendEntriesReply: { actions: "receiveReply", ...fastIn("leader.serving") },
     InstallSnapshotReply: { actions: "receiveChunkReply" },
-    "log.durable": { actions: "countOwnDisk" },
+    "log.durable": { actions: "countOwnDisk", ...fastIn("leader.serving") },
     "barrier.committed": { actions: ["startReads", ...ownChanges] },
     "heartbeat.due": { actions: ["sendHeartbeats", "awaitHeartbeat"] },
     "quorumCheck.due": [
@@ -215,7 +222,7 @@ const leader = raftSetup.createStateConfig({
       },
       { target: "follower" },
     ],
-    "client.readRequested": { actions: "requestRead" },
+    "client.readRequested": { actions: "requestRead", ...fastIn("leader.serving") },
     "term.superseded": "follower",
     RequestVote: { actions: "denyVote" },
     AppendEntries: { actions: "assertSoleLeader" },

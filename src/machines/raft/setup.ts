@@ -9,7 +9,6 @@ import * as leader from "./leader";
 import * as leadership from "./leadership";
 import * as membership from "./membership";
 import * as snapshots from "./snapshots";
-import { deliver } from "./steps";
 import * as terms from "./terms";
 import type { On, RaftContext, RaftEffect, RaftEvent, RaftInput, RaftUpdate } from "./types";
 
@@ -22,8 +21,23 @@ const base = setup({
   },
 });
 
+export type Rule = (context: RaftContext, event: RaftEvent) => RaftUpdate;
+
+/** The function that each action was made from, and the event types it accepts (null for all). */
+const rules = new WeakMap<object, { rule: Rule; types: ReadonlySet<string> | null }>();
+
+/** Returns the function that an action calls for this event type, or null if there is none. */
+export function ruleOf(bound: object | undefined, eventType: string): Rule | null {
+  const source = bound && rules.get(bound);
+  return source && (source.types?.has(eventType) ?? true) ? source.rule : null;
+}
+
 /** An action from a function that needs no event. */
-export const action = (rule: (context: RaftContext) => RaftUpdate) => bind(rule);
+export function action(rule: (context: RaftContext) => RaftUpdate) {
+  const bound = bind(rule);
+  rules.set(bound, { rule, types: null });
+  return bound;
+}
 
 /** An action from a function on events of these types. Others are a mistake in the chart. */
 export function actionOn<Type extends RaftEvent["type"]>(
@@ -32,13 +46,16 @@ export function actionOn<Type extends RaftEvent["type"]>(
 ) {
   const expected: ReadonlySet<string> = new Set(types);
   const isExpected = (event: RaftEvent): event is On<Type> => expected.has(event.type);
-  return bind((context, event) => {
+  const bound = bind((context, event) => {
     if (!isExpected(event)) throw new TypeError(`the chart binds an action to ${event.type}`);
     return rule(context, event);
   });
+  // `ruleOf` checks the event type once, so the fast path does not check it for each event.
+  rules.set(bound, { rule: rule as Rule, types: expected });
+  return bound;
 }
 
-const bind = (rule: (context: RaftContext, event: RaftEvent) => RaftUpdate) =>
+const bind = (rule: Rule) =>
   base.enqueueActions(({ context, event, enqueue }) => {
     const { context: changed, effects = [], events = [] } = rule(context, event);
     if (changed !== undefined) enqueue.assign(changed);
@@ -101,7 +118,7 @@ const guards = {
 export const raftSetup = base.extend({
   guards,
   actions: {
-    deliver: actionOn(["received"], deliver),
+    deliver: actionOn(["received"], terms.deliver),
     supersedeTerm: action(terms.supersedeTerm),
     adoptTerm: actionOn(["received"], terms.adoptTerm),
     answerWithOwnTerm: actionOn(["received"], terms.answerWithOwnTerm),

@@ -1,12 +1,19 @@
 /**
- * What runs for each batch. None of it changes the state, so the host calls it without XState,
- * whose bookkeeping would take longer than the work. `raft.machine.ts` names the same functions for
- * the same events, and a test compares the two.
+ * The fast path: runs the transitions that `raft.machine.ts` marks with `fastIn` without XState,
+ * whose bookkeeping would take longer than the work. The table is derived from the machine, so a
+ * machine with replaced rules runs its own rules here too.
  */
+import type { AnyStateNode } from "xstate";
+import { assert } from "../../base/assert";
+import { namesOf, statesOf, transitionsOf } from "../chart/definition";
 import { isConfigurationPending, isFromMember } from "./context";
-import { acknowledgeDurable, receiveEntries } from "./follower";
-import { appendProposals, countOwnDisk, receiveReply, requestRead } from "./leader";
-import type { Delivered, On, RaftContext, RaftEvent, RaftUpdate, Received } from "./types";
+import { raftMachine } from "./raft.machine";
+import { type Rule, ruleOf } from "./setup";
+import { delivered } from "./terms";
+import type { RaftContext, RaftEvent, RaftUpdate } from "./types";
+
+type Machine = typeof raftMachine;
+type Definition = NonNullable<AnyStateNode["always"]>[number];
 
 /** The chart's state as XState gives it, and what the node knows. */
 interface State {
@@ -17,34 +24,60 @@ interface State {
 export const isIn = ({ value }: Pick<State, "value">, outer: string, inner: string): boolean =>
   typeof value !== "string" && value[outer] === inner;
 
-type Step<Type extends RaftEvent["type"]> = (context: RaftContext, event: On<Type>) => RaftUpdate;
-type Steps = { readonly [Type in RaftEvent["type"]]?: Step<Type> };
-
-const ofServingLeader: Steps = {
-  "client.proposed": appendProposals,
-  "client.readRequested": requestRead,
-  AppendEntriesReply: receiveReply,
-  "log.durable": countOwnDisk,
-};
-const ofLeasedFollower: Steps = {
-  AppendEntries: receiveEntries,
-  "log.durable": acknowledgeDurable,
-};
-
-function stepsIn(state: State): Steps {
-  if (isIn(state, "leader", "serving")) return ofServingLeader;
-  return isIn(state, "follower", "leased") ? ofLeasedFollower : {};
+interface Step {
+  readonly rule: Rule;
+  /** The transition re-enters the state, which restarts its timers. */
+  readonly reenters: boolean;
 }
 
-/** What follows from an event that changes no state; null where the chart must decide. */
-export function stepPlainly(state: State, event: RaftEvent): RaftUpdate | null {
-  // Every step may commit it, after which the host looks at the members again.
-  if (isConfigurationPending(state.context)) return null;
-  const heard = admitted(state.context, event);
-  const step = stepsIn(state)[heard.type] as Step<RaftEvent["type"]> | undefined;
-  const update = step?.(state.context, heard) ?? null;
-  // What is raised may change the state.
-  return update?.events?.length ? null : update;
+/** The marked transitions of one state, by event type. */
+interface StateSteps {
+  readonly outer: string;
+  readonly inner: string;
+  readonly steps: ReadonlyMap<string, Step>;
+}
+
+export class FastPath {
+  static readonly #derived = new WeakMap<Machine, FastPath>();
+  readonly #states: readonly StateSteps[];
+  /** False if the machine replaces a rule for incoming messages, which `admitted` would skip. */
+  readonly #admitsMessages: boolean;
+
+  /** Derives the fast path once per machine. Throws if a mark is on an unsuitable transition. */
+  static of(machine: Machine): FastPath {
+    const fastPath = FastPath.#derived.get(machine) ?? new FastPath(machine);
+    FastPath.#derived.set(machine, fastPath);
+    return fastPath;
+  }
+
+  private constructor(machine: Machine) {
+    this.#states = [...markedByState(machine)]
+      .filter(([state]) => !lineageOf(state).some((node) => replacesRulesOf(machine, node, "")))
+      .map(([state, marked]) => stepsOf(machine, state, marked));
+    this.#admitsMessages = !replacesRulesOf(machine, machine.root, "received");
+  }
+
+  /** Returns the result of a marked transition, or null if the chart must handle the event. */
+  step(state: State, event: RaftEvent, timers: { restart(): void }): RaftUpdate | null {
+    const { context } = state;
+    // Any step could commit the configuration, and then the eventless transitions must be checked.
+    if (isConfigurationPending(context)) return null;
+    const heard = this.#admitsMessages ? admitted(context, event) : event;
+    const step = this.#stepFor(state, heard);
+    if (step === undefined) return null;
+    const update = step.rule(context, heard);
+    // A raised event may change the state. Rules are pure, so the chart can run this one again.
+    if (update.events?.length) return null;
+    if (step.reenters) timers.restart();
+    return update;
+  }
+
+  #stepFor(state: State, event: RaftEvent): Step | undefined {
+    for (const { outer, inner, steps } of this.#states) {
+      if (isIn(state, outer, inner)) return steps.get(event.type);
+    }
+    return undefined;
+  }
 }
 
 /** A member's message of this term reaches the state as it is. The chart decides about others. */
@@ -53,11 +86,65 @@ function admitted(context: RaftContext, event: RaftEvent): RaftEvent {
   return isFromMember(context, event) ? delivered(event) : event;
 }
 
-/** The role hears the message within the same step. */
-export const deliver = (_: RaftContext, event: On<"received">): RaftUpdate => ({
-  events: [delivered(event)],
-});
+/** Groups the marked transitions by the state that their mark names. */
+function markedByState(machine: Machine): ReadonlyMap<AnyStateNode, readonly Definition[]> {
+  const marked = [...statesOf(machine.root)]
+    .flatMap((state): Definition[] => [...state.transitions.values()].flat())
+    .filter(({ meta }) => meta?.fastIn !== undefined);
+  return Map.groupBy(marked, ({ meta }) =>
+    machine.getStateNodeById(`${machine.id}.${meta?.fastIn}`),
+  );
+}
 
-/** A message's event has its type. That both belong together is beyond the compiler. */
-const delivered = (sender: Received): Delivered =>
-  ({ type: sender.message.type, sender, message: sender.message }) as Delivered;
+function stepsOf(machine: Machine, state: AnyStateNode, marked: readonly Definition[]): StateSteps {
+  const [outer, inner, ...deeper] = state.path;
+  const isLeaf = state.type === "atomic" && deeper.length === 0;
+  assert(outer !== undefined && inner !== undefined && isLeaf, "fastIn names a role's substate");
+  const steps = new Map<string, Step>();
+  for (const transition of marked) {
+    assertSuitable(state, transition);
+    const [name = ""] = namesOf(transition.actions);
+    const rule = ruleOf(machine.implementations.actions[name], transition.eventType);
+    // Only XState can run an action that was not made from a rule for this event.
+    if (rule === null) continue;
+    steps.set(transition.eventType, { rule, reenters: transition.target !== undefined });
+  }
+  return { outer, inner, steps };
+}
+
+/** Asserts that calling the transition's rule is all that XState would do in this state. */
+function assertSuitable(state: AnyStateNode, transition: Definition): void {
+  const { actions, eventType, guard, reenter, source, target } = transition;
+  const subject = `the fast transition on ${eventType} in ${state.id}`;
+  const [first] = lineageOf(state).flatMap((node) => node.transitions.get(eventType) ?? []);
+  assert(first === transition && guard === undefined, `${subject} must always be selected`);
+  assert(actions.length === 1, `${subject} must have exactly one action`);
+  if (target === undefined) return;
+  const staysInState = target.length === 1 && target[0] === state;
+  assert(staysInState && source === state.parent && !reenter, `${subject} must keep the state`);
+  const hasActions = namesOf([state.entry, state.exit].flat()).length > 0;
+  const hasOuterTimers = lineageOf(source).some(({ after }) => after.length > 0);
+  assert(!hasActions && !hasOuterTimers, `${subject} may only restart the state's timers`);
+}
+
+/** The state and its ancestors, in the order in which XState searches them for a transition. */
+const lineageOf = (state: AnyStateNode): readonly AnyStateNode[] =>
+  state.parent ? [state, ...lineageOf(state.parent)] : [state];
+
+/** Whether the machine replaces a guard or an action of the state's transitions on `trigger`. */
+function replacesRulesOf(machine: Machine, state: AnyStateNode, trigger: string): boolean {
+  const own = machine.implementations;
+  const original = raftMachine.implementations;
+  const replacesAction = (name: string) => own.actions[name] !== original.actions[name];
+  const replacesGuard = (name: string): boolean => {
+    const guard = own.guards[name];
+    if (guard !== original.guards[name]) return true;
+    // `and` and `or` list their operands.
+    return guard !== undefined && "guards" in guard && namesOf(guard.guards).some(replacesGuard);
+  };
+  return transitionsOf(state)
+    .filter((transition) => transition.trigger === trigger)
+    .some(
+      ({ actions, condition }) => actions.some(replacesAction) || replacesGuard(condition ?? ""),
+    );
+}

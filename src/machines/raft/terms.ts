@@ -2,7 +2,7 @@
 import type { OutgoingRaftMessage, RaftMessage } from "../../model/messages";
 import { logIndex, type Term, term } from "../../model/types";
 import { nothing } from "./context";
-import type { On, RaftContext, RaftUpdate } from "./types";
+import type { Delivered, On, RaftContext, RaftUpdate, Received } from "./types";
 
 /**
  * "If RPC request or response contains term T > currentTerm: set currentTerm = T" (figure 2). The
@@ -60,3 +60,12 @@ function rejectionOf(message: RaftMessage, currentTerm: Term): OutgoingRaftMessa
 
 /** A candidate or leader becomes a follower in a higher term. */
 export const supersedeTerm = (): RaftUpdate => ({ events: [{ type: "term.superseded" }] });
+
+/** The role hears the message within the same step. */
+export const deliver = (_: RaftContext, event: On<"received">): RaftUpdate => ({
+  events: [delivered(event)],
+});
+
+/** A message's event has its type. That both belong together is beyond the compiler. */
+export const delivered = (sender: Received): Delivered =>
+  ({ type: sender.message.type, sender, message: sender.message }) as Delivered;
