@@ -1,6 +1,5 @@
 /** Drives the progress of one peer, with what its leader has beside it. */
 
-import { tellPeers } from "../../src/machines/raft/leader";
 import {
   emptyLogShape,
   type LogShape,
@@ -12,7 +11,7 @@ import {
   type Progress,
   type WindowLimits,
 } from "../../src/machines/raft/progress";
-import type { ProgressEvents } from "../../src/machines/raft/replicator";
+import { type ProgressEvents, tellPeers } from "../../src/machines/raft/replicator";
 import type { RaftContext, RaftEffect } from "../../src/machines/raft/types";
 import { logIndex, nodeId, type SnapshotInfo, term } from "../../src/model/types";
 import { appendRun } from "./raft-words";

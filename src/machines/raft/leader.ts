@@ -7,8 +7,7 @@ import { type EntryDraft, indexPlus, logIndex, type NodeId } from "../../model/t
 import { inOrder, isTrusted, nothing, quorumValue, votersOf } from "./context";
 import { noteDurable } from "./follower";
 import { append, termAt } from "./log-shape";
-import type { Progress, Sending } from "./progress";
-import { type ProgressEvents, type Transitions, transitions } from "./replicator";
+import { tellPeers } from "./replicator";
 import type { Leadership, On, RaftContext, RaftEffect, RaftUpdate, WaitingRead } from "./types";
 
 /** What a record adds to its command, roughly. Only windows are measured with it. */
@@ -40,47 +39,6 @@ const sizeOf = (draft: EntryDraft): number =>
 export const declineProposals = (_: RaftContext, event: On<"client.proposed">): RaftUpdate => ({
   effects: [{ type: "declineProposals", commands: event.commands }],
 });
-
-/**
- * Tells the progress of every peer, or of `only` one, and sends what follows: the rules of the
- * first transition in the table of `replicator.ts` whose condition holds.
- */
-export function tellPeers<Type extends keyof ProgressEvents>(
-  context: RaftContext,
-  type: Type,
-  event: ProgressEvents[Type],
-  only: NodeId | null = null,
-): Required<Omit<RaftUpdate, "events">> {
-  const { leadership } = context;
-  if (leadership === null) return { context, effects: [] };
-  const peers = new Map<NodeId, Progress>(leadership.progress);
-  const effects: RaftEffect[] = [];
-  for (const [peer, before] of leadership.progress) {
-    if (only !== null && peer !== only) continue;
-    const options: Transitions[Type] = transitions[before.state][type];
-    const transition = options?.find((one) => one.if?.(before, context, event) !== false);
-    let progress = before;
-    for (const rule of transition?.do ?? []) {
-      const next = rule(progress, context, event);
-      progress = { ...progress, ...next.progress };
-      for (const sending of next.sendings ?? []) effects.push(send(context, peer, sending));
-    }
-    peers.set(peer, { ...progress, state: transition?.to ?? before.state });
-  }
-  return { context: { leadership: { ...leadership, progress: peers } }, effects };
-}
-
-function send(context: RaftContext, to: NodeId, sending: Sending): RaftEffect {
-  const { commitIndex: leaderCommit, currentTerm: term, leadership, log } = context;
-  const round = leadership?.round ?? 0;
-  if ("snapshot" in sending) {
-    return { type: "send", to, message: { type: "InstallSnapshot", term, round, ...sending } };
-  }
-  const prevLogTerm = termAt(log, sending.prevLogIndex);
-  assert(prevLogTerm !== null, "a peer's progress stays within the log");
-  const fields = { ...sending, term, prevLogTerm, leaderCommit, round };
-  return { type: "send", to, message: { ...fields, type: "AppendEntries" } };
-}
 
 /** What a leader does with each answer of a follower. */
 export const receiveReply = (context: RaftContext, event: On<"AppendEntriesReply">): RaftUpdate =>

@@ -16,8 +16,9 @@ import {
   peersOf,
   votersOf,
 } from "./context";
-import { appendDrafts, hasCommittedInTerm, tellPeers } from "./leader";
+import { appendDrafts, hasCommittedInTerm } from "./leader";
 import { beginProgress } from "./progress";
+import { tellPeers } from "./replicator";
 import type { CatchUp, Leadership, On, RaftContext, RaftUpdate } from "./types";
 
 /** The disk that a member greeted with, or this node's own; null for a member not met. */

@@ -3,10 +3,13 @@
  * state comes next. A table, because the dashboard draws the statechart from it. It is no XState
  * machine, because it runs for every batch and every peer.
  */
-import type { Rejection } from "./log-shape";
-import type { Acceptance, Leader, Next, Progress, ProgressState } from "./progress";
+import { assert } from "../../base/assert";
+import type { NodeId } from "../../model/types";
+import { type Rejection, termAt } from "./log-shape";
+import type { Acceptance, Leader, Next, Progress, ProgressState, Sending } from "./progress";
 import * as log from "./progress";
 import * as snapshot from "./snapshot-transfer";
+import type { RaftContext, RaftEffect, RaftUpdate } from "./types";
 
 /** What a peer's progress hears of, with what is told of it. */
 export interface ProgressEvents {
@@ -160,3 +163,44 @@ export const transitions: { readonly [State in ProgressState]: Transitions } = {
     ],
   },
 };
+
+/**
+ * Interprets the table for every peer, or for `only` one: runs the rules of the first transition
+ * whose condition holds, and returns the new progress and the messages to send.
+ */
+export function tellPeers<Type extends keyof ProgressEvents>(
+  context: RaftContext,
+  type: Type,
+  event: ProgressEvents[Type],
+  only: NodeId | null = null,
+): Required<Omit<RaftUpdate, "events">> {
+  const { leadership } = context;
+  if (leadership === null) return { context, effects: [] };
+  const peers = new Map<NodeId, Progress>(leadership.progress);
+  const effects: RaftEffect[] = [];
+  for (const [peer, before] of leadership.progress) {
+    if (only !== null && peer !== only) continue;
+    const options: Transitions[Type] = transitions[before.state][type];
+    const transition = options?.find((one) => one.if?.(before, context, event) !== false);
+    let progress = before;
+    for (const rule of transition?.do ?? []) {
+      const next = rule(progress, context, event);
+      progress = { ...progress, ...next.progress };
+      for (const sending of next.sendings ?? []) effects.push(send(context, peer, sending));
+    }
+    peers.set(peer, { ...progress, state: transition?.to ?? before.state });
+  }
+  return { context: { leadership: { ...leadership, progress: peers } }, effects };
+}
+
+function send(context: RaftContext, to: NodeId, sending: Sending): RaftEffect {
+  const { commitIndex: leaderCommit, currentTerm: term, leadership, log } = context;
+  const round = leadership?.round ?? 0;
+  if ("snapshot" in sending) {
+    return { type: "send", to, message: { type: "InstallSnapshot", term, round, ...sending } };
+  }
+  const prevLogTerm = termAt(log, sending.prevLogIndex);
+  assert(prevLogTerm !== null, "a peer's progress stays within the log");
+  const fields = { ...sending, term, prevLogTerm, leaderCommit, round };
+  return { type: "send", to, message: { ...fields, type: "AppendEntries" } };
+}
