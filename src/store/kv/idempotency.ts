@@ -10,6 +10,7 @@ import { TXN_REFUSALS } from "../../model/txn";
 import { type CommandResult, leaseId, logIndex, revision, term } from "../../model/types";
 import { Hash128 } from "./hash-128";
 import { readText, writeText } from "./item-bytes";
+import type { Fingerprint, RememberedAnswer } from "./remembered-answer";
 import { detailOf, RESULT_KINDS } from "./state-hash";
 
 /** An answer is kept until it is older than the one *and* has more behind it than the other. */
@@ -31,28 +32,6 @@ export const IDEMPOTENCY_LIMITS: IdempotencyLimits = {
   newerKeysMin: 100_000,
   evictionsPerEntryMax: 4,
 };
-
-/**
- * 128 bits of a request in four words. Two requests under one idempotency key that differ have the
- * same fingerprint with a chance of about 2^-128.
- */
-export interface Fingerprint {
-  readonly a: number;
-  readonly b: number;
-  readonly c: number;
-  readonly d: number;
-}
-
-/** What is kept of a command. */
-export interface RememberedAnswer {
-  /** The idempotency key. */
-  readonly key: string;
-  /** Of the command, so that the key's use for another one is noticed. */
-  readonly fingerprint: Fingerprint;
-  /** The entry's time. */
-  readonly timeMs: number;
-  readonly result: CommandResult;
-}
 
 interface Link extends RememberedAnswer {
   newer: Link | null;

@@ -35,7 +35,6 @@ import {
   fingerprintOf,
   IDEMPOTENCY_LIMITS,
   type IdempotencyLimits,
-  type RememberedAnswer,
   sameFingerprint,
 } from "./idempotency";
 import type { ItemFields } from "./item-bytes";
@@ -54,6 +53,7 @@ import {
 import { HISTORY_LEVEL, holds, KvState, RESTORE_LEVEL } from "./kv-state";
 import { grant, renew, revoke } from "./lease-fold";
 import type { LeaseTable } from "./leases";
+import type { RememberedAnswer } from "./remembered-answer";
 import { StateCut } from "./state-cut";
 import { digestOf } from "./state-hash";
 import { type ScrubResult, StateScrub } from "./state-scrub";

@@ -15,12 +15,13 @@ import {
   term,
 } from "../../model/types";
 import { EventQueue } from "./event-queue";
-import { type IdempotencyLimits, IdempotencyTable, type RememberedAnswer } from "./idempotency";
+import { type IdempotencyLimits, IdempotencyTable } from "./idempotency";
 import type { ItemFields, NewItem } from "./item-bytes";
 import { NO_SLOT, type Slot } from "./item-memory";
 import { type KeyId, NO_KEY } from "./key-index";
 import { KeyVersions } from "./key-versions";
 import { type Lease, LeaseTable } from "./leases";
+import type { RememberedAnswer } from "./remembered-answer";
 import { digestOf, StateHash, type StateMarks } from "./state-hash";
 
 /**

@@ -7,13 +7,14 @@ import { assert } from "../../base/assert";
 import type { ByteWriter } from "../../codec/byte-writer";
 import { type ClusterId, type KeyValue, type Revision, revision } from "../../model/types";
 import type { StateHead } from "../ports";
-import { type RememberedAnswer, writeAnswer } from "./idempotency";
+import { writeAnswer } from "./idempotency";
 import type { ItemFields } from "./item-bytes";
 import { NO_SLOT, type Slot } from "./item-memory";
 import type { KeyId } from "./key-index";
 import type { KeyVersions, Pin } from "./key-versions";
 import type { KvState } from "./kv-state";
 import { type Lease, writeLease } from "./leases";
+import type { RememberedAnswer } from "./remembered-answer";
 import {
   digestOf,
   HashSum,

@@ -21,10 +21,10 @@ import {
   type Term,
 } from "../../model/types";
 import { Hash128 } from "./hash-128";
-import type { RememberedAnswer } from "./idempotency";
 import type { ItemFields } from "./item-bytes";
 import type { Slot } from "./item-memory";
 import type { Lease } from "./leases";
+import type { RememberedAnswer } from "./remembered-answer";
 
 /** Tells the sorts of member apart. */
 const ITEM = 1;

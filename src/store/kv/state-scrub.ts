@@ -8,8 +8,8 @@
  */
 import { MalformedError } from "../../codec/byte-reader";
 import { FatalError } from "../../model/errors";
-import type { RememberedAnswer } from "./idempotency";
 import type { KvState } from "./kv-state";
+import type { RememberedAnswer } from "./remembered-answer";
 import { HashSum, hashAnswer } from "./state-hash";
 
 /** What an item, a free slot and an answer take beside their bytes, in bytes hashed meanwhile. */

@@ -9,12 +9,13 @@ import { RECORD_HEADER_BYTES } from "../../codec/byte-writer";
 import { isSameCluster } from "../../model/cluster-id";
 import type { ClusterId, Key, LogIndex, SnapshotInfo, Term } from "../../model/types";
 import { hasPreamble, PREAMBLE_BYTES } from "../directory/data-files";
-import { type IdempotencyLimits, type RememberedAnswer, readAnswer } from "../kv/idempotency";
+import { type IdempotencyLimits, readAnswer } from "../kv/idempotency";
 import { ItemFields } from "../kv/item-bytes";
 import type { KeyId } from "../kv/key-index";
 import type { KvProjection } from "../kv/kv-projection";
 import { KvState, RESTORE_LEVEL } from "../kv/kv-state";
 import { type Lease, readLease } from "../kv/leases";
+import type { RememberedAnswer } from "../kv/remembered-answer";
 import { KEPT_VERSION, KEY_EVENT, VERSION_EVENT } from "../kv/state-cut";
 import { type File, SnapshotDamagedError, type SnapshotHead } from "../ports";
 import {

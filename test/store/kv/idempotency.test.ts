@@ -5,10 +5,10 @@ import {
   fingerprintOf as fingerprintInPlace,
   IDEMPOTENCY_LIMITS,
   IdempotencyTable,
-  type RememberedAnswer,
   sameFingerprint,
 } from "../../../src/store/kv/idempotency";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
+import type { RememberedAnswer } from "../../../src/store/kv/remembered-answer";
 import { AppliedLog, deleteCommand, keyIsAbsent, revisionIs, setCommand } from "./applied-log";
 
 const answer = (key: string, timeMs: number): RememberedAnswer => ({
