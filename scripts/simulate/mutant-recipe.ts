@@ -1,4 +1,4 @@
-import type { NodeRecipe } from "../../src/simulation/cluster-parts";
+import type { NodeRecipe } from "../../src/simulation/node";
 import { mutants } from "../../test/simulation/mutants";
 import { recipeOf } from "../../test/simulation/mutants/mutant";
 

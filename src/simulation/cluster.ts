@@ -18,11 +18,11 @@ import {
   nodeId,
 } from "../model/types";
 import { IDEMPOTENCY_LIMITS } from "../store/kv/idempotency";
-import type { ClusterParts, NodeRecipe } from "./cluster-parts";
 import { MessageNetwork } from "./message-network";
 import { homeOf, type NetworkOptions, type Sending, type SimulatedNetwork } from "./network";
+import type { ClusterObserver, ClusterParts, NodeRecipe } from "./node";
 import { SimulatedNode } from "./node";
-import { type ClusterObserver, isRaftMessage, Observers, SentMessage } from "./observer";
+import { isRaftMessage, Observers, SentMessage } from "./observer";
 import { Seeded } from "./seeded";
 import { StreamNetwork } from "./stream-network";
 import { InvariantViolation } from "./violation";
@@ -64,7 +64,7 @@ export class SimulatedCluster {
   readonly recipe: NodeRecipe;
   readonly #parts: ClusterParts;
   readonly #nodes: SimulatedNode[];
-  readonly #observers = new Observers();
+  readonly #observers = new Observers<SimulatedNode>();
   /** Chains of all entries that any node has applied, from index 1 on. */
   readonly #appliedChains: number[] = [];
   readonly #lastLook = new Map<SimulatedNode, RaftContext>();

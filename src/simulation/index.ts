@@ -9,8 +9,8 @@ export {
 } from "./cluster";
 export type { DiskFault, DiskOperation } from "./disk-faults";
 export { calmNetwork, type NetworkFaults } from "./network";
-export type { SimulatedNode } from "./node";
-export type { ClusterObserver, LifeEnd, SentMessage } from "./observer";
+export type { ClusterObserver, SimulatedNode } from "./node";
+export type { LifeEnd, SentMessage } from "./observer";
 export {
   type NodeRef,
   type RequestOptions,

@@ -4,11 +4,21 @@
  * it.
  */
 
-import type { Logger } from "../actors/logger";
+import type { Clock } from "../actors/clock";
+import type { NodeLimits } from "../actors/limits";
+import type { Transport } from "../actors/links/transport";
+import type { LogFacts, Logger, LogLevel } from "../actors/logger";
+import type { MachineWatch } from "../actors/machine-watch";
 import { NodeActor } from "../actors/node.actor";
+import type { CompactionSettings } from "../actors/snapshots/compaction";
+import type { HistorySettings } from "../actors/upkeep";
 import { assert } from "../base/assert";
+import type { raftMachine } from "../machines/raft/raft.machine";
+import type { RaftTiming } from "../machines/raft/types";
 import {
   type Address,
+  type ClusterId,
+  type Configuration,
   diskId,
   indexPlus,
   type LogEntry,
@@ -16,20 +26,22 @@ import {
   startId,
 } from "../model/types";
 import { type OpenedStore, openStore } from "../store/directory/open-store";
+import type { IdempotencyLimits } from "../store/kv/idempotency";
 import { KvProjection } from "../store/kv/kv-projection";
+import type { StoreLimits } from "../store/limits";
 import { BufferingLog } from "../store/log/buffering-log";
-import type { Identity, LogStore, Recovered } from "../store/ports";
+import type { FileSystem, Identity, LogStore, Recovered } from "../store/ports";
 import type { SnapshotStore } from "../store/snapshots/snapshot-files";
-import type { ClusterParts } from "./cluster-parts";
 import { SimulatedDisk } from "./disk";
 import { type DiskFault, type DiskOperation, ProcessDiedError } from "./disk-faults";
 import { DurableHardState } from "./durable-hard-state";
 import { Life } from "./life";
-import { LogWitness } from "./log-witness";
-import { homeOf } from "./network";
-import type { LifeEnd } from "./observer";
+import { type CommittedChain, LogWitness } from "./log-witness";
+import { homeOf, type SimulatedNetwork } from "./network";
+import type { LifeEnd, Observer, Observers } from "./observer";
 import type { Seeded } from "./seeded";
 import { InvariantViolation } from "./violation";
+import type { VirtualClock } from "./virtual-clock";
 import { watchProjection } from "./watched-projection";
 import { watchTransport } from "./watched-transport";
 
@@ -294,3 +306,61 @@ function entriesOf({ store }: OpenedStore): readonly LogEntry[] {
   assert(entries.length === lastIndex - baseIndex, "a log reads back whole");
   return entries;
 }
+
+/** How every node of a cluster is made. */
+export interface NodeRecipe {
+  readonly clusterId: ClusterId;
+  readonly founders: Configuration;
+  readonly timing: RaftTiming;
+  readonly limits: NodeLimits;
+  /** What is otherwise on some nodes. */
+  readonly limitsOf?: (node: SimulatedNode) => Partial<NodeLimits>;
+  readonly storeLimits: Partial<StoreLimits>;
+  readonly compaction: CompactionSettings;
+  /** How long answers are kept for retries: less than in production, or nobody lives to see it. */
+  readonly idempotencyLimits: IdempotencyLimits;
+  /** How much of the past a leader keeps. */
+  readonly history: HistorySettings;
+  /** Another state machine, for mutants. */
+  readonly makeProjection?: (limits: IdempotencyLimits) => KvProjection;
+  /** Other rules, by name, for mutants. */
+  readonly machine?: typeof raftMachine;
+  /** Another log in front of the real one, for mutants. */
+  readonly wrapLog?: (log: LogStore, node: SimulatedNode) => LogStore;
+  /** Other snapshots in front of the real ones, for mutants. */
+  readonly wrapSnapshots?: (snapshots: SnapshotStore, node: SimulatedNode) => SnapshotStore;
+  /** Another way to the network, for mutants. */
+  readonly wrapTransport?: (transport: Transport, node: SimulatedNode) => Transport;
+  /** Another way to the disk, for mutants. */
+  readonly wrapFiles?: (files: FileSystem, node: SimulatedNode) => FileSystem;
+  /** Something else for what a start has found on the disk, for mutants. */
+  readonly wrapOpened?: (opened: OpenedStore, node: SimulatedNode) => OpenedStore;
+  /** Changes a node that is about to start, for mutants. */
+  readonly changeActor?: (actor: NodeActor, projection: KvProjection) => void;
+  /** Who watches a node's machines, in each of its lives anew. */
+  readonly watch?: (
+    node: SimulatedNode,
+    found: Pick<OpenedStore, "identity" | "recovered"> & { readonly clock: Clock },
+  ) => MachineWatch;
+  /** What nodes tell people. */
+  readonly onLogLine?: (
+    node: SimulatedNode,
+    level: LogLevel,
+    message: string,
+    facts: LogFacts,
+  ) => void;
+}
+
+/** What the nodes of one simulated cluster share. */
+export interface ClusterParts {
+  readonly clock: VirtualClock;
+  readonly network: SimulatedNetwork;
+  readonly random: Seeded;
+  readonly observers: Observers<SimulatedNode>;
+  readonly options: NodeRecipe;
+  /** Of what any node has applied: see `LogWitness`. */
+  readonly appliedChain: CommittedChain;
+}
+
+/** Hooks that watch the nodes of a simulated cluster. */
+export type ClusterObserver = Observer<SimulatedNode>;

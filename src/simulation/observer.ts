@@ -4,7 +4,6 @@ import type { RaftContext } from "../machines/raft/types";
 import type { Hello, PeerMessage } from "../model/messages";
 import type { CommandResult, LogEntry, NodeId } from "../model/types";
 import type { DiskOperation } from "./disk-faults";
-import type { SimulatedNode } from "./node";
 
 /** A message on its way; decoded only for those who want to know. */
 export class SentMessage {
@@ -43,39 +42,39 @@ export type LifeEnd =
  * Hooks are called in the middle of the event they tell of, but for `onEvent`, which comes after
  * it, and `onChanged`, which comes after it and between the messages of one chunk. All optional.
  */
-export interface ClusterObserver {
-  onBooted?(node: SimulatedNode): void;
+export interface Observer<Node> {
+  onBooted?(node: Node): void;
   /** The last look at a process: what it did in its last event has been seen. */
-  onEnded?(node: SimulatedNode, end: LifeEnd): void;
+  onEnded?(node: Node, end: LifeEnd): void;
   /** Before the store gets them; the witness has them already. `replaced` entries went. */
-  onAppended?(node: SimulatedNode, entries: readonly LogEntry[], replaced: number): void;
-  onApplied?(node: SimulatedNode, entry: LogEntry, result: CommandResult | null): void;
-  onSent?(sender: SimulatedNode, message: SentMessage): void;
+  onAppended?(node: Node, entries: readonly LogEntry[], replaced: number): void;
+  onApplied?(node: Node, entry: LogEntry, result: CommandResult | null): void;
+  onSent?(sender: Node, message: SentMessage): void;
   /** A process is about to do this to its disk. */
-  onDiskOperation?(node: SimulatedNode, operation: DiskOperation): void;
+  onDiskOperation?(node: Node, operation: DiskOperation): void;
   /** A peer's greeting was accepted, on either link between the two. */
-  onMet?(node: SimulatedNode, hello: Hello): void;
+  onMet?(node: Node, hello: Hello): void;
   /** The node's own link to a peer closed. */
-  onLost?(node: SimulatedNode, peer: NodeId, reason: string): void;
+  onLost?(node: Node, peer: NodeId, reason: string): void;
   /** The link on which the node heard a peer closed, or another took its place. */
-  onUnheard?(node: SimulatedNode, peer: NodeId): void;
+  onUnheard?(node: Node, peer: NodeId): void;
   /** The node closed a connection for a fault at its other end. */
-  onFault?(node: SimulatedNode, reason: string): void;
+  onFault?(node: Node, reason: string): void;
   /** A message reaches a node, which has not looked at it yet. */
-  onReceiving?(node: SimulatedNode, from: Hello, message: Uint8Array): void;
+  onReceiving?(node: Node, from: Hello, message: Uint8Array): void;
   /** The node has dealt with that message. */
-  onReceived?(node: SimulatedNode, from: Hello, message: Uint8Array): void;
+  onReceived?(node: Node, from: Hello, message: Uint8Array): void;
   /** The chart has moved; `before` is null for the first look at a new life. */
-  onChanged?(node: SimulatedNode, after: RaftContext, before: RaftContext | null): void;
+  onChanged?(node: Node, after: RaftContext, before: RaftContext | null): void;
   onEvent?(): void;
 }
 
-type Hooks = Required<ClusterObserver>;
+type Hooks<Node> = Required<Observer<Node>>;
 
 /** Calls everyone who wants to be called, in the order in which they came. */
-export class Observers {
+export class Observers<Node> {
   /** Who wants which: asked several times in each event, so a property and not a map's entry. */
-  readonly #hooks: Readonly<Record<keyof Hooks, ClusterObserver[]>> = {
+  readonly #hooks: Readonly<Record<keyof Hooks<Node>, Observer<Node>[]>> = {
     onBooted: [],
     onEnded: [],
     onAppended: [],
@@ -92,20 +91,20 @@ export class Observers {
     onEvent: [],
   };
 
-  add(observer: ClusterObserver): void {
+  add(observer: Observer<Node>): void {
     for (const [name, wanting] of Object.entries(this.#hooks)) {
       if (name in observer) wanting.push(observer);
     }
   }
 
-  wants(name: keyof Hooks): boolean {
+  wants(name: keyof Hooks<Node>): boolean {
     return this.#hooks[name].length > 0;
   }
 
   /** Calls the hook of all who have it. */
-  tell<Name extends keyof Hooks>(name: Name, ...facts: Parameters<Hooks[Name]>): void {
+  tell<Name extends keyof Hooks<Node>>(name: Name, ...facts: Parameters<Hooks<Node>[Name]>): void {
     for (const observer of this.#hooks[name]) {
-      const hook = observer[name] as (...facts: Parameters<Hooks[Name]>) => void;
+      const hook = observer[name] as (...facts: Parameters<Hooks<Node>[Name]>) => void;
       hook.apply(observer, facts);
     }
   }

@@ -1,7 +1,7 @@
 /** Everything that happened in one number: two runs with the same hash were the same run. */
 import { crc32 } from "../base/crc32";
 import type { SimulatedCluster } from "./cluster";
-import type { ClusterObserver } from "./observer";
+import type { ClusterObserver } from "./node";
 
 export class TraceHash {
   #hash = 0;

@@ -1,13 +1,12 @@
 import type { Transport, TransportHandlers } from "../actors/links/transport";
-import type { SimulatedNode } from "./node";
 import type { Observers } from "./observer";
 import { overriding } from "./overriding";
 
 /** The same way to the network, with everybody told what arrives on it. */
-export function watchTransport(
+export function watchTransport<Node>(
   transport: Transport,
-  node: SimulatedNode,
-  observers: Observers,
+  node: Node,
+  observers: Observers<Node>,
 ): Transport {
   const watched = (handlers: TransportHandlers): TransportHandlers => ({
     ...handlers,

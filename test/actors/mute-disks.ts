@@ -1,5 +1,5 @@
 import { SimulatedCluster } from "../../src/simulation/cluster";
-import type { NodeRecipe } from "../../src/simulation/cluster-parts";
+import type { NodeRecipe } from "../../src/simulation/node";
 
 /** Three nodes that agree on a leader; then no disk syncs any more: nothing can be decided. */
 export function ledWithMuteDisks(seed: string, recipe: Partial<Pick<NodeRecipe, "limits">> = {}) {

@@ -18,10 +18,8 @@ import {
 } from "../../src/model/types";
 import type { WatchMessage } from "../../src/model/watch";
 import { GuardedNode } from "../../src/service/guarded-node";
-import type { NodeRecipe } from "../../src/simulation/cluster-parts";
 import type { Life } from "../../src/simulation/life";
-import type { SimulatedNode } from "../../src/simulation/node";
-import type { ClusterObserver } from "../../src/simulation/observer";
+import type { ClusterObserver, NodeRecipe, SimulatedNode } from "../../src/simulation/node";
 import { InvariantViolation } from "../../src/simulation/violation";
 import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
 import {

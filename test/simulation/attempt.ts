@@ -1,5 +1,5 @@
 /** One scenario, carried out to its end or to its violation, and what there is to tell of it. */
-import type { NodeRecipe } from "../../src/simulation/cluster-parts";
+import type { NodeRecipe } from "../../src/simulation/node";
 import { TraceHash } from "../../src/simulation/trace-hash";
 import { InvariantViolation } from "../../src/simulation/violation";
 import { watchMarks } from "./marks";

@@ -6,8 +6,7 @@
 import type { Transport } from "../../src/actors/links/transport";
 import { COMMAND_OVERHEAD_BYTES, encodeEntry } from "../../src/codec/entries";
 import { type EntryDraft, type LogEntry, type NodeId, nodeId } from "../../src/model/types";
-import type { NodeRecipe } from "../../src/simulation/cluster-parts";
-import type { SimulatedNode } from "../../src/simulation/node";
+import type { NodeRecipe, SimulatedNode } from "../../src/simulation/node";
 import { overriding } from "../../src/simulation/overriding";
 import type { LogStore } from "../../src/store/ports";
 

@@ -11,8 +11,7 @@ import {
   logIndex,
   membersOf,
 } from "../../src/model/types";
-import type { NodeRecipe } from "../../src/simulation/cluster-parts";
-import type { ClusterObserver } from "../../src/simulation/observer";
+import type { ClusterObserver, NodeRecipe } from "../../src/simulation/node";
 import { KvProjection } from "../../src/store/kv/kv-projection";
 
 export class Fold {

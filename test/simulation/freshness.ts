@@ -6,8 +6,8 @@
 import { raftKinds } from "../../src/codec/messages";
 import { type LogIndex, logIndex } from "../../src/model/types";
 import type { SimulatedCluster } from "../../src/simulation/cluster";
-import type { SimulatedNode } from "../../src/simulation/node";
-import type { ClusterObserver, SentMessage } from "../../src/simulation/observer";
+import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
+import type { SentMessage } from "../../src/simulation/observer";
 import type { Ghost } from "./ghost";
 import { roundOf } from "./places";
 

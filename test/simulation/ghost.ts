@@ -16,8 +16,7 @@ import {
   type Term,
 } from "../../src/model/types";
 import type { SimulatedCluster } from "../../src/simulation/cluster";
-import type { SimulatedNode } from "../../src/simulation/node";
-import type { ClusterObserver } from "../../src/simulation/observer";
+import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 
 /** An entry that some node has in its log. */
 interface Sighting {

@@ -1,6 +1,5 @@
 import type { SimulatedCluster } from "../../src/simulation/cluster";
-import type { SimulatedNode } from "../../src/simulation/node";
-import type { ClusterObserver } from "../../src/simulation/observer";
+import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import type { EarlierVersion } from "./earlier-version";
 import type { Fold } from "./fold";
 import type { Freshness } from "./freshness";

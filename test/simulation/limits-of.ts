@@ -5,7 +5,7 @@
 import { defaultLimits, type NodeLimits } from "../../src/actors/limits";
 import { defaultHistory } from "../../src/actors/upkeep";
 import { simulatedCompaction, tinyStore } from "../../src/simulation/cluster";
-import type { NodeRecipe } from "../../src/simulation/cluster-parts";
+import type { NodeRecipe } from "../../src/simulation/node";
 import { IDEMPOTENCY_LIMITS } from "../../src/store/kv/idempotency";
 import type { Setup, SnapshotSetup } from "./scenario";
 

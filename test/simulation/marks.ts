@@ -13,8 +13,8 @@ import {
   membersOf,
   type NodeId,
 } from "../../src/model/types";
-import type { SimulatedNode } from "../../src/simulation/node";
-import type { ClusterObserver, SentMessage } from "../../src/simulation/observer";
+import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
+import type { SentMessage } from "../../src/simulation/observer";
 import type { Run } from "./run";
 
 type Mark = (reach: () => void, run: Run) => ClusterObserver;

@@ -8,8 +8,7 @@ import {
   membersOf,
   type NodeId,
 } from "../../src/model/types";
-import type { SimulatedNode } from "../../src/simulation/node";
-import type { ClusterObserver } from "../../src/simulation/observer";
+import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import { demandAnswer } from "./answered-in-time";
 import type { Run } from "./run";
 

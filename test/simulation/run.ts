@@ -2,9 +2,8 @@
 
 import { type Configuration, membersOf, type NodeId } from "../../src/model/types";
 import { NODES_MAX, SimulatedCluster } from "../../src/simulation/cluster";
-import type { NodeRecipe } from "../../src/simulation/cluster-parts";
 import { calmNetwork } from "../../src/simulation/network";
-import type { SimulatedNode } from "../../src/simulation/node";
+import type { NodeRecipe, SimulatedNode } from "../../src/simulation/node";
 import type { Seeded } from "../../src/simulation/seeded";
 import type { StoredFile } from "../../src/simulation/stored-file";
 import { AccountHolders, withAccounts } from "./account-holders";

@@ -4,8 +4,7 @@
  */
 import { decodeCommandIn } from "../../src/codec/entries";
 import type { LogEntry } from "../../src/model/types";
-import type { SimulatedNode } from "../../src/simulation/node";
-import type { ClusterObserver } from "../../src/simulation/observer";
+import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import type { Clients } from "./clients";
 import { contextOf } from "./invariant";
 

@@ -1,7 +1,6 @@
 /** A run as a person reads it: who did what, when, in which state, in Raft's words. */
 import type { LogFacts } from "../../src/actors/logger";
-import type { NodeRecipe } from "../../src/simulation/cluster-parts";
-import type { SimulatedNode } from "../../src/simulation/node";
+import type { NodeRecipe, SimulatedNode } from "../../src/simulation/node";
 import type { SentMessage } from "../../src/simulation/observer";
 import type { Run } from "./run";
 

@@ -1,7 +1,6 @@
 /** Nodes in whose memory a value has changed: they must notice it, and serve nobody any more. */
 import type { SimulatedCluster } from "../../src/simulation/cluster";
-import type { SimulatedNode } from "../../src/simulation/node";
-import type { ClusterObserver } from "../../src/simulation/observer";
+import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import { installs } from "./marks";
 
 export const WRONG_COPY = "I20 a wrong copy is noticed";

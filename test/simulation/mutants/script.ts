@@ -2,9 +2,8 @@
 
 import { keyOfText } from "../../../src/model/key";
 import { type KeyCommand, nodeId } from "../../../src/model/types";
-import type { NodeRecipe } from "../../../src/simulation/cluster-parts";
 import { calmNetwork } from "../../../src/simulation/network";
-import type { SimulatedNode } from "../../../src/simulation/node";
+import type { NodeRecipe, SimulatedNode } from "../../../src/simulation/node";
 import { Simulation } from "../../../src/simulation/simulation";
 import { Run } from "../run";
 import type { Scenario, Setup, SnapshotSetup } from "../scenario";
