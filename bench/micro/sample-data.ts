@@ -1,7 +1,8 @@
 /** What the pieces are fed with: sets of 256 bytes on keys of their own. */
 import { encodeCommand } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
-import { type Key, type KeyCommand, type LogEntry, logIndex, term } from "../../src/model/types";
+import type { KeyCommand } from "../../src/model/command";
+import { type Key, type LogEntry, logIndex, term } from "../../src/model/types";
 
 const VALUE = "abcdefghijklmnopqrstuvwxyz0123456".repeat(8).slice(0, 256);
 const TIME_MS = 1_700_000_000_000;

@@ -1,8 +1,8 @@
 /** How many writes a second a cluster commits, in a closed loop. */
 import type { NodeActor } from "../../src/actors/node.actor";
+import type { KeyCommand } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
 import { keyOfText } from "../../src/model/key";
-import type { KeyCommand } from "../../src/model/types";
 
 /** Writes under way at a time. */
 const WRITERS = 256;

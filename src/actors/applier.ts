@@ -1,13 +1,8 @@
 import { assert } from "../base/assert";
 import { MalformedError } from "../codec/byte-reader";
+import type { CommandResult } from "../model/command";
 import { FatalError } from "../model/errors";
-import {
-  type CommandResult,
-  indexPlus,
-  type LogEntry,
-  type LogIndex,
-  logIndex,
-} from "../model/types";
+import { indexPlus, type LogEntry, type LogIndex, logIndex } from "../model/types";
 import type { KvProjection } from "../store/kv/kv-projection";
 import type { LogStore } from "../store/ports";
 import type { Clock } from "./clock";

@@ -5,7 +5,14 @@
 
 import { encodeCommandOf } from "../codec/commands";
 import { configurationAt, configurationOf } from "../machines/raft/context";
-import { type AccessCommand, type AccessTable, ANONYMOUS } from "../model/access";
+import { type AccessTable, ANONYMOUS } from "../model/access";
+import type {
+  AccessCommand,
+  Command,
+  CommandResult,
+  GrantCommand,
+  RevokeCommand,
+} from "../model/command";
 import {
   beforeWrite,
   compacted,
@@ -21,9 +28,6 @@ import { byteLengthOf, isWriting, type KeySpan, type SpanPart, type Txn } from "
 import {
   type AccountId,
   type Address,
-  type Command,
-  type CommandResult,
-  type GrantCommand,
   type Key,
   type LeaseId,
   type LogIndex,
@@ -33,7 +37,6 @@ import {
   NOBODY,
   type NodeId,
   type Revision,
-  type RevokeCommand,
   revision,
   type SnapshotInfo,
 } from "../model/types";

@@ -1,15 +1,13 @@
 /** All that the API may know of a node. */
 import type { AccessHandle } from "../model/access";
+import type { CommandResult, GrantCommand, KeyCommand, RevokeCommand } from "../model/command";
 import type { LeaseDetail, LeaseRange, LeaseStatus, RenewalOptions } from "../model/lease";
 import type { KeySpan, OperationResult, SpanPart, Txn } from "../model/txn";
 import type {
   AccountId,
   Address,
   ClusterId,
-  CommandResult,
-  GrantCommand,
   Key,
-  KeyCommand,
   KeyValue,
   LeaseId,
   LogEntry,
@@ -17,7 +15,6 @@ import type {
   MembershipChange,
   NodeId,
   Revision,
-  RevokeCommand,
   SnapshotInfo,
   Term,
 } from "../model/types";

@@ -6,7 +6,8 @@
 
 import { encodeCommand } from "../codec/commands";
 import { finalId } from "../model/cluster-id";
-import type { Command, Configuration, NodeId, Revision, StartId, Term } from "../model/types";
+import type { Command } from "../model/command";
+import type { Configuration, NodeId, Revision, StartId, Term } from "../model/types";
 import { membersOf } from "../model/types";
 import { restoredRevision } from "../store/directory/restore";
 import type { KvProjection } from "../store/kv/kv-projection";

@@ -1,5 +1,5 @@
 /** Accounts and their rights as bytes: the same in commands and snapshots. */
-import { type Access, type Account, CLUSTER_RIGHTS, type Proof } from "../model/access";
+import { type Access, type Account, CLUSTER_RIGHTS, type Proof } from "../model/account";
 import { ACCOUNT_NAME_MAX, KEY_BYTES_MAX } from "../model/limits";
 import type { AccountId, Key } from "../model/types";
 import type { Field } from "./byte-writer";

@@ -20,6 +20,8 @@
  * Targets, relations and kinds of value are numbers: their places in the lists of `txn.ts` and
  * `types.ts`, which never change.
  */
+
+import type { Command, KeyCommand } from "../model/command";
 import { bytesOfKey } from "../model/key";
 import {
   COMPARE_TARGETS,
@@ -30,10 +32,8 @@ import {
   type Txn,
 } from "../model/txn";
 import {
-  type Command,
   clusterId,
   type Key,
-  type KeyCommand,
   type LeaseId,
   leaseId,
   logIndex,

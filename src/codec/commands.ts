@@ -14,16 +14,13 @@
  * Commands of version 2 are in `commands-v2.ts`. A command of an account stands in a list of its
  * own, behind the account's number: `[3, account, command]`.
  */
+
+import type { Command, Condition, DeleteCommand, KeyCommand, SetCommand } from "../model/command";
 import {
   type AccountId,
   accountId,
-  type Command,
-  type Condition,
-  type DeleteCommand,
-  type KeyCommand,
   NOBODY,
   revision,
-  type SetCommand,
   VALUE_KINDS,
   type Value,
 } from "../model/types";

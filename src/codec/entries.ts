@@ -6,9 +6,10 @@
  * arrays, or nil. Index, term, time and a command's length have fixed widths, so that a command
  * begins at the same place in each record.
  */
+
+import type { Command } from "../model/command";
 import {
   type AccountId,
-  type Command,
   type Configuration,
   type EntryDraft,
   type EntryKind,

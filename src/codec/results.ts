@@ -1,6 +1,8 @@
 /** What applying a command answered, as fields of a message. */
+
+import type { CommandResult } from "../model/command";
 import { TXN_REFUSALS } from "../model/txn";
-import type { CommandResult, LogIndex, Revision, Term } from "../model/types";
+import type { LogIndex, Revision, Term } from "../model/types";
 import { boolean, integer, lease, list, oneOf, text, word } from "./field-types";
 
 /** Transactions of one command at most. */

@@ -2,65 +2,18 @@
  * Who may do what. Accounts and their rights are one small value of the replicated state, replaced
  * as a whole by each change. They are no keys, so that no read, list or watch can meet them.
  */
+
+import {
+  type Access,
+  type Account,
+  CLUSTER_RIGHTS,
+  type ClusterRight,
+  type Rights,
+} from "./account";
+import type { AccessCommand, Command, CommandResult, SetCommand } from "./command";
 import { endOfPrefix } from "./key";
 import { isNowhere, type KeySpan, type Operation, type Txn } from "./txn";
-import {
-  type AccountId,
-  accountId,
-  type Command,
-  type CommandResult,
-  type Key,
-  type LogIndex,
-  logIndex,
-  NOBODY,
-  type SetCommand,
-} from "./types";
-
-/** What an account may do to the cluster; each includes those before it. */
-export const CLUSTER_RIGHTS = ["none", "operate", "administer"] as const;
-export type ClusterRight = (typeof CLUSTER_RIGHTS)[number];
-
-export interface Rights {
-  /** Keys that begin with one of these may be read; the empty one stands for all keys. */
-  readonly read: readonly Key[];
-  readonly write: readonly Key[];
-  readonly cluster: ClusterRight;
-}
-
-/** How a caller shows that it is an account. Secrets are kept as hashes alone. */
-export type Proof =
-  | { readonly kind: "token"; readonly hash: string; readonly expiresMs: number | null }
-  | { readonly kind: "password"; readonly hash: string }
-  /** A client certificate whose common name is the account's. */
-  | { readonly kind: "certificate" };
-
-export interface Account extends Rights {
-  /** Never given twice: an account that gets another secret gets another number. */
-  readonly id: AccountId;
-  readonly name: string;
-  readonly proof: Proof;
-}
-
-export interface Access {
-  /** Whether every request needs an account. Accounts can be made before. */
-  readonly isEnabled: boolean;
-  readonly lastId: AccountId;
-  readonly accounts: readonly Account[];
-}
-
-/** All accounts, and the entry that they are of. */
-export interface ReadAccess extends Access {
-  readonly basis: LogIndex;
-}
-
-/** Replaces all accounts, unless another change came between. */
-export interface AccessCommand {
-  readonly op: "access";
-  readonly idempotencyKey: string | null;
-  /** The entry of the accounts that this change was made of. */
-  readonly basis: LogIndex;
-  readonly access: Access;
-}
+import { type AccountId, accountId, type Key, type LogIndex, logIndex, NOBODY } from "./types";
 
 /** What the services know of a node's accounts. */
 export interface AccessHandle {

@@ -3,12 +3,13 @@
  *
  * `term` is always the sender's current term, except where noted.
  */
+
+import type { CommandResult } from "./command";
 import type { RequestErrorCode, RequestErrorFacts } from "./errors";
 import type {
   AccountId,
   Address,
   ClusterId,
-  CommandResult,
   DiskId,
   Incarnation,
   IndexRange,

@@ -1,7 +1,8 @@
 /** Who sends a request, and the services as that caller may use them. */
 
 import { type NodeHandle, readTimeoutMs } from "../actors/node-handle";
-import { type Account, NO_ACCESS } from "../model/access";
+import { NO_ACCESS } from "../model/access";
+import type { Account } from "../model/account";
 import { beforeWrite, unauthenticated } from "../model/errors";
 import { ACCOUNTS_MAX } from "../model/limits";
 import { type AccountId, NOBODY } from "../model/types";

@@ -1,12 +1,7 @@
 /** Accounts and their rights, as administrators change them. */
 
-import {
-  type Access,
-  type Account,
-  hasClusterRight,
-  type Proof,
-  type Rights,
-} from "../model/access";
+import { hasClusterRight } from "../model/access";
+import type { Access, Account, Proof, Rights } from "../model/account";
 import { invalidRequest, notFound, refused } from "../model/errors";
 import {
   ACCOUNT_NAME_MAX,

@@ -1,21 +1,18 @@
 /** Tells who changes what: each request that may change something, without values. */
 
 import type { ChangeAnswer, NodeHandle, TxnAnswer, TxnOptions } from "../actors/node-handle";
-import type { Access, AccessCommand, Account, ReadAccess } from "../model/access";
+import type { Access, Account, ReadAccess } from "../model/account";
+import type {
+  AccessCommand,
+  CommandResult,
+  GrantCommand,
+  KeyCommand,
+  RevokeCommand,
+} from "../model/command";
 import { type Outcome, RequestError, type RequestErrorCode } from "../model/errors";
 import { textOfKey } from "../model/key";
 import { isWriting, type KeySpan, type Operation, type Txn } from "../model/txn";
-import type {
-  AccountId,
-  CommandResult,
-  GrantCommand,
-  Key,
-  KeyCommand,
-  MembershipChange,
-  NodeId,
-  Revision,
-  RevokeCommand,
-} from "../model/types";
+import type { AccountId, Key, MembershipChange, NodeId, Revision } from "../model/types";
 import type { AccountChange } from "./guarded-node";
 import { GuardedNode } from "./guarded-node";
 

@@ -1,5 +1,6 @@
 /** What became of a command: the expected result, or the error that a refusal stands for. */
 import { AssertionError } from "../base/assert";
+import type { CommandResult } from "../model/command";
 import {
   compacted,
   forbidden,
@@ -9,7 +10,7 @@ import {
   refused,
 } from "../model/errors";
 import type { TxnRefusal } from "../model/txn";
-import type { CommandResult, Revision } from "../model/types";
+import type { Revision } from "../model/types";
 
 export type ResultOf<Kind extends CommandResult["kind"]> = Extract<CommandResult, { kind: Kind }>;
 

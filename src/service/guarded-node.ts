@@ -24,14 +24,15 @@ import {
   type TxnAnswer,
   type TxnOptions,
 } from "../actors/node-handle";
-import {
-  type AccessCommand,
-  type Account,
-  ANONYMOUS,
-  mayChange,
-  mayRead,
-  type ReadAccess,
-} from "../model/access";
+import { ANONYMOUS, mayChange, mayRead } from "../model/access";
+import type { Account, ReadAccess } from "../model/account";
+import type {
+  AccessCommand,
+  CommandResult,
+  GrantCommand,
+  KeyCommand,
+  RevokeCommand,
+} from "../model/command";
 import { beforeWrite, forbidden, type RequestError, unauthenticated } from "../model/errors";
 import type { LeaseDetail, LeaseRange, LeaseStatus, RenewalOptions } from "../model/lease";
 import { LEASE_KEYS_SHOWN } from "../model/limits";
@@ -39,16 +40,12 @@ import { isWriting, type KeySpan, type SpanPart, spanOfPrefix, type Txn } from "
 import type {
   AccountId,
   Address,
-  CommandResult,
-  GrantCommand,
   Key,
-  KeyCommand,
   LeaseId,
   LogIndex,
   MembershipChange,
   NodeId,
   Revision,
-  RevokeCommand,
   SnapshotInfo,
 } from "../model/types";
 import type { Watch, WatchRequest, WatchSink } from "../model/watch";

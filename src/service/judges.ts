@@ -1,11 +1,6 @@
 /** What a call may demand of an account. */
-import {
-  type Account,
-  hasClusterRight,
-  type JudgedCommand,
-  mayPropose,
-  mayRead,
-} from "../model/access";
+import { hasClusterRight, type JudgedCommand, mayPropose, mayRead } from "../model/access";
+import type { Account } from "../model/account";
 import { type KeySpan, spanOfPrefix } from "../model/txn";
 import type { Key } from "../model/types";
 

@@ -6,6 +6,7 @@ import type {
   ReadOptions,
   TxnAnswer,
 } from "../actors/node-handle";
+import type { Condition, Decision } from "../model/command";
 import { invalidRequest, RequestError, refused, timedOut } from "../model/errors";
 import { keyOfText } from "../model/key";
 import {
@@ -15,7 +16,7 @@ import {
   VALUE_BYTES_MAX,
 } from "../model/limits";
 import { isWriting, type KeySpan, type SpanPart, type Txn } from "../model/txn";
-import type { Condition, Decision, Key, LeaseId, Revision, Value } from "../model/types";
+import type { Key, LeaseId, Revision, Value } from "../model/types";
 import { decidedAs, preconditionFailed, type ResultOf } from "./decisions";
 import { assertKeySize, assertPrefixSize, assertValueSize } from "./sizes";
 import {

@@ -6,7 +6,7 @@
  * the response time does not reveal which names exist.
  */
 import { createHmac, randomBytes } from "node:crypto";
-import type { Account } from "../model/access";
+import type { Account } from "../model/account";
 import { overloaded } from "../model/errors";
 import { ACCOUNTS_MAX, PASSWORD_LENGTH_MAX } from "../model/limits";
 import type { AccountId } from "../model/types";

@@ -1,5 +1,6 @@
 /** What is checked of a transaction before it is proposed, and writes that need one. */
 import type { TxnAnswer } from "../actors/node-handle";
+import type { Condition } from "../model/command";
 import { invalidRequest, refused } from "../model/errors";
 import { textOfKey } from "../model/key";
 import {
@@ -18,7 +19,6 @@ import {
   type Txn,
 } from "../model/txn";
 import {
-  type Condition,
   type Key,
   type LeaseId,
   NO_LEASE,

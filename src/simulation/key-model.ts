@@ -2,7 +2,7 @@
  * What one key must do, as a sequence of operations one after the other: the specification that a
  * history is held against.
  */
-import type { Condition } from "../model/types";
+import type { Condition } from "../model/command";
 import type { Answer, Call, Operation } from "./history";
 
 /** One key between two operations. */

@@ -1,8 +1,9 @@
 /** What can be watched of a simulated cluster: the ground for invariants, traces and statistics. */
 import { decodePeerMessage, isOfRaft, kindOf } from "../codec/messages";
 import type { RaftContext } from "../machines/raft/types";
+import type { CommandResult } from "../model/command";
 import type { Hello, PeerMessage } from "../model/messages";
-import type { CommandResult, LogEntry, NodeId } from "../model/types";
+import type { LogEntry, NodeId } from "../model/types";
 import type { DiskOperation } from "./disk-faults";
 
 /** A message on its way; decoded only for those who want to know. */

@@ -3,18 +3,15 @@
  * every call either does something at once or lets time pass.
  */
 import type { ChangeAnswer } from "../actors/node-handle";
+import type { CommandResult, Condition, DeleteCommand, SetCommand } from "../model/command";
 import type { RequestError } from "../model/errors";
 import { keyOfText } from "../model/key";
 import {
   type Address,
-  type CommandResult,
-  type Condition,
-  type DeleteCommand,
   type KeyValue,
   type MembershipChange,
   type NodeId,
   nodeId,
-  type SetCommand,
   type SnapshotInfo,
 } from "../model/types";
 import { Asked, NobodyAnswersError } from "./asked";

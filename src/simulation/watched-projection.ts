@@ -1,4 +1,5 @@
-import type { CommandResult, LogEntry } from "../model/types";
+import type { CommandResult } from "../model/command";
+import type { LogEntry } from "../model/types";
 import type { KvProjection } from "../store/kv/kv-projection";
 
 /** Tells of each entry that the projection has applied, and what it answered. */

@@ -2,7 +2,8 @@ import { describe, expect, test } from "bun:test";
 import { EntryOutcomes, OUTCOMES_KEPT } from "../../src/actors/applier";
 import { encodeCommand } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
-import { type Condition, type KeyCommand, logIndex, revision, term } from "../../src/model/types";
+import type { Condition, KeyCommand } from "../../src/model/command";
+import { logIndex, revision, term } from "../../src/model/types";
 import { KvProjection } from "../../src/store/kv/kv-projection";
 
 interface Write {

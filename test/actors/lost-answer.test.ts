@@ -1,7 +1,7 @@
 /** Writes whose answer is lost, with the link that it would come on or with the leader. */
 import { expect, test } from "bun:test";
+import type { CommandResult } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
-import type { CommandResult } from "../../src/model/types";
 import { simulate } from "../../src/simulation";
 import { ledWithMuteDisks } from "./mute-disks";
 

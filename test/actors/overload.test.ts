@@ -1,8 +1,8 @@
 /** Nodes that have more to write than they take: who waits, who is told so, and when. */
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
+import type { CommandResult } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
-import type { CommandResult } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { ledWithMuteDisks } from "./mute-disks";
 

@@ -3,9 +3,10 @@ import { compareStates, describeComparison } from "../../src/actors/health/state
 import { defaultLimits } from "../../src/actors/limits";
 import { encodeCommand } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
+import type { Command } from "../../src/model/command";
 import { FatalError } from "../../src/model/errors";
 import { keyOfText } from "../../src/model/key";
-import { type Command, type LogEntry, logIndex, type NodeId, nodeId } from "../../src/model/types";
+import { type LogEntry, logIndex, type NodeId, nodeId } from "../../src/model/types";
 import { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { memoryOf } from "../store/kv/memory-of";

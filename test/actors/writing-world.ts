@@ -1,7 +1,8 @@
 import type { NodeLimits } from "../../src/actors/limits";
 import { type Proposal, Proposals } from "../../src/actors/requests/proposals";
+import type { CommandResult } from "../../src/model/command";
 import type { RequestError } from "../../src/model/errors";
-import { type CommandResult, logIndex, revision, term } from "../../src/model/types";
+import { logIndex, revision, term } from "../../src/model/types";
 import { told, waitingWorld } from "./waiting-world";
 
 export const TERM = term(1);

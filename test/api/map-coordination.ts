@@ -3,17 +3,10 @@
 import { defaultLimits } from "../../src/actors/limits";
 import type { ReadOptions } from "../../src/actors/node-handle";
 import { Watches } from "../../src/actors/watches/watches";
+import type { Command, CommandResult, GrantCommand, RevokeCommand } from "../../src/model/command";
 import { compacted, RequestError } from "../../src/model/errors";
 import type { LeaseDetail, LeaseRange, LeaseStatus } from "../../src/model/lease";
-import {
-  type AccountId,
-  type Command,
-  type CommandResult,
-  type GrantCommand,
-  type LeaseId,
-  type RevokeCommand,
-  revision,
-} from "../../src/model/types";
+import { type AccountId, type LeaseId, revision } from "../../src/model/types";
 import type { Watch, WatchRequest, WatchSink } from "../../src/model/watch";
 import { bunClock } from "../../src/platform/clock";
 import { MapState } from "./map-state";

@@ -14,16 +14,14 @@ import type {
   TxnAnswer,
   TxnOptions,
 } from "../../src/actors/node-handle";
+import type { Command, CommandResult, KeyCommand } from "../../src/model/command";
 import { compacted, notEnabled, overloaded } from "../../src/model/errors";
 import { isWriting, type KeySpan, type SpanPart, type Txn } from "../../src/model/txn";
 import {
   type AccountId,
-  type Command,
-  type CommandResult,
   clusterId,
   foundedBy,
   type Key,
-  type KeyCommand,
   type KeyValue,
   type LogIndex,
   logIndex,

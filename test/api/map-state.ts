@@ -3,7 +3,8 @@
 import { EntryOutcomes } from "../../src/actors/applier";
 import { encodeCommandOf } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
-import type { AccessCommand, AccessTable } from "../../src/model/access";
+import type { AccessTable } from "../../src/model/access";
+import type { AccessCommand, Command, CommandResult } from "../../src/model/command";
 import {
   compacted,
   invalidRevision,
@@ -12,8 +13,6 @@ import {
 } from "../../src/model/errors";
 import {
   type AccountId,
-  type Command,
-  type CommandResult,
   type EntryDraft,
   type Key,
   type KeyValue,

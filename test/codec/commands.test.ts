@@ -8,8 +8,9 @@ import {
   encodeCommand,
   encodeCommandOf,
 } from "../../src/codec/commands";
+import type { KeyCommand } from "../../src/model/command";
 import { keyOfText } from "../../src/model/key";
-import { accountId, type KeyCommand, NOBODY, revision, type Value } from "../../src/model/types";
+import { accountId, NOBODY, revision, type Value } from "../../src/model/types";
 import { seededRandom } from "../seeded-random";
 
 const text = (value: string): Value => ({ kind: "text", text: value });

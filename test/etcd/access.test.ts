@@ -2,7 +2,8 @@
 import { expect, test } from "bun:test";
 import { type CallContext, EtcdError, STATUS } from "../../src/etcd/calls";
 import { METHODS, type MethodPath } from "../../src/etcd/protocol/methods";
-import { OPERATOR, type Rights } from "../../src/model/access";
+import { OPERATOR } from "../../src/model/access";
+import type { Rights } from "../../src/model/account";
 import { type Key, nodeId } from "../../src/model/types";
 import { AccessService } from "../../src/service/access";
 import { forgetAccounts } from "../api/accounts";

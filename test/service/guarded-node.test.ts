@@ -1,6 +1,7 @@
 /** Rights that end while a request is under way, on a node that has not heard of it. */
 import { expect, test } from "bun:test";
-import { AccessTable, type Account } from "../../src/model/access";
+import { AccessTable } from "../../src/model/access";
+import type { Account } from "../../src/model/account";
 import { forbidden, noLeader, type RequestError } from "../../src/model/errors";
 import { spanOfPrefix } from "../../src/model/txn";
 import { accountId, type Key, logIndex, nodeId, revision } from "../../src/model/types";

@@ -1,13 +1,8 @@
 /** What clients with accounts ask for. */
 
+import type { Command, CommandResult } from "../../src/model/command";
 import type { Compare, RangeOperation, Txn } from "../../src/model/txn";
-import {
-  type Command,
-  type CommandResult,
-  type Key,
-  type LeaseId,
-  NO_LEASE,
-} from "../../src/model/types";
+import { type Key, type LeaseId, NO_LEASE } from "../../src/model/types";
 import type { GuardedNode } from "../../src/service/guarded-node";
 
 export const DEEDS = ["read", "watch", "set", "change", "grant", "attach", "renew", "end"] as const;

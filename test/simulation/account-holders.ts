@@ -3,14 +3,14 @@
  * services of the product do, for which time is virtual: see `VirtualHandle`. What they are told is
  * held against the rights that they had, by who they are and not by what a node takes them for.
  */
-import type { Account, Rights } from "../../src/model/access";
+import type { Account, Rights } from "../../src/model/account";
+import type { Command } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
 import { keyOfText } from "../../src/model/key";
 import { spanOfPrefix } from "../../src/model/txn";
 import {
   type AccountId,
   accountId,
-  type Command,
   type Key,
   type LeaseId,
   NO_LEASE,

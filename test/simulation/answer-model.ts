@@ -1,4 +1,4 @@
-import type { Command, KeyCommand } from "../../src/model/types";
+import type { Command, KeyCommand } from "../../src/model/command";
 import type { IdempotencyLimits } from "../../src/store/kv/idempotency";
 import { textOf } from "./txn-model";
 

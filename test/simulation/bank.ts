@@ -2,17 +2,12 @@
  * A bank on the store: clients move money between accounts by transactions, auditors add all
  * accounts up at one revision. Money is neither made nor lost.
  */
+
+import type { Command, CommandResult, TxnCommand } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
 import { keyOfText } from "../../src/model/key";
 import type { Operation } from "../../src/model/txn";
-import type {
-  Command,
-  CommandResult,
-  Key,
-  KeyValue,
-  Revision,
-  TxnCommand,
-} from "../../src/model/types";
+import type { Key, KeyValue, Revision } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { Seeded } from "../../src/simulation/seeded";
 import type { KvProjection } from "../../src/store/kv/kv-projection";

@@ -4,7 +4,7 @@
  * told may be any number in between.
  */
 
-import type { Condition } from "../../src/model/types";
+import type { Condition } from "../../src/model/command";
 import type { Answer, Call, Operation } from "../../src/simulation/history";
 
 interface Present {

@@ -2,8 +2,9 @@
 import { describe, expect, test } from "bun:test";
 import { encodeCommand } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
+import type { KeyCommand } from "../../src/model/command";
 import { keyOfText, textOfKey } from "../../src/model/key";
-import { type KeyCommand, logIndex, nodeId, term, type Value } from "../../src/model/types";
+import { logIndex, nodeId, term, type Value } from "../../src/model/types";
 import { SimulatedCluster } from "../../src/simulation/cluster";
 import { IDEMPOTENCY_LIMITS, type IdempotencyLimits } from "../../src/store/kv/idempotency";
 import { KvProjection } from "../../src/store/kv/kv-projection";

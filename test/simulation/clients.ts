@@ -1,19 +1,11 @@
 /** Clients: they ask, remember what they were told, and hold it against the order of the log. */
 
 import { votersOf } from "../../src/machines/raft/context";
+import type { Command, CommandResult, KeyCommand, TxnCommand } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
 import { keyOfText } from "../../src/model/key";
 import type { OperationResult } from "../../src/model/txn";
-import type {
-  Command,
-  CommandResult,
-  Key,
-  KeyCommand,
-  KeyValue,
-  LogIndex,
-  Revision,
-  TxnCommand,
-} from "../../src/model/types";
+import type { Key, KeyValue, LogIndex, Revision } from "../../src/model/types";
 import { logIndex, revision } from "../../src/model/types";
 import { HistoryRecorder, type PendingOperation } from "../../src/simulation/history";
 import { checkLinearizability, type Verdict } from "../../src/simulation/linearizability";

@@ -1,7 +1,7 @@
 /** The kit itself: what can be done to a simulated cluster, and what the nodes make of it. */
 import { describe, expect, test } from "bun:test";
+import type { CommandResult, KeyCommand } from "../../src/model/command";
 import { StartupError } from "../../src/model/errors";
-import type { CommandResult, KeyCommand } from "../../src/model/types";
 import { nodeId } from "../../src/model/types";
 import { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";

@@ -3,17 +3,14 @@
  * Written from the words of the data model, not from the projection, which is held against it.
  */
 import { accountOf, decodeCommandIn } from "../../src/codec/entries";
+import type { Command, CommandResult, KeyCommand, RevokeCommand } from "../../src/model/command";
 import type { Txn } from "../../src/model/txn";
 import {
-  type Command,
-  type CommandResult,
-  type KeyCommand,
   type LeaseId,
   type LogEntry,
   type LogIndex,
   logIndex,
   NO_LEASE,
-  type RevokeCommand,
 } from "../../src/model/types";
 import type { IdempotencyLimits } from "../../src/store/kv/idempotency";
 import type { KeyRange } from "../../src/store/kv/key-pages";

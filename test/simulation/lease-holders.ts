@@ -2,10 +2,12 @@
  * Clients that hold leases. Each counts on its lease from the moment in which it sent the last
  * request that was answered, for as long as the lease lasts; then it dies, or gives the lease back.
  */
+
+import type { RevokeCommand } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
 import { keyOfText } from "../../src/model/key";
 import type { Operation } from "../../src/model/txn";
-import { type LeaseId, NO_LEASE, type RevokeCommand } from "../../src/model/types";
+import { type LeaseId, NO_LEASE } from "../../src/model/types";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import type { Seeded } from "../../src/simulation/seeded";
 import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";

@@ -1,12 +1,7 @@
 /** Leases from the words of the data model. */
-import {
-  type GrantCommand,
-  type LeaseId,
-  type LogEntry,
-  leaseId,
-  type RenewCommand,
-  type RevokeCommand,
-} from "../../src/model/types";
+
+import type { GrantCommand, RenewCommand, RevokeCommand } from "../../src/model/command";
+import { type LeaseId, type LogEntry, leaseId } from "../../src/model/types";
 
 export class LeaseModel {
   /** By number: the whole time of each, and when it is up. */

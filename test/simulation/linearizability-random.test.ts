@@ -1,6 +1,7 @@
 /** The checker against the definition, and against a correct store with and without one fault. */
 import { describe, expect, test } from "bun:test";
-import { type Condition, revision } from "../../src/model/types";
+import type { Condition } from "../../src/model/command";
+import { revision } from "../../src/model/types";
 import {
   type Answer,
   type Call,

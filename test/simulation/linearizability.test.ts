@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { type Condition, revision } from "../../src/model/types";
+import type { Condition } from "../../src/model/command";
+import { revision } from "../../src/model/types";
 import type { Answer, Call, Operation, OperationOutcome } from "../../src/simulation/history";
 import { HistoryRecorder } from "../../src/simulation/history";
 import { checkLinearizability } from "../../src/simulation/linearizability";

@@ -5,8 +5,9 @@
 
 import type { NodeHandle } from "../../src/actors/node-handle";
 import { LEVEL_TARGET } from "../../src/actors/upkeep";
+import type { KeyCommand } from "../../src/model/command";
 import { keyOfText } from "../../src/model/key";
-import { type KeyCommand, membersOf } from "../../src/model/types";
+import { membersOf } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { SLOW_SYNC_MS_MAX } from "./actions/slow-disk";
 import { coreOf, leaversOf } from "./core";

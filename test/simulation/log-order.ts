@@ -5,8 +5,9 @@
  * seed.
  */
 import type { EntryOutcome } from "../../src/actors/node-handle";
+import type { Command, CommandResult } from "../../src/model/command";
 import type { OperationResult, Txn } from "../../src/model/txn";
-import type { Command, CommandResult, KeyValue, LogEntry, LogIndex } from "../../src/model/types";
+import type { KeyValue, LogEntry, LogIndex } from "../../src/model/types";
 import { logIndex } from "../../src/model/types";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import type { IdempotencyLimits } from "../../src/store/kv/idempotency";

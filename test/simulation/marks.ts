@@ -5,14 +5,10 @@
 import { raftKinds } from "../../src/codec/messages";
 import { configurationAt } from "../../src/machines/raft/context";
 import type { RaftContext } from "../../src/machines/raft/types";
+import type { CommandResult } from "../../src/model/command";
 import { FatalError } from "../../src/model/errors";
 import type { InstallSnapshot } from "../../src/model/messages";
-import {
-  type CommandResult,
-  type Configuration,
-  membersOf,
-  type NodeId,
-} from "../../src/model/types";
+import { type Configuration, membersOf, type NodeId } from "../../src/model/types";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import type { SentMessage } from "../../src/simulation/observer";
 import type { Run } from "./run";

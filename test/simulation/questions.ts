@@ -1,6 +1,8 @@
 /** Questions to nodes, each of which must be answered in time, and how they ended. */
+
+import type { Command } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
-import type { Command, LeaseId, LogIndex } from "../../src/model/types";
+import type { LeaseId, LogIndex } from "../../src/model/types";
 import type { Watch, WatchRequest, WatchSink } from "../../src/model/watch";
 import type { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";

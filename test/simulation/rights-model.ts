@@ -1,7 +1,7 @@
 /** Who may do what, from the words of `docs/security.md`: it shares no rule with the product. */
-import type { AccessCommand } from "../../src/model/access";
+import type { AccessCommand, Command } from "../../src/model/command";
 import type { KeySpan, Operation, Txn } from "../../src/model/txn";
-import type { Command, LeaseId } from "../../src/model/types";
+import type { LeaseId } from "../../src/model/types";
 
 interface Rights {
   readonly read: readonly string[];

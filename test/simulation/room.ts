@@ -1,8 +1,8 @@
 /** What the liveness phase demands where one disk is full, and it is the leader's. */
 
 import { majority } from "../../src/machines/raft/context";
+import type { KeyCommand } from "../../src/model/command";
 import { keyOfText } from "../../src/model/key";
-import type { KeyCommand } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { Run } from "./run";
 

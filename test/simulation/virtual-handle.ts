@@ -5,10 +5,11 @@
 import { drainMicrotasks } from "bun:jsc";
 import type { NodeHandle } from "../../src/actors/node-handle";
 import { NO_ACCESS } from "../../src/model/access";
+import type { Command, CommandResult } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
 import type { RenewalOptions } from "../../src/model/lease";
 import { isWriting } from "../../src/model/txn";
-import type { AccountId, Command, CommandResult, LeaseId } from "../../src/model/types";
+import type { AccountId, LeaseId } from "../../src/model/types";
 import type { Watch } from "../../src/model/watch";
 import type { WaitClock } from "../../src/service/lock-attempt";
 import type { Life } from "../../src/simulation/life";

@@ -1,12 +1,13 @@
 /** A write that a client wants, over all of its attempts. */
 
+import type { Command, CommandResult, KeyCommand } from "../../src/model/command";
 import {
   isWithin,
   type OperationResult,
   type Operation as Step,
   type Txn,
 } from "../../src/model/txn";
-import type { Command, CommandResult, Key, KeyCommand } from "../../src/model/types";
+import type { Key } from "../../src/model/types";
 import type { HistoryRecorder, Operation, PendingOperation } from "../../src/simulation/history";
 import { valueText } from "./answer-model";
 import type { Floor } from "./log-order";

@@ -1,8 +1,8 @@
 import { decodeCommand } from "../../codec/commands";
 import { quorumHasRoom } from "../../machines/raft/context";
+import type { Command } from "../../model/command";
 import { outOfSpace, type RequestError } from "../../model/errors";
 import { containsPut } from "../../model/txn";
-import type { Command } from "../../model/types";
 import type { LogStore } from "../../store/ports";
 import type { Clock } from "../clock";
 import type { NodeLimits } from "../limits";

@@ -3,9 +3,10 @@
  * that are renewed three times in their time are a thousand renewals a second.
  */
 import { ANONYMOUS } from "../../model/access";
+import type { Command, CommandResult } from "../../model/command";
 import { RequestError, shuttingDown, timedOut } from "../../model/errors";
 import type { RenewalOptions } from "../../model/lease";
-import type { AccountId, Command, CommandResult, LeaseId } from "../../model/types";
+import type { AccountId, LeaseId } from "../../model/types";
 import type { Clock } from "../clock";
 import type { NodeLimits } from "../limits";
 import type { Deadline, Deadlines } from "../requests/deadlines";

@@ -3,6 +3,7 @@ import { decodeCommand } from "../../codec/commands";
 import { decodePeerMessage, encodePeerMessage } from "../../codec/messages";
 import { isFromMember, isUntrusted, type Sender } from "../../machines/raft/context";
 import type { RaftContext } from "../../machines/raft/types";
+import type { CommandResult } from "../../model/command";
 import { RequestError } from "../../model/errors";
 import type {
   AppendEntries,
@@ -13,7 +14,7 @@ import type {
   PeerRequest,
   RaftMessage,
 } from "../../model/messages";
-import type { CommandResult, NodeId } from "../../model/types";
+import type { NodeId } from "../../model/types";
 import type { LogStore } from "../../store/ports";
 import type { Applier } from "../applier";
 import type { Clock } from "../clock";

@@ -1,5 +1,6 @@
 /** Writes: a command waits here until the leader has committed it and this node has its result. */
 import { decodeCommandInPlace } from "../../codec/commands";
+import type { CommandResult } from "../../model/command";
 import {
   noLeader,
   outcomeUnknown,
@@ -8,7 +9,7 @@ import {
   timedOut,
 } from "../../model/errors";
 import type { PeerAnswer, PeerRequest } from "../../model/messages";
-import type { CommandResult, LogIndex, Term } from "../../model/types";
+import type { LogIndex, Term } from "../../model/types";
 import { indexPlus } from "../../model/types";
 import { AdmissionQueue, type Admit } from "./admission-queue";
 import { LeaderRequests } from "./leader-requests";

@@ -1,7 +1,7 @@
 /** What the routes of accounts take and answer. */
 import { Type } from "@sinclair/typebox";
 import { t } from "elysia";
-import { CLUSTER_RIGHTS } from "../../model/access";
+import { CLUSTER_RIGHTS } from "../../model/account";
 import { ACCOUNT_PREFIXES_MAX, PASSWORD_LENGTH_MAX } from "../../model/limits";
 import { ACCOUNT_NAME_PATTERN, ACCOUNT_NAME_RULE, PASSWORD_RULE } from "../../service/accounts";
 import { answer, closed, OneOf, OrNull } from "../schemas";

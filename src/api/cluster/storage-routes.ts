@@ -2,8 +2,9 @@
 import { Elysia } from "elysia";
 import type { EntryOutcome, LogPage } from "../../actors/node-handle";
 import { decodeCommandIn } from "../../codec/entries";
+import type { Command } from "../../model/command";
 import { LOG_BYTES_MAX, LOG_ITEMS_DEFAULT } from "../../model/limits";
-import { type Command, type LogEntry, logIndex } from "../../model/types";
+import { type LogEntry, logIndex } from "../../model/types";
 import type { AccessService } from "../../service/access";
 import type { Replies } from "../http/replies";
 import { readTimeoutMs, requestState } from "../http/requests";

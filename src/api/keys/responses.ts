@@ -1,9 +1,10 @@
 /** Keys over HTTP: what requests ask of the key service, and its results as JSON. */
 import type { ListAnswer, ReadContext, ReadOptions } from "../../actors/node-handle";
+import type { Decision } from "../../model/command";
 import { invalidRequest } from "../../model/errors";
 import { HISTORY_ITEMS_DEFAULT, LIST_ITEMS_MAX, PIECE_LENGTH } from "../../model/limits";
 import type { Txn } from "../../model/txn";
-import { type Decision, type Key, type Revision, revision } from "../../model/types";
+import { type Key, type Revision, revision } from "../../model/types";
 import type { AccessService, Caller } from "../../service/access";
 import { type KeyAndValue, keyFromText, prefixFromText } from "../../service/keys";
 import { keyNotFound } from "../http/problem";

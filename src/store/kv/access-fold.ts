@@ -4,13 +4,8 @@
  */
 
 import type { CommandInPlace } from "../../codec/commands";
-import {
-  type Account,
-  type JudgedCommand,
-  mayChange,
-  mayPropose,
-  OPERATOR,
-} from "../../model/access";
+import { type JudgedCommand, mayChange, mayPropose, OPERATOR } from "../../model/access";
+import type { Account } from "../../model/account";
 import type { Txn } from "../../model/txn";
 import { type AccountId, type LeaseId, NOBODY } from "../../model/types";
 import type { KvState } from "./kv-state";

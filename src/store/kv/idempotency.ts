@@ -6,8 +6,9 @@
 import type { ByteReader } from "../../codec/byte-reader";
 import type { ByteWriter } from "../../codec/byte-writer";
 import { type CommandInPlace, encodeCommand, type KeyCommandInPlace } from "../../codec/commands";
+import type { CommandResult } from "../../model/command";
 import { TXN_REFUSALS } from "../../model/txn";
-import { type CommandResult, leaseId, logIndex, revision, term } from "../../model/types";
+import { leaseId, logIndex, revision, term } from "../../model/types";
 import { Hash128 } from "./hash-128";
 import { readText, writeText } from "./item-bytes";
 import type { Fingerprint, RememberedAnswer } from "./remembered-answer";

@@ -6,16 +6,20 @@
 import { assert } from "../../base/assert";
 import type { CommandInPlace, KeyCommandInPlace, SetInPlace } from "../../codec/commands";
 import { accountOf, openCommandIn } from "../../codec/entries";
-import { type AccessCommand, AccessTable } from "../../model/access";
+import { AccessTable } from "../../model/access";
 import { isProvisional } from "../../model/cluster-id";
+import type {
+  AccessCommand,
+  CommandResult,
+  Decision,
+  FinishRestoreCommand,
+  GrantCommand,
+  RevokeCommand,
+} from "../../model/command";
 import { LIST_BYTES_MAX } from "../../model/limits";
 import type { KeySpan, OperationResult, SpanPart, Txn, TxnRefusal } from "../../model/txn";
 import {
   type ClusterId,
-  type CommandResult,
-  type Decision,
-  type FinishRestoreCommand,
-  type GrantCommand,
   type Key,
   type KeyValue,
   type LeaseId,
@@ -24,7 +28,6 @@ import {
   logIndex,
   NO_LEASE,
   type Revision,
-  type RevokeCommand,
   revision,
   type Term,
   term,

@@ -4,9 +4,9 @@
  */
 import { assert } from "../../base/assert";
 import { type AccessTable, NO_ACCESS } from "../../model/access";
+import type { Condition } from "../../model/command";
 import {
   type ClusterId,
-  type Condition,
   type Key,
   logIndex,
   NO_LEASE,

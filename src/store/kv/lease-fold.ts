@@ -1,13 +1,7 @@
 /** Folds the commands that are about leases into the state. */
-import {
-  type GrantCommand,
-  type LeaseId,
-  leaseId,
-  NO_LEASE,
-  type RenewCommand,
-  type RevokeCommand,
-  revision,
-} from "../../model/types";
+
+import type { GrantCommand, RenewCommand, RevokeCommand } from "../../model/command";
+import { type LeaseId, leaseId, NO_LEASE, revision } from "../../model/types";
 import { type KvState, RESTORE_LEVEL } from "./kv-state";
 
 /** No state has more. */

@@ -1,5 +1,5 @@
 /** What the state keeps of a command with an idempotency key, to answer its retries. */
-import type { CommandResult } from "../../model/types";
+import type { CommandResult } from "../../model/command";
 
 /**
  * 128 bits of a request in four words. Two requests under one idempotency key that differ have the

@@ -12,14 +12,9 @@
 
 import { encodeAccess } from "../../codec/access";
 import type { AccessTable } from "../../model/access";
+import type { CommandResult } from "../../model/command";
 import { TXN_REFUSALS } from "../../model/txn";
-import {
-  type CommandResult,
-  type LogIndex,
-  NO_LEASE,
-  type Revision,
-  type Term,
-} from "../../model/types";
+import { type LogIndex, NO_LEASE, type Revision, type Term } from "../../model/types";
 import { Hash128 } from "./hash-128";
 import type { ItemFields } from "./item-bytes";
 import type { Slot } from "./item-memory";

@@ -2,6 +2,8 @@
  * What the operations of a committed transaction answer. It is read from the versions that the
  * transaction found and those that it made, so that every node, and every retry, answers the same.
  */
+
+import type { CommandResult } from "../../model/command";
 import type {
   DeleteOperation,
   KeySpan,
@@ -11,13 +13,7 @@ import type {
   RangeOperation,
   Txn,
 } from "../../model/txn";
-import {
-  type CommandResult,
-  type Key,
-  type KeyValue,
-  type Revision,
-  revision,
-} from "../../model/types";
+import { type Key, type KeyValue, type Revision, revision } from "../../model/types";
 import { NO_SLOT, type Slot } from "./item-memory";
 import type { KeyId } from "./key-index";
 import type { KvState } from "./kv-state";

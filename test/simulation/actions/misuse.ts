@@ -1,5 +1,5 @@
+import type { Condition, KeyCommand } from "../../../src/model/command";
 import { keyOfText } from "../../../src/model/key";
-import type { Condition, KeyCommand } from "../../../src/model/types";
 import { revision } from "../../../src/model/types";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 import { CLIENT_TIMEOUTS_MS } from "./write";

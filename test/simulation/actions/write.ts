@@ -1,5 +1,6 @@
+import type { Condition, KeyCommand } from "../../../src/model/command";
 import { keyOfText } from "../../../src/model/key";
-import type { Condition, KeyCommand, Value } from "../../../src/model/types";
+import type { Value } from "../../../src/model/types";
 import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 

@@ -1,14 +1,11 @@
 /** Bugs of accounts: a right that has ended goes on somewhere. */
 
 import { accountOf, decodeCommandIn } from "../../../src/codec/entries";
-import { AccessTable, type Account, mayPropose, NO_ACCESS } from "../../../src/model/access";
+import { AccessTable, mayPropose, NO_ACCESS } from "../../../src/model/access";
+import type { Account } from "../../../src/model/account";
+import type { Command, CommandResult } from "../../../src/model/command";
 import type { Operation } from "../../../src/model/txn";
-import {
-  accountId,
-  type Command,
-  type CommandResult,
-  type LogEntry,
-} from "../../../src/model/types";
+import { accountId, type LogEntry } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { HISTORY_LEVEL } from "../../../src/store/kv/kv-state";

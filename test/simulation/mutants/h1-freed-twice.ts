@@ -1,4 +1,5 @@
-import type { CommandResult, LogEntry } from "../../../src/model/types";
+import type { CommandResult } from "../../../src/model/command";
+import type { LogEntry } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import type { Mutant } from "./mutant";
 import { compactHistory, put, remove, transact } from "./transacting";

@@ -1,7 +1,8 @@
 /** A story told to a calm cluster, with every invariant looking on. */
 
+import type { KeyCommand } from "../../../src/model/command";
 import { keyOfText } from "../../../src/model/key";
-import { type KeyCommand, nodeId } from "../../../src/model/types";
+import { nodeId } from "../../../src/model/types";
 import { calmNetwork } from "../../../src/simulation/network";
 import type { NodeRecipe, SimulatedNode } from "../../../src/simulation/node";
 import { Simulation } from "../../../src/simulation/simulation";

@@ -1,6 +1,7 @@
 import { decodeCommandIn } from "../../../src/codec/entries";
+import type { CommandResult } from "../../../src/model/command";
 import { keyOfText } from "../../../src/model/key";
-import type { CommandResult, LogEntry } from "../../../src/model/types";
+import type { LogEntry } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { TxnFold } from "../../../src/store/kv/txn-fold";
 import type { Mutant } from "./mutant";

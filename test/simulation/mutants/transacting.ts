@@ -1,7 +1,9 @@
 /** Transactions in a script: on one key, each answered before the next. */
+
+import type { Command } from "../../../src/model/command";
 import { keyOfText } from "../../../src/model/key";
 import type { Operation } from "../../../src/model/txn";
-import { type Command, type Key, NO_LEASE } from "../../../src/model/types";
+import { type Key, NO_LEASE } from "../../../src/model/types";
 import type { Stage } from "./script";
 
 const KEY = keyOfText("key");

@@ -1,6 +1,7 @@
 /** What the log's own judgement of commands refuses, whatever the nodes before it have let pass. */
 import { expect, test } from "bun:test";
-import { type Account, OPERATOR, type Rights } from "../../../src/model/access";
+import { OPERATOR } from "../../../src/model/access";
+import type { Account, Rights } from "../../../src/model/account";
 import { keyOfText } from "../../../src/model/key";
 import type { Operation } from "../../../src/model/txn";
 import { accountId, type LeaseId, logIndex, revision, term } from "../../../src/model/types";

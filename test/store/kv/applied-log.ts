@@ -1,15 +1,12 @@
 /** Writes committed entries for projection tests, one after the other. */
 import { encodeCommandOf } from "../../../src/codec/commands";
 import { encodeEntry } from "../../../src/codec/entries";
+import type { Command, CommandResult, Condition, KeyCommand } from "../../../src/model/command";
 import { keyOfText } from "../../../src/model/key";
 import {
   type AccountId,
-  type Command,
-  type CommandResult,
-  type Condition,
   type EntryDraft,
   foundedBy,
-  type KeyCommand,
   type LogEntry,
   logIndex,
   NOBODY,

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { decodeCommandInPlace, encodeCommand } from "../../../src/codec/commands";
-import { type KeyCommand, logIndex, revision, term } from "../../../src/model/types";
+import type { KeyCommand } from "../../../src/model/command";
+import { logIndex, revision, term } from "../../../src/model/types";
 import {
   fingerprintOf as fingerprintInPlace,
   IDEMPOTENCY_LIMITS,

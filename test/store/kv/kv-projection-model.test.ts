@@ -1,9 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import { decodeCommandIn } from "../../../src/codec/entries";
+import type { CommandResult, KeyCommand } from "../../../src/model/command";
 import { keyOfText, textOfKey } from "../../../src/model/key";
 import {
-  type CommandResult,
-  type KeyCommand,
   type KeyValue,
   type LogEntry,
   type Revision,

@@ -1,13 +1,13 @@
 /** A node's store and state on a simulated disk: a log of commands, and snapshots of their fold. */
 import { encodeCommand } from "../../../src/codec/commands";
 import { encodeEntry } from "../../../src/codec/entries";
+import type { KeyCommand } from "../../../src/model/command";
 import type { FatalError } from "../../../src/model/errors";
 import { keyOfText } from "../../../src/model/key";
 import {
   clusterId,
   diskId,
   indexPlus,
-  type KeyCommand,
   type LogEntry,
   logIndex,
   nodeId,

@@ -1,0 +1,115 @@
+/** The commands that change the replicated state, and their results. */
+import type { Access } from "./account";
+import type { Txn, TxnRefusal } from "./txn";
+import type { ClusterId, Key, LeaseId, LogIndex, Revision, Term, Value } from "./types";
+
+/** Replaces all accounts, unless another change came between. */
+export interface AccessCommand {
+  readonly op: "access";
+  readonly idempotencyKey: string | null;
+  /** The entry of the accounts that this change was made of. */
+  readonly basis: LogIndex;
+  readonly access: Access;
+}
+
+/** A write's precondition on the key's `mod_revision`. */
+export type Condition =
+  | { readonly kind: "revisionIs"; readonly revision: Revision }
+  | { readonly kind: "keyIsAbsent" };
+
+interface WriteCommand {
+  readonly key: Key;
+  readonly condition: Condition | null;
+  /** 1 to 128 bytes; a retry with the same one gets the first answer. */
+  readonly idempotencyKey: string | null;
+}
+export interface SetCommand extends WriteCommand {
+  readonly op: "set";
+  readonly value: Value;
+}
+export interface DeleteCommand extends WriteCommand {
+  readonly op: "delete";
+}
+/** Many keys at one revision, or nothing. */
+export interface TxnCommand extends Txn {
+  readonly op: "txn";
+  readonly idempotencyKey: string | null;
+}
+/** Forgets what only reads before `revision` can see. */
+export interface CompactCommand {
+  readonly op: "compact";
+  readonly idempotencyKey: string | null;
+  readonly revision: number;
+}
+/** Grants a lease: keys attached to it are deleted when it ends. */
+export interface GrantCommand {
+  readonly op: "grant";
+  readonly idempotencyKey: string | null;
+  /** `NO_LEASE` for a number that is free. */
+  readonly lease: LeaseId;
+  readonly ttlMs: number;
+}
+/** Gives leases their whole time again. */
+export interface RenewCommand {
+  readonly op: "renew";
+  readonly idempotencyKey: null;
+  readonly leases: readonly LeaseId[];
+}
+/** Ends leases, and deletes their keys. */
+export interface RevokeCommand {
+  readonly op: "revoke";
+  readonly idempotencyKey: null;
+  readonly leases: readonly LeaseId[];
+  /** Only those whose time is up, because a renewal may have come first. */
+  readonly isExpiry: boolean;
+}
+/** Allows the commands of a level: a leader's own, once every member can apply them. */
+export interface LevelCommand {
+  readonly op: "raiseLevel";
+  readonly idempotencyKey: null;
+  readonly level: number;
+}
+/** Gives a restored cluster its own id and revisions. The first leader proposes it. */
+export interface FinishRestoreCommand {
+  readonly op: "finishRestore";
+  readonly idempotencyKey: null;
+  readonly clusterId: ClusterId;
+  readonly revision: Revision;
+}
+/** A write of one key: the commands that every node can apply. */
+export type KeyCommand = SetCommand | DeleteCommand;
+/** What changes the state, as it is carried opaque through log and wire. */
+export type Command =
+  | KeyCommand
+  | TxnCommand
+  | CompactCommand
+  | LevelCommand
+  | FinishRestoreCommand
+  | GrantCommand
+  | RenewCommand
+  | RevokeCommand
+  | AccessCommand;
+
+/** Where an effective or replayed command was decided; the same for every replay of it. */
+export interface Decision {
+  readonly revision: Revision;
+  readonly term: Term;
+  readonly index: LogIndex;
+}
+/** What applying a command answered. Deterministic: the same on every node. */
+export type CommandResult =
+  | ({ readonly kind: "set" } & Decision)
+  | ({ readonly kind: "deleted"; readonly deleted: boolean } & Decision)
+  | ({ readonly kind: "preconditionFailed"; readonly modRevision: Revision } & Decision)
+  | ({ readonly kind: "idempotencyMismatch" } & Decision)
+  /** `path`: for each transaction, the outermost first, "1" where its conditions held, else "0". */
+  | ({ readonly kind: "txn"; readonly path: string; readonly changes: number } & Decision)
+  | ({ readonly kind: "refused"; readonly reason: TxnRefusal } & Decision)
+  | ({ readonly kind: "compacted"; readonly compactedRevision: Revision } & Decision)
+  | ({ readonly kind: "levelRaised"; readonly level: number } & Decision)
+  | ({ readonly kind: "granted"; readonly lease: LeaseId } & Decision)
+  /** Of each lease its whole time, 0 where there is none. Units: ms. */
+  | ({ readonly kind: "renewed"; readonly ttlsMs: readonly number[] } & Decision)
+  /** How many keys were deleted. */
+  | ({ readonly kind: "revoked"; readonly changes: number } & Decision)
+  | ({ readonly kind: "accessChanged" } & Decision);
