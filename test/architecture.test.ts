@@ -129,14 +129,17 @@ describe("imports go down", () => {
     expect(from('import type { Reads } from "../api/reads";')).toBe(1);
     expect(from('import type { NodeHandle } from "../actors/node-handle";')).toBe(1);
   });
-  test("a circle of values is found, a circle of types is not", () => {
-    const circle = (word: string) => [
-      parseSource("src/store/a.ts", `import ${word} { b } from "./b";`),
-      parseSource("src/store/b.ts", `import ${word} { c } from "./c";`),
-      parseSource("src/store/c.ts", `import ${word} { a } from "./a";`),
-    ];
-    expect(circlesAmong(circle("")).map(({ path }) => path)).toEqual(["src/store/a.ts"]);
-    expect(circlesAmong(circle("type"))).toEqual([]);
+  test("import cycles are rejected; only tests may have cycles of types", () => {
+    const cyclesIn = (folder: string, word: string) =>
+      circlesAmong([
+        parseSource(`${folder}/a.ts`, `import ${word} { b } from "./b";`),
+        parseSource(`${folder}/b.ts`, `import ${word} { c } from "./c";`),
+        parseSource(`${folder}/c.ts`, `import ${word} { a } from "./a";`),
+      ]).map(({ path }) => path);
+    expect(cyclesIn("src/store", "")).toEqual(["src/store/a.ts"]);
+    expect(cyclesIn("src/store", "type")).toEqual(["src/store/a.ts"]);
+    expect(cyclesIn("test/store", "")).toEqual(["test/store/a.ts"]);
+    expect(cyclesIn("test/store", "type")).toEqual([]);
   });
   test("xstate outside its rooms", () => {
     const text = `import { setup } from "xstate"; import { g } from "xstate/graph";`;

@@ -142,7 +142,7 @@ export const xstateStaysInItsRooms: Rule = (source) => {
 export function circlesAmong(sources: readonly Source[]) {
   const pathOf = new Map(sources.map(({ path }) => [withoutEnding(path), path]));
   const arrows = new Map(
-    sources.map((source) => [withoutEnding(source.path), valueTargets(source)]),
+    sources.map((source) => [withoutEnding(source.path), cycleTargets(source)]),
   );
   const circles = new Map<string, string>();
   const done = new Set<string>();
@@ -164,8 +164,13 @@ export function circlesAmong(sources: readonly Source[]) {
   });
 }
 
-/** What a file imports at run time: types alone make no circle. */
-const valueTargets = (source: Source) =>
+/**
+ * The imports that can form a cycle. Type imports count, except in tests: the simulator's actions
+ * and invariants take the run that lists them as a parameter.
+ */
+const cycleTargets = (source: Source) =>
   importsOf(source)
-    .filter(({ node }) => node.importKind !== "type" && node.exportKind !== "type")
+    .filter(({ node }) => !(source.path.startsWith("test/") && isTypeOnly(node)))
     .flatMap(({ target }) => target ?? []);
+
+const isTypeOnly = (node: SyntaxNode) => node.importKind === "type" || node.exportKind === "type";
