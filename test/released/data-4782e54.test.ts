@@ -2,8 +2,8 @@
  * The data directories and the backup of release 4782e54 must open with all their contents.
  *
  * `4782e54.tar.zst` holds the directories `d/1` to `d/3` of one cluster, `backup.balsa`, and in
- * `expected.json` what that cluster returned. Keys, history, leases, locks, accounts and idempotency
- * keys each occur both in the snapshot and in the log after it.
+ * `expected.json` what that cluster returned. Keys, history, leases, locks, accounts and
+ * idempotency keys each occur both in the snapshot and in the log after it.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
