@@ -36,9 +36,12 @@ function run(name: string, { wanted = "undefined", ...given }: Record<string, un
   return { ended, logged };
 }
 
-/** A recipe that loops for ever fails once the server has stopped, while other tests run. */
+/**
+ * A recipe that loops forever fails once the server has stopped, while other tests run. The code is
+ * `no_answer` if the stop interrupted one of its writes.
+ */
 function endsWithServer(error: unknown) {
-  if (!isClientError(error, "unreachable")) throw error;
+  if (!isClientError(error, "unreachable") && !isClientError(error, "no_answer")) throw error;
 }
 
 const until = async (isSo: () => boolean) => {
