@@ -85,9 +85,22 @@ export function* statesOf(node: AnyStateNode): Generator<AnyStateNode> {
 
 type Definition = NonNullable<AnyStateNode["always"]>[number];
 
+/** `Map.groupBy` for code that runs in the simulator, because Node 20 lacks it. */
+export function groupBy<Item, Key>(
+  items: readonly Item[],
+  keyOf: (item: Item) => Key,
+): ReadonlyMap<Key, readonly Item[]> {
+  const groups = new Map<Key, readonly Item[]>();
+  for (const item of items) {
+    const key = keyOf(item);
+    groups.set(key, [...(groups.get(key) ?? []), item]);
+  }
+  return groups;
+}
+
 /** The transitions that `source` itself declares, in the order in which they are tried. */
 export function transitionsOf(source: AnyStateNode): readonly Transition[] {
-  const delays = Map.groupBy(source.after, ({ delay }) => `after ${delay}`);
+  const delays = groupBy(source.after, ({ delay }) => `after ${delay}`);
   const events = [...source.transitions].filter(([event]) => !event.startsWith("xstate."));
   const tried: [string, readonly Definition[]][] = [
     ["", source.always ?? []],

@@ -5,7 +5,7 @@
  */
 import type { AnyStateNode } from "xstate";
 import { assert } from "../../base/assert";
-import { namesOf, statesOf, transitionsOf } from "../chart/definition";
+import { groupBy, namesOf, statesOf, transitionsOf } from "../chart/definition";
 import { isConfigurationPending, isFromMember } from "./context";
 import { raftMachine } from "./raft.machine";
 import { type Rule, ruleOf } from "./setup";
@@ -91,9 +91,7 @@ function markedByState(machine: Machine): ReadonlyMap<AnyStateNode, readonly Def
   const marked = [...statesOf(machine.root)]
     .flatMap((state): Definition[] => [...state.transitions.values()].flat())
     .filter(({ meta }) => meta?.fastIn !== undefined);
-  return Map.groupBy(marked, ({ meta }) =>
-    machine.getStateNodeById(`${machine.id}.${meta?.fastIn}`),
-  );
+  return groupBy(marked, ({ meta }) => machine.getStateNodeById(`${machine.id}.${meta?.fastIn}`));
 }
 
 function stepsOf(machine: Machine, state: AnyStateNode, marked: readonly Definition[]): StateSteps {
