@@ -98,7 +98,7 @@ export class Client {
   /** Leases that do not renew themselves. */
   readonly leases: Leases;
   /** @internal */
-  protected readonly calls: Calls;
+  private readonly calls: Calls;
 
   /** @internal */
   constructor(options: ClientOptions) {

@@ -28,7 +28,7 @@ export interface KeyPage {
 }
 
 /** How much of a span to read, and at which revision. */
-export interface RangeOptions extends Pick<KeyRange, "limit" | "revision"> {
+export interface ScanOptions extends Pick<KeyRange, "limit" | "revision"> {
   /** Stop before keys and values exceed this size, but not before the first item. */
   readonly bytesMax?: number;
 }
@@ -103,7 +103,7 @@ export const spanOfPage = ({ after, prefix }: KeyRange): KeySpan => ({
 export function scanRange(
   state: KvState,
   span: KeySpan,
-  { limit, bytesMax = Number.POSITIVE_INFINITY, revision = null }: RangeOptions,
+  { limit, bytesMax = Number.POSITIVE_INFINITY, revision = null }: ScanOptions,
   countMax: number,
   visit: (item: ItemFields, key: Key) => void,
 ): number {

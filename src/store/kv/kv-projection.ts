@@ -47,8 +47,8 @@ import {
   changesOf,
   type KeyPage,
   type KeyRange,
-  type RangeOptions,
   type RangeResult,
+  type ScanOptions,
   scanRange,
   spanOfPage,
   versionAt,
@@ -202,12 +202,12 @@ export class KvProjection {
   }
 
   /** The first keys of a span, without their values if only keys are wanted, and its size. */
-  within(span: KeySpan, options: RangeOptions & SpanPart): RangeResult {
+  within(span: KeySpan, options: ScanOptions & SpanPart): RangeResult {
     return this.#read(span, options, Number.POSITIVE_INFINITY, options.keysOnly);
   }
 
   /** Size of the keys and values that `list` or `within` would return. Units: bytes. */
-  byteLengthOfRange(span: KeySpan, options: RangeOptions): number {
+  byteLengthOfRange(span: KeySpan, options: ScanOptions): number {
     let bytes = 0;
     scanRange(this.state, span, options, options.limit, (item) => {
       bytes += item.byteLength;
@@ -290,7 +290,7 @@ export class KvProjection {
     while (state.isCollecting) state.collectBehind(0, true);
   }
 
-  #read(span: KeySpan, options: RangeOptions, countMax: number, keysOnly: boolean): RangeResult {
+  #read(span: KeySpan, options: ScanOptions, countMax: number, keysOnly: boolean): RangeResult {
     const items: KeyValue[] = [];
     const count = scanRange(this.state, span, options, countMax, (item, key) => {
       items.push(keysOnly ? item.toKeyOnly(key) : item.toKeyValue(key));
