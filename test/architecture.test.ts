@@ -97,7 +97,7 @@ describe("imports go down", () => {
     ["src/actors/node.actor.ts", "../net/tcp", 1],
     ["src/simulation/cluster.ts", "../net/tcp", 1],
     ["src/simulation/cluster.ts", "../actors/node.actor", 0],
-    ["src/simulation/cluster.ts", "../api/app", 1],
+    ["src/simulation/cluster.ts", "../api/app", 0],
     ["src/cli/get.ts", "../client/client", 0],
     ["src/cli/get.ts", "../api/app", 1],
     ["src/client/client.ts", "../cli/get", 1],

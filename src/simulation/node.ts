@@ -51,6 +51,8 @@ const FAREWELL_MS = 500;
 /** What exists only while the process does. */
 export interface Running {
   readonly actor: NodeActor;
+  /** Its timers wait while the process is paused, and die with it. */
+  readonly clock: Clock;
   readonly identity: Identity;
   readonly recovered: Recovered;
   readonly projection: KvProjection;
@@ -221,7 +223,7 @@ export class SimulatedNode {
       onRemoved: () => clock.schedule(FAREWELL_MS, () => this.#finish({ kind: "removed" }), life),
     });
     options.changeActor?.(actor, projection);
-    this.#running = { actor, identity, recovered, projection, log, snapshots };
+    this.#running = { actor, clock: ownClock, identity, recovered, projection, log, snapshots };
     observers.tell("onBooted", this);
     // Synchronous up to the transport's start, whose promise tells nothing here.
     void actor.start();

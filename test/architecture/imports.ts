@@ -5,11 +5,10 @@ import { type Rule, type Source, type SyntaxNode, violationAt, walk } from "./so
 /** Rooms from the roof to the ground. Rooms of one rank never see each other. */
 const RANKS: readonly (readonly string[])[] = [
   ["program"],
-  ["cli"],
+  ["cli", "simulation"],
   ["client"],
   ["api", "etcd"],
   ["service", "observe"],
-  ["simulation"],
   ["actors"],
   ["machines", "store"],
   ["codec"],

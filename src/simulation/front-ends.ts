@@ -1,0 +1,41 @@
+/** The production service, HTTP routes and etcd calls on a simulated node. */
+import { createApi } from "../api/app";
+import { assert } from "../base/assert";
+import { Gateway } from "../etcd/gateway";
+import { etcdCalls } from "../etcd/service";
+import { Observatory } from "../observe/observatory";
+import { AccessService } from "../service/access";
+import type { Audit } from "../service/audited-node";
+import type { SimulatedNode } from "./node";
+
+export interface FrontEndOptions {
+  readonly audit?: Audit;
+  /** Called with every unexpected error of a request. */
+  readonly onInternalError: (error: unknown) => void;
+  /** By default, one that sees the node's status but not its statecharts. */
+  readonly observatory?: Observatory;
+}
+
+export type FrontEnds = ReturnType<typeof frontEndsOf>;
+
+/** Builds the front ends of the process that runs now. A restarted node needs new ones. */
+export function frontEndsOf(node: SimulatedNode, options: FrontEndOptions) {
+  assert(node.running !== null, "only a running node has front ends");
+  const { actor, clock, identity, recovered } = node.running;
+  const { audit = null, onInternalError } = options;
+  const look = () => actor.situation();
+  const observatory =
+    options.observatory ??
+    new Observatory({ identity, recovered, files: null, clock, logger: () => {}, look });
+  const service = new AccessService(actor.handle, { ...clock, audit });
+  const api = createApi(actor.handle, {
+    access: service,
+    apiAddresses: [`node-${node.id}:8080`],
+    onInternalError,
+    nowMs: clock.nowMs,
+    observatory,
+  });
+  const etcd = etcdCalls(service);
+  const gateway = new Gateway(service, etcd, onInternalError);
+  return { service, api, etcd, gateway, observatory };
+}

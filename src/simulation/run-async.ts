@@ -1,0 +1,42 @@
+/** Advances virtual time for code that uses promises. */
+import type { SimulatedCluster } from "./cluster";
+
+const WAIT_MS_MAX = 60_000;
+
+/** Resolves in a later task of the real event loop, and so after all pending microtasks. */
+function nextTask(): Promise<void> {
+  return new Promise((resolve) => {
+    if (typeof setImmediate === "function") {
+      setImmediate(resolve);
+      return;
+    }
+    // Browsers delay nested timers by 4 ms, but not messages.
+    const { port1, port2 } = new MessageChannel();
+    port1.onmessage = () => {
+      port1.close();
+      resolve();
+    };
+    port2.postMessage(null);
+  });
+}
+
+/**
+ * Runs events until `promise` settles, and returns its result. All microtasks run between two
+ * events, so the run is deterministic. Throws if it takes more than `ms` of virtual time.
+ */
+export async function runUntilSettled<T>(
+  cluster: SimulatedCluster,
+  promise: Promise<T>,
+  ms: number = WAIT_MS_MAX,
+): Promise<T> {
+  let isSettled = false;
+  const settle = () => {
+    isSettled = true;
+  };
+  promise.then(settle, settle);
+  const untilMs = cluster.clock.nowMs + ms;
+  for (await nextTask(); !isSettled; await nextTask()) {
+    if (!cluster.step(untilMs)) throw new Error(`not settled within ${ms} ms of virtual time`);
+  }
+  return promise;
+}
