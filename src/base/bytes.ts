@@ -1,0 +1,110 @@
+/**
+ * Conversions between text and bytes that work on Bun, on Node and in browsers.
+ *
+ * On Bun they use `Buffer`, which is several times faster. The portable versions are exported as
+ * `portable`, so that a test can compare the two.
+ */
+
+type Bytes = Uint8Array<ArrayBuffer>;
+type ReadText = (bytes: Uint8Array, start?: number, end?: number) => string;
+
+export interface Conversions {
+  /** Decodes UTF-8. Invalid bytes become U+FFFD, and a byte order mark is kept. */
+  readonly readUtf8: ReadText;
+  /** Returns one character for each byte. Keys have this form in memory. */
+  readonly readLatin1: ReadText;
+  /** Encodes text as UTF-8. The result can be a view of a larger buffer. */
+  readonly utf8Bytes: (text: string) => Bytes;
+  /** The inverse of `readLatin1`. The result can be a view of a larger buffer. */
+  readonly latin1Bytes: (text: string) => Bytes;
+  /** The length of well-formed text in UTF-8. */
+  readonly utf8Length: (text: string) => number;
+  /** Standard base64 with padding. */
+  readonly toBase64: (bytes: Uint8Array) => string;
+  /** Accepts only what `toBase64` returns, so that no two texts decode to the same bytes. */
+  readonly fromBase64: (text: string) => Bytes | null;
+  /** Lexicographic order: negative, zero or positive. */
+  readonly compareBytes: (left: Uint8Array, right: Uint8Array) => number;
+}
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+
+export const portable: Conversions = {
+  readUtf8: (bytes, start, end) => decoder.decode(bytes.subarray(start, end)),
+  readLatin1(bytes, start = 0, end = bytes.length) {
+    let text = "";
+    for (let at = start; at < end; at++) text += String.fromCharCode(bytes[at] ?? 0);
+    return text;
+  },
+  utf8Bytes: (text) => encoder.encode(text),
+  latin1Bytes: (text) => Uint8Array.from(text, (character) => character.charCodeAt(0)),
+  utf8Length: (text) => encoder.encode(text).length,
+  toBase64: (bytes) => btoa(portable.readLatin1(bytes)),
+  fromBase64(text) {
+    try {
+      const decoded = atob(text);
+      return btoa(decoded) === text ? portable.latin1Bytes(decoded) : null;
+    } catch {
+      return null;
+    }
+  },
+  compareBytes(left, right) {
+    const shared = Math.min(left.length, right.length);
+    for (let at = 0; at < shared; at++) {
+      const difference = (left[at] ?? 0) - (right[at] ?? 0);
+      if (difference !== 0) return difference;
+    }
+    return left.length - right.length;
+  },
+};
+
+/** Only Bun's `Buffer.prototype.toString` accepts a plain `Uint8Array`; that of Node 20 throws. */
+const native: Conversions = {
+  readUtf8: (bytes, start, end) => Buffer.prototype.toString.call(bytes, "utf8", start, end),
+  readLatin1: (bytes, start, end) => Buffer.prototype.toString.call(bytes, "latin1", start, end),
+  utf8Bytes: (text) => Buffer.from(text),
+  latin1Bytes: (text) => Buffer.from(text, "latin1"),
+  utf8Length: (text) => Buffer.byteLength(text),
+  toBase64: (bytes) => Buffer.prototype.toString.call(bytes, "base64"),
+  fromBase64(text) {
+    const bytes = Buffer.from(text, "base64");
+    return bytes.toString("base64") === text ? new Uint8Array(bytes) : null;
+  },
+  compareBytes: (left, right) => Buffer.compare(left, right),
+};
+
+export const {
+  compareBytes,
+  fromBase64,
+  latin1Bytes,
+  readLatin1,
+  readUtf8,
+  toBase64,
+  utf8Bytes,
+  utf8Length,
+} = typeof Bun === "undefined" || typeof Buffer === "undefined" ? portable : native;
+
+/** Base64 with the URL-safe alphabet and without padding. */
+export const toBase64Url = (bytes: Uint8Array): string =>
+  toBase64(bytes).replace(/=+$/, "").replaceAll("+", "-").replaceAll("/", "_");
+
+/** Decodes base64 in either alphabet, with or without padding. Returns null for other text. */
+export function fromAnyBase64(text: string): Bytes | null {
+  const digits = text
+    .replace(/={1,2}$/, "")
+    .replaceAll("-", "+")
+    .replaceAll("_", "/");
+  return fromBase64(digits.padEnd(Math.ceil(digits.length / 4) * 4, "="));
+}
+
+/** Copies the parts into one array. */
+export function concatBytes(parts: readonly Uint8Array[]): Bytes {
+  const all = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
+  let at = 0;
+  for (const part of parts) {
+    all.set(part, at);
+    at += part.length;
+  }
+  return all;
+}
