@@ -78,7 +78,7 @@ export class SimulatedCluster {
     this.random = random;
     this.clock = new VirtualClock(random.fork("clock"));
     this.recipe = {
-      clusterId: clusterId("simulated"),
+      clusterId: clusterId("51e0ba15a0000000"),
       founders: foundedBy(ids.map((id) => ({ id, peerAddress: homeOf(id), diskId: null }))),
       timing: simulatedTiming,
       limits: defaultLimits,
