@@ -78,6 +78,8 @@ export class SimulatedNode {
   #end: LifeEnd | null = null;
   /** Where it says that it is from its next start on; null where the configuration knows. */
   movedTo: Address | null = null;
+  /** Part of every disk id. Disk ids seed the election timers, so they must vary with the seed. */
+  readonly #diskSeries: string;
   #disks = 0;
   /** Called when the process is gone: whoever waits for an answer hears nothing more. */
   readonly #callers = new Set<() => void>();
@@ -90,6 +92,7 @@ export class SimulatedNode {
   ) {
     this.#parts = parts;
     this.#random = parts.random.fork(`node-${id}`);
+    this.#diskSeries = this.#random.fork("disks").word().toString(16).padStart(8, "0");
     parts.network.place(id, homeOf(id));
     this.#life = new Life(() => {});
     this.#life.end();
@@ -239,7 +242,7 @@ export class SimulatedNode {
       clusterId: options.clusterId,
       founders: options.founders,
       peerPort: { listen: homeOf(this.id), configured: homeOf(this.id) },
-      drawDiskId: () => diskId(`disk-${this.id}-${++this.#disks}`),
+      drawDiskId: () => diskId(`disk-${this.#diskSeries}-${this.id}-${++this.#disks}`),
       onDurable: (lastIndex, generation) =>
         this.#running?.actor.onLogDurable(lastIndex, generation),
       onReserveSpent: () => this.#running?.actor.onReserveSpent(),

@@ -58,7 +58,7 @@ for (const [source, snapshotEntries] of [
     for (let n = 0; n < VALUES; n++) sim.set(`key-${n}`, textOf(n)).wait();
     // The log is cut only once the leader stops expecting the follower.
     sim.run(5000);
-    for (let n = 0; n < 20; n++) {
+    for (let n = 0; n < 40; n++) {
       sim.set("small", `${n}`).wait();
       sim.run(500);
     }

@@ -69,7 +69,7 @@ function byChart(machine, { value, context }, event) {
   return { value: after.value, context: after.context, effects, timers };
 }
 
-test.each(["steps-1", "steps-2", "steps-5"])(
+test.each(["steps-1", "steps-3", "steps-5"])(
   "the fast path matches the chart in state, context, effects and timers, %s",
   (seed) => {
     const seen = new Set();

@@ -71,6 +71,8 @@ describe("a lease ends", () => {
     const { hold, lifeOf, sim } = leasing("no leader");
     hold("a", 20_000);
     sim.run(5000);
+    // A restarted node may win the election, and it knows only the time of its last entry.
+    sim.set("b", "records the time").wait();
     for (const node of sim.nodes) node.wallOffsetMs = 60 * MINUTE_MS;
     const [one, ...others] = sim.nodes;
     for (const node of others) sim.kill(node);

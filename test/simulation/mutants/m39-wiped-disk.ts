@@ -12,7 +12,7 @@ export const wipedDisk: Mutant = {
   ports: (ran) => {
     const original = (hello: Hello): Hello => {
       ran();
-      return { ...hello, diskId: diskId(`disk-${hello.nodeId}-1`) };
+      return { ...hello, diskId: diskId(hello.diskId.replace(/\d+$/, "1")) };
     };
     return {
       wrapTransport: (transport) => ({

@@ -125,7 +125,7 @@ export const omissions: Readonly<Record<string, Noticed | string>> = {
     const isRefused = () => String(refused.error).includes("short of disk space");
     stage.demand("L room", isRefused, ELECTION_TIMEOUT_MS);
   }),
-  noteFreed: noticed("L progress"),
+  noteFreed: noticed("L progress", "L room"),
   leaveFullDisk: shown("L room", ({ kit, run }) => demandSuccessor(run, kit.nodes)),
   bindNewMembers: noticed("L bindings"),
   moveMembers: noticed("L addresses"),
