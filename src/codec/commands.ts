@@ -16,9 +16,11 @@
  */
 
 import type { Command, Condition, DeleteCommand, KeyCommand, SetCommand } from "../model/command";
+import { type BaseCondition, baseConditionOf, singleWriteOf } from "../model/single-key";
 import {
   type AccountId,
   accountId,
+  type Key,
   NOBODY,
   revision,
   VALUE_KINDS,
@@ -27,6 +29,7 @@ import {
 import { ByteReader, readUtf8 } from "./byte-reader";
 import { ByteWriter, type Extent, MARK } from "./byte-writer";
 import { decodeCommandV2, encodeCommandV2, VERSION_2 } from "./commands-v2";
+import { toLongForm } from "./single-key";
 
 const VERSION = 1;
 const OF_ACCOUNT_VERSION = 3;
@@ -65,21 +68,40 @@ const reader = new ByteReader("command");
 
 /** A command's bytes, in an array of their own, signed with the account that wants it. */
 export function encodeCommandOf(account: AccountId, command: Command): Uint8Array {
-  if (command.op !== "set" && command.op !== "delete") {
-    const bytes = encodeCommandV2(command);
-    return account === NOBODY ? bytes : writeAccount(account).append(bytes).take();
+  if (command.op === "set" || command.op === "delete") {
+    const { condition } = command;
+    const base = condition && (condition.kind === "keyIsAbsent" ? "absent" : condition.revision);
+    return encodeShort(account, command, base, command.idempotencyKey);
   }
+  if (command.op !== "txn") return encodeLong(account, command);
+  const write = singleWriteOf(command);
+  if (write === null) return encodeLong(account, command);
+  const { idempotencyKey } = command;
+  const condition = baseConditionOf(command);
+  if (condition !== undefined) return encodeShort(account, write, condition, idempotencyKey);
+  return encodeLong(account, { op: "txn", idempotencyKey, ...toLongForm(command) });
+}
+
+function encodeLong(account: AccountId, command: Exclude<Command, KeyCommand>): Uint8Array {
+  const bytes = encodeCommandV2(command);
+  return account === NOBODY ? bytes : writeAccount(account).append(bytes).take();
+}
+
+function encodeShort(
+  account: AccountId,
+  { key, value = null }: { readonly key: Key; readonly value?: Value | null },
+  condition: BaseCondition,
+  idempotencyKey: string | null,
+): Uint8Array {
   if (account !== NOBODY) writeAccount(account);
-  const isSet = command.op === "set";
   writer
-    .list(isSet ? SET_FIELDS : DELETE_FIELDS)
+    .list(value === null ? DELETE_FIELDS : SET_FIELDS)
     .integer(VERSION)
-    .integer(isSet ? SET : DELETE)
-    .textOfKey(command.key);
-  writeCondition(command.condition);
-  if (command.idempotencyKey === null) writer.nil();
-  else writer.text(command.idempotencyKey);
-  if (isSet) writeValue(command.value);
+    .integer(value === null ? DELETE : SET)
+    .textOfKey(key)
+    .value(condition === "absent" ? true : condition)
+    .value(idempotencyKey);
+  if (value !== null) writeValue(value);
   return writer.take();
 }
 
@@ -130,12 +152,6 @@ export function decodeCommandInPlace(bytes: Uint8Array, start = 0): CommandInPla
       : { op: "delete", key, condition, idempotencyKey };
   reader.end();
   return command;
-}
-
-function writeCondition(condition: Condition | null): void {
-  if (condition === null) writer.nil();
-  else if (condition.kind === "keyIsAbsent") writer.boolean(true);
-  else writer.integer(condition.revision);
 }
 
 function readCondition(): Condition | null {

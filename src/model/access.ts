@@ -12,7 +12,8 @@ import {
 } from "./account";
 import type { AccessCommand, Command, CommandResult, SetCommand } from "./command";
 import { endOfPrefix } from "./key";
-import { isNowhere, type KeySpan, type Operation, type Txn } from "./txn";
+import { isNowhere, type KeySpan } from "./txn";
+import { summarize, type TxnSummary } from "./txn-summary";
 import { type AccountId, accountId, type Key, type LogIndex, logIndex, NOBODY } from "./types";
 
 /** What the services know of a node's accounts. */
@@ -111,7 +112,7 @@ export function mayPropose(rights: Rights, command: JudgedCommand): boolean {
     case "delete":
       return mayChange(rights, { key: command.key, end: null });
     case "txn":
-      return mayTransact(rights, command);
+      return mayTransact(rights, summarize(command));
     case "grant":
     case "renew":
     case "revoke":
@@ -126,20 +127,6 @@ export function mayPropose(rights: Rights, command: JudgedCommand): boolean {
   }
 }
 
-/** All keys of both branches, whichever will be chosen: the choice tells something, too. */
-const mayTransact = (rights: Rights, { compares, failure, success }: Txn): boolean =>
-  compares.every((compare) => mayRead(rights, compare)) &&
-  [...success, ...failure].every((operation) => mayOperate(rights, operation));
-
-function mayOperate(rights: Rights, operation: Operation): boolean {
-  switch (operation.op) {
-    case "range":
-      return mayRead(rights, operation);
-    case "put":
-      return mayChange(rights, { key: operation.key, end: null });
-    case "delete":
-      return mayChange(rights, operation);
-    case "txn":
-      return mayTransact(rights, operation);
-  }
-}
+/** Checks the keys of all branches, because the choice of a branch reveals something too. */
+export const mayTransact = ({ read, write }: Rights, { reads, writes }: TxnSummary): boolean =>
+  writes.every((span) => covers(write, span)) && reads.every((span) => covers(read, span));

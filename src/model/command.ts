@@ -1,6 +1,6 @@
 /** The commands that change the replicated state, and their results. */
 import type { Access } from "./account";
-import type { Txn, TxnRefusal } from "./txn";
+import type { OperationResult, Txn, TxnRefusal } from "./txn";
 import type { ClusterId, Key, LeaseId, LogIndex, Revision, Term, Value } from "./types";
 
 /** Replaces all accounts, unless another change came between. */
@@ -96,6 +96,26 @@ export interface Decision {
   readonly term: Term;
   readonly index: LogIndex;
 }
+/** Whether the conditions of a transaction held, and those of the nested ones that ran. */
+export interface TxnBranch {
+  readonly succeeded: boolean;
+  readonly nested: readonly TxnBranch[];
+}
+
+/** The result of any write of keys. For a single key, `succeeded` means its condition held. */
+export interface TxnResult extends Decision, TxnBranch {
+  readonly kind: "txn";
+  /** The number of keys that were set or deleted. */
+  readonly changes: number;
+  /** Empty for a single key. null if they are too large, compacted, or not applied here yet. */
+  readonly results: readonly OperationResult[] | null;
+  /** The revision of a single key whose condition failed, if it is known; 0 for an absent key. */
+  readonly modRevision: Revision | undefined;
+}
+
+/** The result of a command that was not carried out. */
+export type Rejection = Extract<CommandResult, { kind: "refused" | "idempotencyMismatch" }>;
+
 /** What applying a command answered. Deterministic: the same on every node. */
 export type CommandResult =
   | ({ readonly kind: "set" } & Decision)

@@ -3,7 +3,7 @@
  * of it happens at one revision, or nothing.
  */
 import { endOfPrefix } from "./key";
-import type { Key, KeyValue, LeaseId, Value } from "./types";
+import type { Key, KeyValue, LeaseId, Revision, Value } from "./types";
 
 /** Which keys: one, or all from `key` up to but not `end`; an empty `end` is behind them all. */
 export interface KeySpan {
@@ -16,6 +16,34 @@ export interface SpanPart {
   /** At most so many items; the others are only counted. */
   readonly limit: number;
   readonly keysOnly: boolean;
+}
+
+/** The one read of keys: a single key, a page of a prefix, or a range of etcd. */
+export interface RangeQuery extends KeySpan {
+  /** The default is the current revision. */
+  readonly revision?: Revision | null | undefined;
+  /** The maximum number of items. The default is all of them. */
+  readonly limit?: number;
+  /** Stops before keys and values exceed this size, but not before the first item. */
+  readonly bytesMax?: number;
+  readonly keysOnly?: boolean;
+  /** Also counts the keys beyond `limit`, which takes a scan of the whole span. */
+  readonly countsAll?: boolean;
+}
+
+/** A page of the versions of one key, newest first. */
+export interface HistoryQuery {
+  /** Only changes before this revision; null starts at the newest. */
+  readonly before: Revision | null;
+  readonly bytesMax: number;
+  readonly limit: number;
+}
+
+/** One change of a key. */
+export interface KeyChange {
+  readonly revision: Revision;
+  /** null for a delete. */
+  readonly item: KeyValue | null;
 }
 
 /** What is compared. Of an absent key the numbers are 0, and a value never holds. */
@@ -63,6 +91,11 @@ export interface Txn {
   readonly compares: readonly Compare[];
   readonly success: readonly Operation[];
   readonly failure: readonly Operation[];
+  /**
+   * Set by `setTxn` and `deleteTxn`. The caller learns only whether the write happened, so no
+   * results are read, and an unconditional set needs no right to read.
+   */
+  readonly isSingleKey?: true;
 }
 export interface TxnOperation extends Txn {
   readonly op: "txn";
@@ -110,6 +143,12 @@ export type TxnRefusal = (typeof TXN_REFUSALS)[number];
 
 /** All keys that begin with `prefix`. */
 export const spanOfPrefix = (prefix: Key) => ({ key: prefix, end: endOfPrefix(prefix) });
+
+/** The keys that begin with `prefix` and follow `after`. */
+export const spanAfter = (prefix: Key, after: Key | null): KeySpan => ({
+  key: after !== null && after >= prefix ? (`${after}\0` as Key) : prefix,
+  end: endOfPrefix(prefix),
+});
 
 /** Whether a key lies in a span. */
 export const isWithin = (key: Key, { end, key: start }: KeySpan): boolean =>

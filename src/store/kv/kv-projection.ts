@@ -14,10 +14,20 @@ import type {
   Decision,
   FinishRestoreCommand,
   GrantCommand,
+  Rejection,
   RevokeCommand,
+  TxnResult,
 } from "../../model/command";
 import { LIST_BYTES_MAX } from "../../model/limits";
-import type { KeySpan, OperationResult, SpanPart, Txn, TxnRefusal } from "../../model/txn";
+import type {
+  HistoryQuery,
+  KeySpan,
+  OperationResult,
+  RangeQuery,
+  SpanPart,
+  Txn,
+  TxnRefusal,
+} from "../../model/txn";
 import {
   type ClusterId,
   type Key,
@@ -56,12 +66,13 @@ import {
 import { HISTORY_LEVEL, holds, KvState, RESTORE_LEVEL } from "./kv-state";
 import { grant, renew, revoke } from "./lease-fold";
 import type { LeaseTable } from "./leases";
+import { type KeyHistory, type KeyRange as Range, readHistory, readRange } from "./reads";
 import type { RememberedAnswer } from "./remembered-answer";
 import { StateCut } from "./state-cut";
 import { digestOf } from "./state-hash";
 import { type ScrubResult, StateScrub } from "./state-scrub";
 import { TxnFold } from "./txn-fold";
-import { resultsOf, type TxnDecision } from "./txn-results";
+import { needsState, resultOf, resultsOf, type TxnDecision } from "./txn-results";
 
 /** The revision that an absent key has in answers; no key that exists has it. */
 const ABSENT = revision(0);
@@ -148,6 +159,29 @@ export class KvProjection {
     const { currentRevision, hash } = this.state;
     const marks = { revision: currentRevision, index: logIndex(0), term: term(0), history: null };
     return digestOf(hash.sum, marks);
+  }
+
+  /** Finds the keys of a span, at the current revision or at one from `compactedRevision` on. */
+  range(query: RangeQuery): Range {
+    return readRange(this.state, query);
+  }
+
+  /** Finds the retained changes of a key, newest first. */
+  history(key: Key, query: HistoryQuery): KeyHistory {
+    return readHistory(this.state, key, query);
+  }
+
+  /**
+   * The result of a transaction, from what applying or reading it returned on any node. It has no
+   * `results` if they exceed `bytesMax`.
+   */
+  resultOf(txn: Txn, stored: CommandResult, bytesMax = LIST_BYTES_MAX): TxnResult | Rejection {
+    return resultOf(this.state, txn, stored, bytesMax);
+  }
+
+  /** Whether `resultOf` would be incomplete until this node has applied the entry. */
+  mustApplyFirst(txn: Txn, stored: CommandResult): boolean {
+    return this.state.lastIndex < stored.index && needsState(txn, stored);
   }
 
   /** The key as of the last applied entry, or at a revision from `compactedRevision` on. */

@@ -5,6 +5,7 @@
 import { assert } from "../../base/assert";
 import { type AccessTable, NO_ACCESS } from "../../model/access";
 import type { Condition } from "../../model/command";
+import { HISTORY_LEVEL } from "../../model/levels";
 import {
   type ClusterId,
   type Key,
@@ -24,11 +25,7 @@ import { type Lease, LeaseTable } from "./leases";
 import type { RememberedAnswer } from "./remembered-answer";
 import { digestOf, StateHash, type StateMarks } from "./state-hash";
 
-/**
- * Adds history, transactions, leases and accounts to the plain keys of level 0. A release adds at
- * most one level, and none has used 1 to 3. `actors/upkeep.ts` raises the level.
- */
-export const HISTORY_LEVEL = 4;
+export { HISTORY_LEVEL };
 /** From this one on the state holds the cluster's id. Only restored clusters have this level. */
 export const RESTORE_LEVEL = 5;
 /** What a version takes in memory beside its key and value, for the bound of the history. */

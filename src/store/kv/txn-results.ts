@@ -3,23 +3,112 @@
  * transaction found and those that it made, so that every node, and every retry, answers the same.
  */
 
-import type { CommandResult } from "../../model/command";
+import { AssertionError } from "../../base/assert";
+import type { CommandResult, Decision, Rejection, TxnBranch, TxnResult } from "../../model/command";
+import { singleWriteOf } from "../../model/single-key";
 import type {
   DeleteOperation,
-  KeySpan,
   Operation,
   OperationResult,
   PutOperation,
   RangeOperation,
+  RangeQuery,
   Txn,
 } from "../../model/txn";
 import { type Key, type KeyValue, type Revision, revision } from "../../model/types";
-import { NO_SLOT, type Slot } from "./item-memory";
-import type { KeyId } from "./key-index";
 import type { KvState } from "./kv-state";
-import { keysWithin } from "./txn-fold";
+import { type KeyRange, readRange } from "./reads";
 
 export type TxnDecision = Extract<CommandResult, { kind: "txn" }>;
+
+/** Turns the stored result of a transaction into the one that its caller gets. */
+export function resultOf(
+  state: KvState,
+  txn: Txn,
+  stored: CommandResult,
+  bytesMax: number,
+): TxnResult | Rejection {
+  switch (stored.kind) {
+    case "refused":
+    case "idempotencyMismatch":
+      return stored;
+    case "set":
+      return singleKeyResult(stored, true, 1);
+    case "deleted":
+      return singleKeyResult(stored, true, stored.deleted ? 1 : 0);
+    case "preconditionFailed":
+      return singleKeyResult(stored, false, 0, stored.modRevision);
+    case "txn":
+      return longResult(state, txn, stored, bytesMax);
+    default:
+      throw new AssertionError(`a transaction has the result ${stored.kind}`);
+  }
+}
+
+/** Whether `resultOf` reads the state, so that the entry should be applied on this node first. */
+export const needsState = (txn: Txn, stored: CommandResult): boolean =>
+  stored.kind === "txn" && !(txn.isSingleKey === true && hasWritten(stored));
+
+/** The long form of a single-key write has one nested transaction for each alternative. */
+const hasWritten = ({ path }: TxnDecision): boolean => path.includes("1", 1);
+
+const NONE: readonly never[] = [];
+
+function singleKeyResult(
+  { index, revision, term }: Decision,
+  succeeded: boolean,
+  changes: number,
+  modRevision?: Revision,
+): TxnResult {
+  const results = NONE;
+  return {
+    kind: "txn",
+    succeeded,
+    nested: NONE,
+    changes,
+    results,
+    modRevision,
+    revision,
+    term,
+    index,
+  };
+}
+
+function longResult(state: KvState, txn: Txn, stored: TxnDecision, bytesMax: number): TxnResult {
+  const { changes, index, path, revision: at, term } = stored;
+  const isApplied = state.lastIndex >= index;
+  const write = singleWriteOf(txn);
+  if (write !== null) {
+    if (hasWritten(stored)) return singleKeyResult(stored, true, changes);
+    if (!isApplied || at < state.compactedRevision) return singleKeyResult(stored, false, 0);
+    const [item] = readRange(state, {
+      key: write.key,
+      end: null,
+      revision: at,
+      keysOnly: true,
+    }).items();
+    return singleKeyResult(stored, false, 0, item?.modRevision ?? revision(0));
+  }
+  const { nested, succeeded } = branchOf(txn, path[Symbol.iterator]());
+  const results = isApplied ? resultsOf(state, txn, stored, bytesMax) : null;
+  return {
+    kind: "txn",
+    succeeded,
+    nested,
+    changes,
+    results,
+    modRevision: undefined,
+    revision: at,
+    term,
+    index,
+  };
+}
+
+function branchOf({ failure, success }: Txn, path: Iterator<string>): TxnBranch {
+  const succeeded = path.next().value === "1";
+  const inner = (succeeded ? success : failure).filter((operation) => operation.op === "txn");
+  return { succeeded, nested: inner.map((txn) => branchOf(txn, path)) };
+}
 
 /** null once the revision before is compacted, and where it were more than `bytesMax`. */
 export function resultsOf(
@@ -81,63 +170,39 @@ class TxnReading {
     }
   }
 
-  #range({ options, ...span }: RangeOperation): OperationResult {
-    const { countOnly, keysOnly, limit } = options;
-    const items: KeyValue[] = [];
-    let count = 0;
-    for (const [key, slot] of this.#within(span, options.revision)) {
-      count++;
-      if (countOnly || (limit > 0 && items.length >= limit)) continue;
-      const item = this.#state.versions.open(slot);
-      if (!this.#hasRoomFor(keysOnly ? key.length : item.byteLength)) break;
-      items.push(keysOnly ? item.toKeyOnly(key) : item.toKeyValue(key));
-    }
-    return { op: "range", items, more: !countOnly && count > items.length, count };
+  #range({ end, key, options }: RangeOperation): OperationResult {
+    const { countOnly, keysOnly, revision: at } = options;
+    if (at > 0 && at < this.#state.compactedRevision) this.isWhole = false;
+    const limit = countOnly ? 0 : options.limit || Number.POSITIVE_INFINITY;
+    const found = this.#find({ key, end, limit, keysOnly, countsAll: true }, revision(at));
+    const items = this.#itemsOf(found);
+    return { op: "range", items, more: !countOnly && found.more, count: found.count };
   }
 
   #put({ key, wantsPrevious }: PutOperation): OperationResult {
-    const { versions } = this.#state;
-    const id = versions.idOf(key);
-    const previous = wantsPrevious ? this.#itemAt(key, this.#slotOf(key, id)) : null;
+    const [previous = null] = wantsPrevious ? this.#itemsOf(this.#find({ key, end: null })) : [];
     this.#changed.add(key);
-    return { op: "put", version: versions.open(this.#slotOf(key, id)).version, previous };
+    const { versions } = this.#state;
+    const { version } = versions.open(versions.at(versions.idOf(key), this.#at));
+    return { op: "put", version, previous };
   }
 
-  #delete({ wantsPrevious, ...span }: DeleteOperation): OperationResult {
-    const found = [...this.#within(span)];
-    const previous = wantsPrevious
-      ? found.flatMap(([key, slot]) => this.#itemAt(key, slot) ?? [])
-      : [];
-    for (const [key] of found) this.#changed.add(key);
-    return { op: "delete", deleted: found.length, previous };
+  #delete({ end, key, wantsPrevious }: DeleteOperation): OperationResult {
+    const found = this.#find({ key, end });
+    const previous = wantsPrevious ? this.#itemsOf(found) : [];
+    for (const deleted of found.keys) this.#changed.add(deleted);
+    return { op: "delete", deleted: found.count, previous };
   }
 
-  /** The keys of a span that exist for the operation, and their versions. */
-  *#within(span: KeySpan, at = 0): Generator<readonly [key: Key, slot: Slot], void> {
-    if (at > 0 && at < this.#state.compactedRevision) this.isWhole = false;
-    for (const [key, id] of keysWithin(this.#state, span)) {
-      const slot = at > 0 ? this.#state.versions.at(id, revision(at)) : this.#slotOf(key, id);
-      if (this.#exists(slot)) yield [key, slot];
-    }
+  /** Reads at `at`, or else the keys as the operations so far have left them. */
+  #find(query: RangeQuery, at = revision(0)): KeyRange {
+    const revisionOf = (key: Key) => at || (this.#changed.has(key) ? this.#at : this.#before);
+    return readRange(this.#state, query, revisionOf);
   }
 
-  #slotOf(key: Key, id: KeyId): Slot {
-    return this.#state.versions.at(id, this.#changed.has(key) ? this.#at : this.#before);
-  }
-
-  #exists(slot: Slot): boolean {
-    return slot !== NO_SLOT && !this.#state.versions.open(slot).isTombstone;
-  }
-
-  #itemAt(key: Key, slot: Slot): KeyValue | null {
-    if (!this.#exists(slot)) return null;
-    const item = this.#state.versions.open(slot);
-    return this.#hasRoomFor(item.byteLength) ? item.toKeyValue(key) : null;
-  }
-
-  #hasRoomFor(bytes: number): boolean {
-    this.#bytes += bytes;
+  #itemsOf(found: KeyRange): readonly KeyValue[] {
+    this.#bytes += found.byteLength;
     if (this.#bytes > this.#bytesMax) this.isWhole = false;
-    return this.isWhole;
+    return this.isWhole ? found.items() : [];
   }
 }

@@ -1,0 +1,12 @@
+/**
+ * Command levels. The level is part of the replicated state and decides which commands a cluster
+ * accepts and what they do. A release adds at most one level, and none has used 1 to 3. The leader
+ * raises the level once all members support it.
+ */
+
+/** Sets and deletes of one key, without a lease and with at most one simple condition. */
+export const BASE_LEVEL = 0;
+/** Adds history, transactions, leases and accounts. */
+export const HISTORY_LEVEL = 4;
+/** Adds owners of leases and idempotency keys, and a cluster ID that a restore can replace. */
+export const OWNER_LEVEL = 5;

@@ -1,0 +1,85 @@
+/** Builds the transactions for a set or delete of one key, with or without a condition. */
+import type { Compare, DeleteOperation, PutOperation, Txn } from "./txn";
+import { type Key, type LeaseId, NO_LEASE, type Revision, type Value } from "./types";
+
+/** A comparison with the key that is written. */
+export type Comparison = Pick<Compare, "target" | "relation" | "operand">;
+
+/**
+ * Holds if all comparisons of one alternative do. There is at least one alternative, and no two
+ * can hold at once, because each performs the write.
+ */
+export type Precondition = readonly (readonly Comparison[])[];
+
+const IS_PRESENT: Comparison = { target: "version", relation: "greater", operand: 0 };
+const NONE: readonly never[] = [];
+
+export const ALWAYS: Precondition = [NONE];
+export const IF_ABSENT: Precondition = [[{ target: "version", relation: "equal", operand: 0 }]];
+export const IF_PRESENT: Precondition = [[IS_PRESENT]];
+
+/** Holds if the key was last modified at one of these distinct revisions. */
+export function ifRevision(...revisions: readonly Revision[]): Precondition {
+  const alternatives = revisions.map((operand): Comparison[] => [
+    { target: "mod", relation: "equal", operand },
+  ]);
+  // The bytes of a command must not change between releases, so a list has no such comparison.
+  if (alternatives.length === 1) alternatives[0]?.push(IS_PRESENT);
+  return alternatives;
+}
+
+/** Holds unless the key was last modified at one of these revisions. */
+export const unlessRevision = (...revisions: readonly Revision[]): Precondition => [
+  revisions.map((operand) => ({ target: "mod", relation: "notEqual", operand })),
+];
+
+/** Sets a key. Without a lease the key becomes permanent. */
+export const setTxn = (key: Key, value: Value, when = ALWAYS, lease: LeaseId = NO_LEASE): Txn =>
+  singleKeyTxn({ op: "put", key, value, lease, wantsPrevious: false }, when);
+
+export const deleteTxn = (key: Key, when = ALWAYS): Txn =>
+  singleKeyTxn({ op: "delete", key, end: null, wantsPrevious: false }, when);
+
+function singleKeyTxn(write: PutOperation | DeleteOperation, when: Precondition): Txn {
+  const success = [write];
+  if (when === ALWAYS) return { compares: NONE, success, failure: NONE, isSingleKey: true };
+  const attempts = when.map((comparisons) => ({
+    op: "txn" as const,
+    compares: comparisons.map((comparison) => ({ key: write.key, end: null, ...comparison })),
+    success,
+    failure: NONE,
+  }));
+  const only = attempts.length === 1 ? attempts[0] : undefined;
+  return only === undefined
+    ? { compares: NONE, success: attempts, failure: NONE, isSingleKey: true }
+    : { compares: only.compares, success, failure: NONE, isSingleKey: true };
+}
+
+/** The write of a transaction from `setTxn` or `deleteTxn`; null for any other. */
+export function singleWriteOf(txn: Txn): PutOperation | DeleteOperation | null {
+  if (txn.isSingleKey !== true) return null;
+  const first = txn.success[0];
+  const write = first?.op === "txn" ? first.success[0] : first;
+  return write?.op === "put" || write?.op === "delete" ? write : null;
+}
+
+/** The conditions that level 0 has: none, an absent key, or the key's exact revision. */
+export type BaseCondition = null | "absent" | Revision;
+
+/** The condition of a transaction that works at level 0; undefined if it needs a higher level. */
+export function baseConditionOf(txn: Txn): BaseCondition | undefined {
+  const { compares, isSingleKey, success } = txn;
+  const write = success[0];
+  if (isSingleKey !== true || write === undefined || write.op === "txn") return undefined;
+  if (write.op === "put" && write.lease !== NO_LEASE) return undefined;
+  const first = compares[0];
+  if (first === undefined) return null;
+  if (first.relation !== "equal") return undefined;
+  if (compares.length === 1)
+    return first.target === "version" && first.operand === 0 ? "absent" : undefined;
+  const second = compares[1];
+  const isPresent =
+    second?.target === "version" && second.relation === "greater" && second.operand === 0;
+  const isExact = compares.length === 2 && first.target === "mod" && isPresent;
+  return isExact ? (first.operand as Revision) : undefined;
+}

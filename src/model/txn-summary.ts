@@ -1,0 +1,115 @@
+/** The one walk over a transaction. Rights, limits, the audit log and the disk check read it. */
+import { utf8Length } from "../base/utf8";
+import { BASE_LEVEL, HISTORY_LEVEL } from "./levels";
+import { baseConditionOf } from "./single-key";
+import type { KeySpan, Operation, Txn } from "./txn";
+import type { LeaseId, Value } from "./types";
+
+/** What a transaction may do, in any branch and at any depth. */
+export interface TxnSummary {
+  /** The spans about which its result reveals something, including most of those it writes. */
+  readonly reads: readonly KeySpan[];
+  readonly writes: readonly KeySpan[];
+  /** The leases to which it attaches keys. */
+  readonly leases: readonly LeaseId[];
+  /** The total size of its keys, values and compared values. */
+  readonly bytes: number;
+  readonly largestValueBytes: number;
+  readonly compareCount: number;
+  /** The operations in the larger of its two branches, including nested ones. */
+  readonly operationCount: number;
+  /** 1 without nested transactions. */
+  readonly depth: number;
+  readonly isReadOnly: boolean;
+  /** Whether it has no put, and therefore cannot add data. */
+  readonly onlyDeletes: boolean;
+  /** Whether it reads at an explicit revision. */
+  readonly readsHistory: boolean;
+  /** The command level that the cluster needs for it. */
+  readonly level: number;
+}
+
+export const summarize = (txn: Txn): TxnSummary => new Summary(txn);
+
+/** The size of a value as it is stored: UTF-8, compact JSON or raw bytes. */
+export function valueBytes(value: Value): number {
+  if (value.kind === "bytes") return value.bytes.length;
+  return utf8Length(value.kind === "text" ? value.text : value.json);
+}
+
+class Summary implements TxnSummary {
+  readonly reads: KeySpan[] = [];
+  readonly writes: KeySpan[] = [];
+  readonly leases: LeaseId[] = [];
+  bytes = 0;
+  largestValueBytes = 0;
+  compareCount = 0;
+  readonly operationCount: number;
+  depth = 1;
+  onlyDeletes = true;
+  readsHistory = false;
+  readonly level: number;
+
+  constructor(txn: Txn) {
+    this.level = baseConditionOf(txn) === undefined ? HISTORY_LEVEL : BASE_LEVEL;
+    this.#addCompares(txn);
+    // The result of any other put includes the key's version.
+    const isBlind = txn.isSingleKey === true;
+    this.operationCount = Math.max(
+      this.#addBranch(txn.success, 1, isBlind),
+      this.#addBranch(txn.failure, 1, isBlind),
+    );
+  }
+
+  get isReadOnly(): boolean {
+    return this.writes.length === 0;
+  }
+
+  #addCompares({ compares }: Txn): void {
+    for (const compare of compares) {
+      this.compareCount++;
+      this.#addRead(compare);
+      if (compare.operand instanceof Uint8Array) this.bytes += compare.operand.length;
+    }
+  }
+
+  /** Returns the number of operations. */
+  #addBranch(operations: readonly Operation[], depth: number, isBlind: boolean): number {
+    let count = operations.length;
+    if (depth > this.depth) this.depth = depth;
+    for (const operation of operations) {
+      switch (operation.op) {
+        case "txn":
+          this.#addCompares(operation);
+          count += this.#addBranch(operation.success, depth + 1, isBlind);
+          count += this.#addBranch(operation.failure, depth + 1, isBlind);
+          break;
+        case "range":
+          this.#addRead(operation);
+          this.readsHistory ||= operation.options.revision > 0;
+          break;
+        case "delete":
+          this.#addRead(operation);
+          this.writes.push(operation);
+          break;
+        case "put": {
+          const { key, lease, value } = operation;
+          const span = { key, end: null };
+          const bytes = value === null ? 0 : valueBytes(value);
+          if (!isBlind) this.reads.push(span);
+          this.writes.push(span);
+          if (lease) this.leases.push(lease);
+          this.bytes += key.length + bytes;
+          this.largestValueBytes = Math.max(this.largestValueBytes, bytes);
+          this.onlyDeletes = false;
+        }
+      }
+    }
+    return count;
+  }
+
+  #addRead(span: KeySpan): void {
+    this.reads.push(span);
+    this.bytes += span.key.length + (span.end?.length ?? 0);
+  }
+}
