@@ -1,6 +1,6 @@
 /**
- * The shapes of answers, for the OpenAPI document and the types of the client. What requests may
- * say is in `request-schemas.ts`.
+ * The schemas of responses. The OpenAPI document and the client's types and checks are derived from
+ * them. The schemas of requests are in `request-schemas.ts`.
  */
 import {
   type SchemaOptions,
@@ -24,6 +24,22 @@ export const answer = <Fields extends TProperties>(
     ...closed,
     ...(typeof about === "string" ? { description: about } : about),
   });
+
+/**
+ * Annotations for `npm run generate`, which derives the client's types and checks. They are symbols
+ * so that they stay out of the OpenAPI document.
+ */
+export const TYPE_NAME = Symbol("the name of the schema's type in the client");
+export const ADDED_LATER = Symbol("nodes of an earlier release omit this field");
+
+/** A response, or a part of one, that has a type of its own in the client. */
+export const named = <Fields extends TProperties>(
+  name: string,
+  description: string,
+  fields: Fields,
+  options: SchemaOptions = {},
+): TObject<Fields> =>
+  Type.Object(fields, { ...closed, [TYPE_NAME]: name, description, ...options });
 
 type CamelCase<Name> = Name extends `${infer Word}_${infer Rest}`
   ? `${Word}${Capitalize<CamelCase<Rest> & string>}`
@@ -56,6 +72,7 @@ function shaped(schema: TSchema, facts: unknown): unknown {
 }
 
 export const Count = Type.Integer({ minimum: 0 });
+export const countOf = (description: string) => Type.Integer({ minimum: 0, description });
 export const OneOf = <const Word extends string | null>(
   words: readonly Word[],
   options: SchemaOptions = {},
@@ -63,7 +80,8 @@ export const OneOf = <const Word extends string | null>(
   const parts = words.map((word) => (word === null ? Type.Null() : Type.Literal(word)));
   return Type.Unsafe<Word>(Type.Union(parts, options));
 };
-export const OrNull = <Schema extends TSchema>(schema: Schema) => Type.Union([schema, Type.Null()]);
+export const OrNull = <Schema extends TSchema>(schema: Schema, options: SchemaOptions = {}) =>
+  Type.Union([schema, Type.Null()], options);
 
 export const Key = Type.String({ description: "1 to 1,024 bytes of well-formed UTF-8." });
 export const KeyEncoding = Type.Optional(
@@ -85,143 +103,174 @@ export const Lease = Type.String({
   examples: ["1204"],
 });
 export const keyFacts = {
-  create_revision: Count,
-  mod_revision: Count,
-  version: Count,
-  lease: Type.Optional(Lease),
+  create_revision: countOf("The revision at which the key was created."),
+  mod_revision: countOf("The revision at which the key was last set. Compare-and-swap checks it."),
+  version: countOf("How often the key was set since it was created."),
+  lease: Type.Optional({ ...Lease, description: "The lease that the key is attached to, if any." }),
 };
 
-export const KeyValueAnswer = answer({
+export const KeyValueAnswer = named("KeyValue", "A key with its value and revisions.", {
   ...keyFields,
   value: JsonValue,
   encoding: Encoding,
   ...keyFacts,
 });
-/** A listed key; without its value where only keys are asked for. */
-export const ListedKey = answer({
-  ...keyFields,
-  value: Type.Optional(JsonValue),
-  encoding: Encoding,
-  ...keyFacts,
-});
+export const ListedKey = named(
+  "ListedKey",
+  "A listed key. It has no value if only keys were requested.",
+  {
+    ...keyFields,
+    value: Type.Optional(JsonValue),
+    encoding: Encoding,
+    ...keyFacts,
+  },
+);
 export const NotModified = Type.Null({ description: "The client has the key's value already." });
 const decision = { revision: Count, term: Count, index: Count };
-export const SetAnswer = answer({ key: Key, ...decision });
-export const DeleteAnswer = answer({
-  key: Key,
-  deleted: Type.Boolean({ description: "False where there was no such key." }),
-  ...decision,
-});
-export const ListAnswer = answer({
+export const SetAnswer = named(
+  "SetAnswer",
+  "The position of a write in the log, and the revision that it produced.",
+  { key: Key, ...decision },
+);
+export const DeleteAnswer = named(
+  "DeleteAnswer",
+  "The result of a delete, and its position in the log.",
+  {
+    key: Key,
+    deleted: Type.Boolean({ description: "False where there was no such key." }),
+    ...decision,
+  },
+);
+export const ListAnswer = named("ListAnswer", "A page of keys in byte order.", {
   items: Type.Array(ListedKey),
-  next_cursor: OrNull(Type.String()),
+  next_cursor: OrNull(
+    Type.String({ description: "`cursor` for the next page; null on the last." }),
+  ),
   revision: Count,
 });
 const OldestRevision = Type.Integer({
   minimum: 0,
   description: "The oldest revision that can be read.",
 });
-export const CompactAnswer = answer(
+export const CompactAnswer = named(
+  "CompactAnswer",
+  "The result of a compaction.",
   { compacted_revision: OldestRevision, ...decision },
   { examples: [{ compacted_revision: 900, revision: 1200, term: 1, index: 1300 }] },
 );
 const NoEffect = OneOf([...NO_EFFECT_REASONS, null], {
+  [ADDED_LATER]: true,
   description: "Why an entry changed nothing; null unless `took_effect` is false.",
 });
-export const LogAnswer = answer({
-  items: Type.Array(
-    answer({
-      index: Count,
-      term: Count,
-      command: Type.String({ examples: ["SET name", "DELETE name", "NOOP", "CONFIG"] }),
-      key: OrNull(Type.String()),
-      key_encoding: KeyEncoding,
-      value: JsonValue,
-      encoding: Encoding,
-      took_effect: OrNull(
-        Type.Boolean({
-          description: "False where it changed nothing; null where that is unknown.",
-        }),
-      ),
-      reason: NoEffect,
+const LogItem = named("LogItem", "A committed entry, with its value as it was stored.", {
+  index: Count,
+  term: Count,
+  command: Type.String({
+    description: "Such as `SET name`.",
+    examples: ["SET name", "DELETE name", "NOOP", "CONFIG"],
+  }),
+  key: OrNull(Type.String()),
+  key_encoding: KeyEncoding,
+  value: JsonValue,
+  encoding: Encoding,
+  took_effect: OrNull(
+    Type.Boolean({
+      description: "False where it changed nothing; null where that is unknown.",
     }),
+    { [ADDED_LATER]: true },
   ),
+  reason: NoEffect,
+});
+export const LogAnswer = named("LogPage", "A page of committed entries.", {
+  items: Type.Array(LogItem),
   next_from: Count,
   commit_index: Count,
 });
-export const StatusAnswer = answer({
-  cluster_id: Type.String(),
-  term: Count,
-  leader: OrNull(answer({ id: Count, address: OrNull(Type.String()) })),
-  quorum: answer({ voters: Count, needed: Count, reachable: Count }),
-  nodes: Type.Array(
-    answer({
-      id: Count,
-      address: OrNull(Type.String()),
-      peer_address: Type.String(),
-      peers: Type.Array(Type.String()),
-      role: OneOf([...ROLES, null]),
-      healthy: Type.Boolean(),
-      voter: Type.Boolean(),
-      term: OrNull(Count),
-      commit_index: OrNull(Count),
-      applied_index: OrNull(Count),
-      last_log_index: OrNull(Count),
-      snapshot_index: OrNull(Count),
-      installing: Type.Optional(
-        answer(
-          { snapshot_index: Count, received_bytes: Count, total_bytes: Count },
-          "A snapshot on its way from the leader; absent while none is.",
-        ),
-      ),
-      last_contact_ms: OrNull(Type.Number({ minimum: 0 })),
-    }),
+const NodeStatus = named("NodeStatus", "The role, progress and health of a node.", {
+  id: Count,
+  address: OrNull(Type.String()),
+  peer_address: Type.String(),
+  peers: Type.Array(Type.String()),
+  role: OneOf([...ROLES, null]),
+  healthy: Type.Boolean(),
+  voter: Type.Boolean(),
+  term: OrNull(Count),
+  commit_index: OrNull(Count),
+  applied_index: OrNull(Count),
+  last_log_index: OrNull(Count),
+  snapshot_index: OrNull(Count),
+  installing: Type.Optional(
+    answer(
+      { snapshot_index: Count, received_bytes: Count, total_bytes: Count },
+      "A snapshot on its way from the leader; absent while none is.",
+    ),
   ),
-  level: Type.Optional(
-    Type.Integer({
-      minimum: 0,
-      description: "Of the commands in use: from 1 on there are transactions and history.",
-    }),
-  ),
-  level_held_back_by: Type.Optional(
-    Type.Array(Count, { description: "Members whose version does not know the next level." }),
-  ),
+  last_contact_ms: OrNull(Type.Number({ minimum: 0 })),
 });
-export const MemberAnswer = answer({
+export const StatusAnswer = named(
+  "StatusAnswer",
+  "What the responding node knows about every node.",
+  {
+    cluster_id: Type.String(),
+    term: Count,
+    leader: OrNull(answer({ id: Count, address: OrNull(Type.String()) })),
+    quorum: answer({ voters: Count, needed: Count, reachable: Count }),
+    nodes: Type.Array(NodeStatus),
+    level: Type.Optional(
+      Type.Integer({
+        minimum: 0,
+        description: "The command level in use. Level 0 has no transactions or history.",
+      }),
+    ),
+    level_held_back_by: Type.Optional(
+      Type.Array(Count, { description: "Members whose version does not know the next level." }),
+    ),
+  },
+);
+export const MemberAnswer = named("MemberAnswer", "A member of the cluster.", {
   id: Count,
   peer_address: Type.String(),
-  address: OrNull(Type.String({ description: "Of its API; null where it was never met." })),
+  address: OrNull(
+    Type.String({ description: "The address of its API; null if it has never connected." }),
+  ),
   state: OneOf(["joining", "learner", "voter"], {
     description: "`joining`: a learner that the cluster has not met yet.",
   }),
   voter: Type.Boolean(),
-  stays_learner: Type.Boolean({ description: "False for what is promoted once it keeps up." }),
+  stays_learner: Type.Boolean({ description: "False if it is promoted once it has caught up." }),
   healthy: Type.Boolean(),
   last_log_index: OrNull(Count),
 });
-export const MembersAnswer = answer({
+export const MembersAnswer = named("MembersAnswer", "The membership of the cluster.", {
   cluster_id: Type.String(),
   leader_id: OrNull(Count),
-  index: Type.Integer({ minimum: 0, description: "The entry that says so; 0 for the founders." }),
+  index: Type.Integer({
+    minimum: 0,
+    description: "The index of its log entry; 0 for the founders.",
+  }),
   committed: Type.Boolean(),
   members: Type.Array(MemberAnswer),
   removed: Type.Array(Count, { description: "Ids that are never used again." }),
   founders: Type.Array(answer({ id: Count, peer_address: Type.String() }), {
-    description: "Whom the log began with.",
+    description: "The members that the log began with.",
   }),
 });
-export const RemovedAnswer = answer({
+export const RemovedAnswer = named("RemovedAnswer", "The result of removing a member.", {
   id: Count,
   removed: Type.Literal(true),
   index: Count,
   committed: Type.Optional(
-    Type.Literal(false, { description: "Present while too few of those who are left answer." }),
+    Type.Literal(false, { description: "Present while too few remaining members respond." }),
   ),
 });
-export const TransferAnswer = answer({ leader_id: Count });
-export const SnapshotAnswer = answer({
+export const TransferAnswer = named(
+  "TransferAnswer",
+  "The leader after a transfer of leadership.",
+  { leader_id: Count },
+);
+export const SnapshotAnswer = named("SnapshotAnswer", "A snapshot that a node has taken.", {
   node: Count,
-  index: Type.Integer({ minimum: 0, description: "The last log index it stands for." }),
+  index: Type.Integer({ minimum: 0, description: "The last log index that it contains." }),
   term: Count,
   bytes: Type.Integer({ minimum: 0, description: "Length of its file." }),
 });

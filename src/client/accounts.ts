@@ -1,18 +1,20 @@
 /** Accounts, and what they may do. */
-import type { Account, MadeAccount, Rights } from "./answers";
+
+import type { Rights } from "./answers";
 import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
+import type { Shape } from "./checks";
 import { checkFields } from "./option-checks";
 import { type ApiRequest, ask } from "./requests";
+import type { Account, MadeAccount } from "./responses";
 import {
-  accountShape,
-  accountsShape,
-  enabledShape,
-  madeAccountShape,
-  ownAccessShape,
-  removedAccountShape,
-  type Shape,
-} from "./shapes";
+  isAccount,
+  isAccountList,
+  isEnabledAnswer,
+  isMadeAccount,
+  isOwnAccess,
+  isRemovedAccount,
+} from "./responses";
 
 export interface NewAccount extends Partial<Rights> {
   readonly name: string;
@@ -35,11 +37,11 @@ export class Accounts {
 
   /** Whether accounts are needed, and which one this client has. */
   own(options: CallOptions = {}): Promise<{ enabled: boolean; account: Account | null }> {
-    return this.run(ownAccessShape, { path: PATH, isUntimed: true }, options);
+    return this.run(isOwnAccess, { path: PATH, isUntimed: true }, options);
   }
 
   list(options: CallOptions = {}): Promise<{ enabled: boolean; items: Account[] }> {
-    return this.run(accountsShape, { path: `${PATH}/accounts` }, options);
+    return this.run(isAccountList, { path: `${PATH}/accounts` }, options);
   }
 
   /** Has every request need an account; makes the first administrator. */
@@ -48,34 +50,34 @@ export class Accounts {
     options: CallOptions = {},
   ): Promise<{ enabled: boolean; administrator: MadeAccount | null }> {
     const json = { administrator };
-    return this.run(enabledShape, { method: "POST", path: `${PATH}/enable`, json }, options);
+    return this.run(isEnabledAnswer, { method: "POST", path: `${PATH}/enable`, json }, options);
   }
 
   /** Lets everybody do everything; the accounts stay. */
   disable(options: CallOptions = {}): Promise<{ enabled: boolean; account: Account | null }> {
-    return this.run(ownAccessShape, { method: "POST", path: `${PATH}/disable` }, options);
+    return this.run(isOwnAccess, { method: "POST", path: `${PATH}/disable` }, options);
   }
 
   async add(account: NewAccount, options: CallOptions = {}): Promise<MadeAccount> {
     checkFields("the account", account, ACCOUNT_FIELDS);
     const request = { method: "POST", path: `${PATH}/accounts`, json: account } as const;
-    return this.run(madeAccountShape, request, options);
+    return this.run(isMadeAccount, request, options);
   }
 
   /** Gives an account other rights in place of those it has. */
   async grant(name: string, rights: Rights, options: CallOptions = {}): Promise<Account> {
     checkFields("the rights object", rights, RIGHTS_FIELDS);
-    return this.run(accountShape, { method: "PUT", path: pathOf(name), json: rights }, options);
+    return this.run(isAccount, { method: "PUT", path: pathOf(name), json: rights }, options);
   }
 
   /** Replaces the password of an account. The old one, and tokens issued for it, stop working. */
   setPassword(name: string, password: string, options: CallOptions = {}): Promise<Account> {
     const path = `${pathOf(name)}/password`;
-    return this.run(accountShape, { method: "PUT", path, json: { password } }, options);
+    return this.run(isAccount, { method: "PUT", path, json: { password } }, options);
   }
 
   remove(name: string, options: CallOptions = {}): Promise<{ name: string; removed: boolean }> {
-    return this.run(removedAccountShape, { method: "DELETE", path: pathOf(name) }, options);
+    return this.run(isRemovedAccount, { method: "DELETE", path: pathOf(name) }, options);
   }
 
   /** A token is told once, so a change that may have been made is not made again. */

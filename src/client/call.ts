@@ -1,6 +1,7 @@
 /** What a call is: what it asks, when it may be asked again, and what it comes to. */
+
+import type { Shape } from "./checks";
 import type { Exchange } from "./exchange";
-import type { Shape } from "./shapes";
 
 /** What every call takes. */
 export interface CallOptions {

@@ -6,6 +6,7 @@
 import { fetchAs } from "./authorization";
 import type { Answer, Call, CallOptions } from "./call";
 import { certificatesIn, fetchWith } from "./certificates";
+import { isObject } from "./checks";
 import { Course, isNodeFailure } from "./course";
 import { Endpoints } from "./endpoints";
 import { type ClientError, isClientError } from "./errors";
@@ -27,7 +28,6 @@ import {
 import { flawInOptions } from "./option-checks";
 import type { ClientOptions } from "./options";
 import { ask } from "./requests";
-import { fields } from "./shapes";
 import { pause, realSurroundings, type Surroundings } from "./surroundings";
 
 export interface CallLimits {
@@ -157,7 +157,7 @@ export class Calls {
     const { endpoints, surroundings } = this;
     if (endpoints.all.length === 1) return;
     const send = ask({ path, isUntimed: true });
-    const probe = { repetition: "read", shape: fields<object>({}), send } as const;
+    const probe = { repetition: "read", shape: isObject, send } as const;
     let responsive: string | null = null;
     for (const endpoint of endpoints.inTurn) {
       // The call itself must keep enough time for one try.

@@ -4,29 +4,11 @@
  */
 
 import { Accounts } from "./accounts";
-import type {
-  Acquired,
-  Backup,
-  CompactAnswer,
-  DeleteAnswer,
-  HistoryPage,
-  KeyChange,
-  KeyValue,
-  Leader,
-  ListedKey,
-  ListPage,
-  LogPage,
-  SetAnswer,
-  SnapshotAnswer,
-  StaleRead,
-  StatusAnswer,
-  TransferAnswer,
-  TxnAnswer,
-  WatchedRevision,
-} from "./answers";
+import type { Acquired, Backup, ListPage, StaleRead, WatchedRevision } from "./answers";
 import { openBackup } from "./backup";
 import type { CallOptions } from "./call";
 import { type Calls, callsOf } from "./calls";
+import { aboutKey, type Shape } from "./checks";
 import { isClientError } from "./errors";
 import type { HearOptions } from "./event-stream";
 import { stalenessOf } from "./exchange";
@@ -53,26 +35,39 @@ import type {
 import { readPage } from "./pages";
 import { Registration } from "./registration";
 import { type ApiRequest, ask, pathOfKey, pathWith } from "./requests";
-import { validated, validatedItem, validatedItems } from "./schema";
+import type {
+  CompactAnswer,
+  DeleteAnswer,
+  HistoryPage,
+  KeyChange,
+  KeyValue,
+  Leader,
+  ListedKey,
+  LogPage,
+  SetAnswer,
+  SnapshotAnswer,
+  StatusAnswer,
+  TransferAnswer,
+  TxnAnswer,
+} from "./responses";
 import {
-  compactShape,
-  deleteShape,
-  historyShape,
-  keyValueShape,
-  logShape,
-  of,
-  type Shape,
-  setShape,
-  snapshotShape,
-  statusShape,
-  transferShape,
-  txnShape,
-} from "./shapes";
+  isCompactAnswer,
+  isDeleteAnswer,
+  isHistoryPage,
+  isKeyValue,
+  isLogPage,
+  isSetAnswer,
+  isSnapshotAnswer,
+  isStatusAnswer,
+  isTransferAnswer,
+  isTxnAnswer,
+} from "./responses";
+import { validated, validatedItem, validatedItems } from "./schema";
 import { watchState } from "./state-watch";
 import { storable } from "./storable";
 import { pause } from "./surroundings";
-import { checkTxn, decodedItem, decodedResults, type Txn, txnBody, validatedResults } from "./txn";
-import { JsonText, type NewValue, type Storable, type StoredValue, storedValue } from "./values";
+import { checkTxn, decodedResults, type Txn, txnBody, validatedResults } from "./txn";
+import { decodedItem, JsonText, type NewValue, type Storable, type StoredValue } from "./values";
 import { validatedRevision, type WatchOptions, watch } from "./watch";
 
 type LeaseOptions = CallOptions & { readonly ttlMs?: number | undefined };
@@ -167,13 +162,17 @@ export class Client {
           : lease !== undefined
             ? put("application/json", JSON.stringify(stored))
             : ({ method: "POST", path: "/set", json: { key, value: stored } } as const);
-    return this.write(of(key, setShape), request, options);
+    return this.write(aboutKey(key, isSetAnswer), request, options);
   }
 
   /** Deletes a key, exactly once; `deleted` is false where there was none. */
   async delete(key: string, options: WriteOptions = {}): Promise<DeleteAnswer> {
     this.calls.checkOptions("delete", options);
-    return this.write(of(key, deleteShape), { method: "DELETE", path: pathOfKey(key) }, options);
+    return this.write(
+      aboutKey(key, isDeleteAnswer),
+      { method: "DELETE", path: pathOfKey(key) },
+      options,
+    );
   }
 
   /**
@@ -188,7 +187,7 @@ export class Client {
     checkTxn(txn);
     const headers = { "content-type": "application/json" };
     const request = { method: "POST", path: "/v1/txn", headers, body: txnBody(txn) } as const;
-    const answer = await this.write(txnShape, request, options);
+    const answer = await this.write(isTxnAnswer, request, options);
     const results =
       answer.results && (await validatedResults(decodedResults(answer.results), options.schema));
     return { ...answer, results: results as TxnAnswer<Value>["results"] };
@@ -203,7 +202,7 @@ export class Client {
     if (typeof key === "object") throw refused("the key must be a string: history(key, options)");
     const { before, limit } = options;
     const send = ask({ path: "/v1/history", query: { key, before, limit } });
-    const call = { repetition: "read", shape: historyShape, send } as const;
+    const call = { repetition: "read", shape: isHistoryPage, send } as const;
     const { data } = await this.calls.run(call, options);
     const items = data.items.map((item) => decodedItem(item) as KeyChange<Value>);
     return { ...data, items: await validatedItems(items, options.schema) };
@@ -213,7 +212,7 @@ export class Client {
   async compact(revision: number, options: CallOptions = {}): Promise<CompactAnswer> {
     this.calls.checkOptions("compact", options);
     const send = ask({ method: "POST", path: "/v1/compact", json: { revision } });
-    const call = { repetition: "repeatable", shape: compactShape, send } as const;
+    const call = { repetition: "repeatable", shape: isCompactAnswer, send } as const;
     return (await this.calls.run(call, options)).data;
   }
 
@@ -338,11 +337,10 @@ export class Client {
     this.calls.checkOptions("log", options);
     const { from, limit } = options;
     const send = ask({ path: "/v1/log", query: { from, limit } });
-    const { data } = await this.calls.run({ repetition: "read", shape: logShape, send }, options);
+    const { data } = await this.calls.run({ repetition: "read", shape: isLogPage, send }, options);
     // Nodes of the first version do not say whether an entry took effect.
-    const items = data.items.map(({ encoding, reason = null, took_effect = null, ...item }) => ({
-      ...item,
-      value: storedValue({ encoding, value: item.value }),
+    const items = data.items.map(({ reason = null, took_effect = null, ...item }) => ({
+      ...decodedItem(item),
       took_effect,
       reason,
     }));
@@ -356,7 +354,8 @@ export class Client {
   async status(options: CallOptions = {}): Promise<StatusAnswer> {
     this.calls.checkOptions("status", options);
     const send = ask({ path: "/cluster/status" });
-    return (await this.calls.run({ repetition: "read", shape: statusShape, send }, options)).data;
+    return (await this.calls.run({ repetition: "read", shape: isStatusAnswer, send }, options))
+      .data;
   }
 
   /** Transfers leadership to the voter `to`, or to the best one where it is null. */
@@ -367,7 +366,7 @@ export class Client {
     this.calls.checkOptions("transferLeadership", options);
     const json = to === null ? {} : { to };
     const send = ask({ method: "POST", path: "/v1/cluster/transfer-leadership", json });
-    const call = { repetition: "once", isLong: true, shape: transferShape, send } as const;
+    const call = { repetition: "once", isLong: true, shape: isTransferAnswer, send } as const;
     return (await this.calls.run({ ...call, probe: "/readyz" }, options)).data;
   }
 
@@ -375,7 +374,7 @@ export class Client {
   async snapshot(options: CallOptions = {}): Promise<SnapshotAnswer> {
     this.calls.checkOptions("snapshot", options);
     const send = ask({ method: "POST", path: "/v1/snapshot" });
-    const call = { repetition: "repeatable", isLong: true, shape: snapshotShape, send } as const;
+    const call = { repetition: "repeatable", isLong: true, shape: isSnapshotAnswer, send } as const;
     return (await this.calls.run({ ...call, probe: "/livez" }, options)).data;
   }
 
@@ -395,12 +394,11 @@ export class Client {
   ): Promise<StaleRead<Value>> {
     const { revision } = options;
     const send = ask({ path: pathOfKey(key), query: { consistency, revision } });
-    const call = { repetition: "read", shape: of(key, keyValueShape), send } as const;
+    const call = { repetition: "read", shape: aboutKey(key, isKeyValue), send } as const;
     try {
       const { data, response } = await this.calls.run(call, options);
-      const { encoding, ...item } = data;
-      const stored = storedValue({ encoding, value: item.value });
-      const value = await validated(key, stored, options.schema);
+      const item = decodedItem(data);
+      const value = await validated(key, item.value, options.schema);
       return { item: { ...item, value }, staleness_ms: stalenessOf(response) };
     } catch (error) {
       if (!isClientError(error, "key_not_found")) throw error;

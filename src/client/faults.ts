@@ -2,10 +2,10 @@
 import { type Outcome, REQUEST_ERROR_CODES, type RequestErrorCode } from "../model/errors";
 import type { Staleness } from "./answers";
 import type { Reply } from "./call";
+import type { Shape } from "./checks";
 import type { SchemaIssue } from "./errors";
 import { BalsaError, type ClientError, type ClientErrorCode, isClientError } from "./errors";
 import { ForeignPageError, StrangerError, stalenessOf } from "./exchange";
-import type { Shape } from "./shapes";
 import { quotable } from "./stranger";
 
 /** Whose try it was, for the words of its failure. */

@@ -5,9 +5,9 @@
 import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
 import { type EventStream, openEvents } from "./event-stream";
-import type { Transition } from "./inspection-answers";
 import { REOPEN_MS_MAX } from "./limits";
-import { transitionShape } from "./shapes";
+import type { Transition } from "./responses";
+import { isTransition } from "./responses";
 import { pause } from "./surroundings";
 
 export interface FollowOptions extends CallOptions {
@@ -67,7 +67,7 @@ async function* hear(
     for await (const { data, event } of stream.events()) {
       if (event === "transition") {
         const transition: Transition = JSON.parse(data);
-        if (!transitionShape(transition)) return "it says what no node says";
+        if (!isTransition(transition)) return "it says what no node says";
         places.note(endpoint, transition);
         if (isNews(transition)) yield { kind: "transition", endpoint, transition };
       } else if (event === "gap") {

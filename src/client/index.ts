@@ -1,38 +1,6 @@
 /** The typed client of a Balsa cluster. */
 export type { Accounts, NewAccount } from "./accounts";
-export type {
-  Account,
-  Backup,
-  CompactAnswer,
-  DeleteAnswer,
-  HistoryPage,
-  KeyChange,
-  KeyValue,
-  Leader,
-  LeaseAnswer,
-  LeasePage,
-  LeaseStatus,
-  ListedKey,
-  ListPage,
-  LogItem,
-  LogPage,
-  MadeAccount,
-  MemberAnswer,
-  MembersAnswer,
-  NodeStatus,
-  OperationAnswer,
-  RemovedAnswer,
-  Rights,
-  SetAnswer,
-  SnapshotAnswer,
-  Staleness,
-  StaleRead,
-  StatusAnswer,
-  TransferAnswer,
-  TxnAnswer,
-  WatchedChange,
-  WatchedRevision,
-} from "./answers";
+export type { Backup, ListPage, Rights, Staleness, StaleRead, WatchedRevision } from "./answers";
 export type { CallOptions } from "./call";
 export { type Client, createClient } from "./client";
 export { parseEndpoint } from "./endpoints";
@@ -46,14 +14,6 @@ export {
 } from "./errors";
 export type { Followed, FollowOptions } from "./follow";
 export type { TransitionsOptions } from "./inspection";
-export type {
-  ChartAnswer,
-  InspectAnswer,
-  LiveAnswer,
-  Transition,
-  TransitionsAnswer,
-  WhyAnswer,
-} from "./inspection-answers";
 export type { Lease } from "./lease";
 export type { Leases } from "./leases";
 export type { LockOptions, Work } from "./locks";
@@ -68,6 +28,39 @@ export type {
   WriteOptions,
 } from "./options";
 export type { Registration } from "./registration";
+export type {
+  Account,
+  ChartAnswer,
+  CompactAnswer,
+  DeleteAnswer,
+  HistoryPage,
+  InspectAnswer,
+  KeyChange,
+  KeyValue,
+  Leader,
+  LeaseAnswer,
+  LeasePage,
+  LeaseStatus,
+  ListedKey,
+  LiveAnswer,
+  LogItem,
+  LogPage,
+  MadeAccount,
+  MemberAnswer,
+  MembersAnswer,
+  NodeStatus,
+  OperationAnswer,
+  RemovedAnswer,
+  SetAnswer,
+  SnapshotAnswer,
+  StatusAnswer,
+  TransferAnswer,
+  Transition,
+  TransitionsAnswer,
+  TxnAnswer,
+  WatchedChange,
+  WhyAnswer,
+} from "./responses";
 export type { StandardSchema } from "./schema";
 export type { Fetch, Surroundings } from "./surroundings";
 export type { Compared, Condition, Operation, Txn } from "./txn";

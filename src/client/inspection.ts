@@ -1,24 +1,24 @@
 /** What the machines of a node do, and why it is as it is. */
 import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
+import type { Shape } from "./checks";
 import { type Followed, type FollowOptions, follow } from "./follow";
+import { leavable } from "./leavable";
+import { type ApiRequest, ask } from "./requests";
 import type {
   ChartAnswer,
   InspectAnswer,
   LiveAnswer,
   TransitionsAnswer,
   WhyAnswer,
-} from "./inspection-answers";
-import { leavable } from "./leavable";
-import { type ApiRequest, ask } from "./requests";
+} from "./responses";
 import {
-  chartShape,
-  inspectShape,
-  liveShape,
-  type Shape,
-  transitionsShape,
-  whyShape,
-} from "./shapes";
+  isChartAnswer,
+  isInspectAnswer,
+  isLiveAnswer,
+  isTransitionsAnswer,
+  isWhyAnswer,
+} from "./responses";
 
 export interface TransitionsOptions extends CallOptions {
   /** `raft`, or `replicator/2`, or `replicator` for all of a kind; all machines where absent. */
@@ -36,14 +36,14 @@ export class Inspection {
 
   /** Every machine, its state and a little of what it knows. */
   machines(options: CallOptions = {}): Promise<InspectAnswer> {
-    return this.read("machines", inspectShape, { path: "/v1/inspect" }, options);
+    return this.read("machines", isInspectAnswer, { path: "/v1/inspect" }, options);
   }
 
   /** A page of what the machines did, and why. */
   transitions(options: TransitionsOptions = {}): Promise<TransitionsAnswer> {
     const { from, limit, machine } = { ...options };
     const request = { path: "/v1/inspect/transitions", query: { from, limit, machine } };
-    return this.read("transitions", transitionsShape, request, options);
+    return this.read("transitions", isTransitionsAnswer, request, options);
   }
 
   /**
@@ -59,7 +59,7 @@ export class Inspection {
   chart(machine = "raft", options: CallOptions = {}): Promise<ChartAnswer> {
     return this.read(
       "chart",
-      chartShape,
+      isChartAnswer,
       { path: "/v1/inspect/chart", query: { machine } },
       options,
     );
@@ -67,12 +67,12 @@ export class Inspection {
 
   /** How fast the node goes, and where its peers stand. */
   live(options: CallOptions = {}): Promise<LiveAnswer> {
-    return this.read("live", liveShape, { path: "/v1/inspect/live" }, options);
+    return this.read("live", isLiveAnswer, { path: "/v1/inspect/live" }, options);
   }
 
   /** Why there is no leader, why writes wait, what keeps a follower behind: in sentences. */
   why(options: CallOptions = {}): Promise<WhyAnswer> {
-    return this.read("why", whyShape, { path: "/v1/why" }, options);
+    return this.read("why", isWhyAnswer, { path: "/v1/why" }, options);
   }
 
   private async read<Data>(

@@ -1,11 +1,11 @@
 /** A lease that renews itself: what a program holds while it runs. */
 
-import type { LeaseAnswer } from "./answers";
 import type { CallOptions } from "./call";
 import { type ClientError, isClientError } from "./errors";
 import { causeOfDenial, fault, isDenial, readingFrom } from "./faults";
 import type { Leases } from "./leases";
 import { REOPEN_MS_MAX, TIMEOUT_MS_MAX } from "./limits";
+import type { LeaseAnswer } from "./responses";
 import { pause, type Surroundings } from "./surroundings";
 
 /** Renewed when a third of its time is over, and given up a little before the nodes do. */

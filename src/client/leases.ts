@@ -1,19 +1,20 @@
 /** Leases: a key that is set with one is deleted when the lease ends. */
-import type { LeaseAnswer, LeasePage, LeaseStatus } from "./answers";
+
 import type { CallOptions, Repetition } from "./call";
 import type { Calls } from "./calls";
+import type { Shape } from "./checks";
 import { isClientError } from "./errors";
 import { fault, readingFrom, refused } from "./faults";
 import { LEASES_RENEWED_MAX, RENEWALS_GATHERED_MS, TIMEOUT_MS_DEFAULT } from "./limits";
 import { type ApiRequest, ask } from "./requests";
+import type { LeaseAnswer, LeasePage, LeaseStatus } from "./responses";
 import {
-  leaseShape,
-  leaseStatusShape,
-  leasesShape,
-  renewedShape,
-  revokedShape,
-  type Shape,
-} from "./shapes";
+  isLeaseAnswer,
+  isLeasePage,
+  isLeaseStatus,
+  isRenewedAnswer,
+  isRevokeAnswer,
+} from "./responses";
 import { pause } from "./surroundings";
 
 const PATH = "/v1/leases";
@@ -60,13 +61,13 @@ export class Leases {
     const idempotencyKey = this.calls.surroundings.drawIdempotencyKey();
     const headers = { "idempotency-key": idempotencyKey };
     const json = { ttl: durationOf(ttlMs) };
-    return this.run(leaseShape, { method: "POST", path: PATH, headers, json }, options);
+    return this.run(isLeaseAnswer, { method: "POST", path: PATH, headers, json }, options);
   }
 
   /** Gives a lease its whole time again. */
   async renew(lease: string, options: CallOptions = {}): Promise<LeaseAnswer> {
     this.calls.checkOptions("leases.renew", options);
-    return this.run(leaseShape, { method: "PUT", path: pathOf(lease) }, options);
+    return this.run(isLeaseAnswer, { method: "PUT", path: pathOf(lease) }, options);
   }
 
   /**
@@ -91,7 +92,7 @@ export class Leases {
       return null;
     });
     if (renewed?.has(lease)) return;
-    await this.sendRenewal(leaseShape, { method: "PUT", path: pathOf(lease) }, options);
+    await this.sendRenewal(isLeaseAnswer, { method: "PUT", path: pathOf(lease) }, options);
   }
 
   /** Ends a lease, and deletes its keys. */
@@ -100,12 +101,12 @@ export class Leases {
     options: CallOptions = {},
   ): Promise<{ lease: string; deleted: number }> {
     this.calls.checkOptions("leases.revoke", options);
-    return this.run(revokedShape, { method: "DELETE", path: pathOf(lease) }, options);
+    return this.run(isRevokeAnswer, { method: "DELETE", path: pathOf(lease) }, options);
   }
 
   async get(lease: string, options: CallOptions = {}): Promise<LeaseStatus> {
     this.calls.checkOptions("leases.get", options);
-    return this.run(leaseStatusShape, { path: pathOf(lease) }, options);
+    return this.run(isLeaseStatus, { path: pathOf(lease) }, options);
   }
 
   /** A page of up to 100, in the order of their numbers. */
@@ -114,7 +115,7 @@ export class Leases {
   ): Promise<LeasePage> {
     this.calls.checkOptions("leases.list", options);
     const { after } = options;
-    return this.run(leasesShape, { path: PATH, query: { after } }, options);
+    return this.run(isLeasePage, { path: PATH, query: { after } }, options);
   }
 
   /** What `answer` brings. **Errors**: its own; `outcome_unknown` where the time was up before. */
@@ -146,10 +147,10 @@ export class Leases {
       if (leases.length === 1) {
         // A request without a body costs the node less, and so does a connection that stays.
         const alone = { method: "PUT", path: pathOf(only) } as const;
-        return new Set([(await this.sendRenewal(leaseShape, alone, { timeoutMs })).lease]);
+        return new Set([(await this.sendRenewal(isLeaseAnswer, alone, { timeoutMs })).lease]);
       }
       const request = { method: "POST", path: `${PATH}/renew`, json: { leases } } as const;
-      const answer = await this.sendRenewal(renewedShape, request, { timeoutMs });
+      const answer = await this.sendRenewal(isRenewedAnswer, request, { timeoutMs });
       return new Set(answer.renewed.map(({ lease }) => lease));
     });
     const batch: Batch = { leases: [], timeoutMs: TIMEOUT_MS_DEFAULT, renewed };

@@ -6,7 +6,7 @@ import { isClientError } from "./errors";
 import { isDenial } from "./faults";
 import type { Lease } from "./lease";
 import { ask } from "./requests";
-import { txnShape } from "./shapes";
+import { isTxnAnswer } from "./responses";
 import { pause } from "./surroundings";
 import { watch } from "./watch";
 
@@ -48,7 +48,7 @@ export async function guardLock(calls: Calls, held: Guarded): Promise<void> {
 async function checkKey(calls: Calls, { key, lease, token }: Guarded) {
   const json = { if: [{ key, create_revision: token, lease: lease.id }] };
   const send = ask({ method: "POST", path: "/v1/txn", json });
-  const call = { repetition: "read", confirmsDenial: true, shape: txnShape, send } as const;
+  const call = { repetition: "read", confirmsDenial: true, shape: isTxnAnswer, send } as const;
   return (await calls.run(call, { signal: lease.signal })).data;
 }
 

@@ -1,5 +1,5 @@
 /** Locks and elections: one holder at a time, in the order in which they came. */
-import type { Acquired, Leader } from "./answers";
+import type { Acquired } from "./answers";
 import type { Attempt, CallOptions } from "./call";
 import type { Calls } from "./calls";
 import { isClientError } from "./errors";
@@ -7,8 +7,10 @@ import { type EventStream, type HearOptions, hearOn } from "./event-stream";
 import type { Lease } from "./lease";
 import { LOCK_TRY_MS, LOCK_WAIT_MS_MAX } from "./limits";
 import { ask } from "./requests";
-import { leaderShape, lockShape } from "./shapes";
-import { decodedItem, type Given, txnBody } from "./txn";
+import type { Leader } from "./responses";
+import { isLeaderAnswer, isLockAnswer } from "./responses";
+import { type Given, txnBody } from "./txn";
+import { decodedItem } from "./values";
 
 export interface LockOptions extends CallOptions {
   /** How long the lock outlives a program that dies; 10 s where absent, at least 2 s. Units: ms. */
@@ -72,7 +74,7 @@ export async function acquire(
     const query = { wait: `${Math.min(leftMs, LOCK_WAIT_MS_MAX)}ms` };
     return ask({ method: "POST", path, query, headers, body })(attempt);
   };
-  const call = { repetition: "repeatable", isLong: true, shape: lockShape, send } as const;
+  const call = { repetition: "repeatable", isLong: true, shape: isLockAnswer, send } as const;
   try {
     return (await calls.run(call, { timeoutMs, signal: ends })).data;
   } catch (error) {
@@ -96,9 +98,9 @@ export async function* leaders(
       if (event === "end") return String(JSON.parse(data).says);
       if (event !== "leader" || data === told) continue;
       const said = calls.readJson(data);
-      if (!leaderShape(said)) return "it says what no node says";
+      if (!isLeaderAnswer(said)) return "it says what no node says";
       told = data;
-      yield said.leader && (decodedItem(said.leader) as Leader);
+      yield said.leader && decodedItem(said.leader);
     }
     return stream.reason;
   };

@@ -4,16 +4,19 @@ import type { Calls } from "./calls";
 import { stalenessOf } from "./exchange";
 import type { PageOptions } from "./options";
 import { ask } from "./requests";
-import { listShape } from "./shapes";
-import { decodedItem } from "./txn";
+import { isListAnswer, type ListAnswer } from "./responses";
+import { decodedItem } from "./values";
+
+const hasValues = (part: unknown): part is ListAnswer =>
+  isListAnswer(part) && part.items.every(({ value }) => value !== undefined);
 
 /** A page of keys in the order of their bytes. */
 export async function readPage(calls: Calls, options: PageOptions): Promise<ListPage> {
   const { consistency, cursor, keysOnly, limit, prefix, revision } = options;
   const query = { consistency, cursor, keys_only: keysOnly, limit, prefix, revision };
-  const shape = listShape({ keysOnly: keysOnly === true });
+  const shape = keysOnly === true ? isListAnswer : hasValues;
   const send = ask({ path: "/v1/kv", query });
   const { data, response } = await calls.run({ repetition: "read", shape, send }, options);
-  const items = data.items.map((item) => decodedItem(item));
+  const items = data.items.map(decodedItem);
   return { ...data, items, staleness_ms: stalenessOf(response) };
 }

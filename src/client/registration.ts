@@ -6,7 +6,7 @@ import { causeOfDenial, fault, isDenial, readingFrom } from "./faults";
 import type { Lease } from "./lease";
 import { REOPEN_MS_MAX } from "./limits";
 import { ask } from "./requests";
-import { txnShape } from "./shapes";
+import { isTxnAnswer } from "./responses";
 import { pause } from "./surroundings";
 import { txnBody } from "./txn";
 import type { NewValue, Storable } from "./values";
@@ -123,7 +123,7 @@ export class Registration {
     const headers = { "content-type": "application/json", "idempotency-key": idempotencyKey };
     const body = `{"then":[{"lease":"${lease}",${this.operation.slice(1)}]}`;
     const send = ask({ method: "POST", path: "/v1/txn", headers, body });
-    const call = { repetition: "repeatable", idempotencyKey, shape: txnShape, send } as const;
+    const call = { repetition: "repeatable", idempotencyKey, shape: isTxnAnswer, send } as const;
     await calls.run(call, options);
   }
 

@@ -1,8 +1,8 @@
 /** Words requests as the API's routes take them, and reads what they answer. */
 import type { Attempt, Reply } from "./call";
+import { isObject, shape } from "./checks";
 import { StrangerError } from "./exchange";
 import { refused } from "./faults";
-import { count, fields } from "./shapes";
 
 export interface ApiRequest {
   /** GET where absent. */
@@ -71,7 +71,7 @@ export interface OpenedStream {
   readonly number: number;
   readonly body: ReadableStream<Uint8Array<ArrayBuffer>>;
 }
-export const streamShape = fields<OpenedStream>({});
+export const streamShape = shape<OpenedStream>(isObject);
 
 interface StreamRequest {
   readonly path: string;
@@ -91,7 +91,7 @@ export async function openStream(
   const { body } = response;
   if (!response.ok) return { data: null, error: await errorIn(response), response };
   const number = Number(response.headers.get(numberIn) || Number.NaN);
-  if (!count(number)) {
+  if (!Number.isSafeInteger(number) || number < 0) {
     await body?.cancel();
     throw new StrangerError(`${response.status} with ${type} of another kind`, response.status);
   }

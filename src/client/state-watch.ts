@@ -1,11 +1,13 @@
 /** Watches keys from their present state on, so that whoever applies all changes has the state. */
-import type { KeyValue, WatchedChange, WatchedRevision } from "./answers";
+
+import type { WatchedRevision } from "./answers";
 import type { Calls } from "./calls";
 import { isClientError } from "./errors";
 import { isTransient } from "./event-stream";
 import { REOPEN_MS_MAX } from "./limits";
 import type { PageOptions } from "./options";
 import { readPage } from "./pages";
+import type { KeyValue, WatchedChange } from "./responses";
 import { pause } from "./surroundings";
 import { spansOf, type WatchOptions, watch } from "./watch";
 

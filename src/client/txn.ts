@@ -1,17 +1,11 @@
 /** Transactions as a program has them, and as JSON carries them. */
-import type { KeyValue, ListedKey, OperationAnswer } from "./answers";
+
 import { refused } from "./faults";
 import { checkFields } from "./option-checks";
+import type { OperationAnswer } from "./responses";
 import { type StandardSchema, validatedItem, validatedItems } from "./schema";
 import { storable } from "./storable";
-import {
-  base64OfBytes,
-  type Encoded,
-  JsonText,
-  type NewValue,
-  type StoredValue,
-  storedValue,
-} from "./values";
+import { base64OfBytes, decodedItem, JsonText, type NewValue } from "./values";
 
 /** What `set` takes. Types cannot tell every object that JSON would change; sending does. */
 export type Given = NewValue | object;
@@ -144,19 +138,12 @@ function valueMembers(value: unknown): string {
   return `"value":"${base64OfBytes(stored)}","encoding":"base64"`;
 }
 
-type EncodedItem = Encoded<{ readonly value: StoredValue }>;
-
-/** An item of an answer, its value as it was stored. */
-export function decodedItem<Item extends EncodedItem>({ encoding, value, ...item }: Item) {
-  return value === undefined ? item : { ...item, value: storedValue({ encoding, value }) };
-}
-
 /** What the operations answered, with values as they were stored. */
 export const decodedResults = (results: readonly OperationAnswer[]): readonly OperationAnswer[] =>
   results.map((result) => ({
     ...result,
-    ...(result.item && { item: decodedItem(result.item) as KeyValue }),
-    ...(result.items && { items: result.items.map((item) => decodedItem(item) as ListedKey) }),
+    ...(result.item && { item: decodedItem(result.item) }),
+    ...(result.items && { items: result.items.map(decodedItem) }),
     ...(result.results && { results: decodedResults(result.results) }),
   }));
 

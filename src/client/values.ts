@@ -38,15 +38,12 @@ type Unstorable =
   | ArrayBufferView
   | Error;
 
-/** An item as JSON carries it; `encoding` is there exactly where `value` stands for bytes. */
-export type Encoded<Item> = Omit<Item, "value"> & {
-  readonly value?: unknown;
-  readonly encoding?: "base64" | undefined;
-};
-
-/** Bytes are told from text by `encoding`; the rest is JSON, since JSON carried it. */
-export const storedValue = ({ encoding, value }: Encoded<unknown>): StoredValue =>
-  encoding === "base64" ? bytesOfBase64(String(value)) : (value as JsonValue);
+/** An item of a response with its value as it was stored: bytes where `encoding` says base64. */
+export function decodedItem<Item extends object>(item: Item): Item {
+  if (!("encoding" in item && "value" in item)) return item;
+  const { encoding: _, ...rest } = item;
+  return { ...rest, value: bytesOfBase64(String(item.value)) } as Item;
+}
 
 /** Without `Buffer`, which browsers lack. */
 export const base64OfBytes = (bytes: Uint8Array): string =>

@@ -1,12 +1,14 @@
 /** Watches keys, and goes on at another node when a stream breaks: behind what was told last. */
-import type { KeyChange, KeyValue, WatchedChange, WatchedRevision } from "./answers";
+
+import type { WatchedRevision } from "./answers";
 import type { Calls } from "./calls";
 import { type EventStream, type HearOptions, hearOn } from "./event-stream";
 import { fault, readingFrom, refused } from "./faults";
 import { WATCH_SPANS_MAX } from "./limits";
+import type { WatchedChange } from "./responses";
+import { isWatchEvent, isWatchProgress } from "./responses";
 import { type StandardSchema, validatedItem } from "./schema";
-import { watchedShape } from "./shapes";
-import { decodedItem } from "./txn";
+import { decodedItem } from "./values";
 
 /** What to watch: at least one key or prefix, up to 128. */
 export interface WatchOptions extends HearOptions {
@@ -76,8 +78,10 @@ async function* hear(
         const facts = { detail, outcome: null, retryable: false, compactedRevision };
         throw fault(code, readingFrom(stream.endpoint), facts);
       }
-      if (!watchedShape(told)) return "it says what no node says";
-      const { events = [], more, revision } = told;
+      const isProgress = event !== "change" && isWatchProgress(told);
+      const message = isProgress ? { events: [], ...told } : told;
+      if (!isWatchEvent(message)) return "it says what no node says";
+      const { events, more, revision } = message;
       parts.push(...events.map(decoded));
       if (more) continue;
       place.next = revision + 1;
@@ -97,8 +101,8 @@ interface End {
 }
 
 const decoded = ({ previous, ...change }: WatchedChange): WatchedChange => ({
-  ...(decodedItem(change) as KeyChange),
-  ...(previous !== undefined && { previous: previous && (decodedItem(previous) as KeyValue) }),
+  ...decodedItem(change),
+  ...(previous !== undefined && { previous: previous && decodedItem(previous) }),
 });
 
 /** Validates the values of a revision, also the previous ones. **Errors**: `invalid_value`. */

@@ -4,7 +4,7 @@ import { t } from "elysia";
 import { CLUSTER_RIGHTS } from "../../model/account";
 import { ACCOUNT_PREFIXES_MAX, PASSWORD_LENGTH_MAX } from "../../model/limits";
 import { ACCOUNT_NAME_PATTERN, ACCOUNT_NAME_RULE, PASSWORD_RULE } from "../../service/accounts";
-import { answer, closed, OneOf, OrNull } from "../schemas";
+import { closed, named, OneOf, OrNull } from "../schemas";
 
 const Name = Type.String({
   pattern: ACCOUNT_NAME_PATTERN,
@@ -69,19 +69,31 @@ const accountFields = {
   ...rights,
   expires_at: OrNull(ExpiresAt),
 };
-export const AccountAnswer = answer(accountFields);
-export const MadeAccountAnswer = answer({
+export const AccountAnswer = named("Account", "An account and its rights.", accountFields);
+export const MadeAccountAnswer = named("MadeAccount", "An account that was just created.", {
   ...accountFields,
-  token: OrNull(Type.String({ description: "Told once: the cluster keeps its hash alone." })),
+  token: OrNull(
+    Type.String({ description: "Returned only once; null if the account has no token." }),
+  ),
 });
 const enabled = Type.Boolean({ description: "Whether every request needs an account." });
-export const OwnAccessAnswer = answer({
+export const OwnAccessAnswer = named(
+  "OwnAccess",
+  "Whether authentication is on, and the caller's account.",
+  {
+    enabled,
+    account: OrNull(AccountAnswer),
+  },
+);
+export const AccountsAnswer = named("AccountList", "All accounts.", {
   enabled,
-  account: OrNull(AccountAnswer),
+  items: Type.Array(AccountAnswer),
 });
-export const AccountsAnswer = answer({ enabled, items: Type.Array(AccountAnswer) });
-export const EnabledAnswer = answer({
+export const EnabledAnswer = named("EnabledAnswer", "The result of turning authentication on.", {
   enabled,
   administrator: OrNull(MadeAccountAnswer),
 });
-export const RemovedAccountAnswer = answer({ name: Name, removed: Type.Boolean() });
+export const RemovedAccountAnswer = named("RemovedAccount", "The result of removing an account.", {
+  name: Name,
+  removed: Type.Boolean(),
+});

@@ -2,7 +2,18 @@
 import { Type } from "@sinclair/typebox";
 import { DURATION_PATTERN } from "../../base/durations";
 import { LEASES_RENEWED_MAX } from "../../model/limits";
-import { answer, Count, closed, Encoding, JsonValue, keyFields, Lease, OrNull } from "../schemas";
+import {
+  answer,
+  Count,
+  closed,
+  countOf,
+  Encoding,
+  JsonValue,
+  keyFields,
+  Lease,
+  named,
+  OrNull,
+} from "../schemas";
 
 const Ttl = Type.String({
   pattern: DURATION_PATTERN,
@@ -35,14 +46,21 @@ const Token = Type.Integer({
   description: "Greater for each holder than for the one before: the key's `create_revision`.",
 });
 
-const granted = { lease: Lease, ttl_ms: Count };
-/** Counted from the sending of the request. */
-export const LeaseAnswer = answer(granted, { examples: [{ lease: "1204", ttl_ms: 30_000 }] });
-export const RenewedAnswer = answer(
-  { renewed: Type.Array(LeaseAnswer) },
-  "Those that are there. The others have ended.",
+const granted = { lease: Lease, ttl_ms: countOf("Counted from when the request was sent.") };
+export const LeaseAnswer = named(
+  "LeaseAnswer",
+  "A lease that was just granted or renewed.",
+  granted,
+  { examples: [{ lease: "1204", ttl_ms: 30_000 }] },
 );
-export const LeaseStatusAnswer = answer(
+export const RenewedAnswer = named(
+  "RenewedAnswer",
+  "The leases that were renewed. The others no longer exist.",
+  { renewed: Type.Array(LeaseAnswer) },
+);
+export const LeaseStatusAnswer = named(
+  "LeaseStatus",
+  "A lease with its remaining time and its keys.",
   {
     ...granted,
     expires_in_ms: Count,
@@ -58,31 +76,42 @@ export const LeaseStatusAnswer = answer(
     ],
   },
 );
-export const LeasesAnswer = answer({
+export const LeasesAnswer = named("LeasePage", "A page of leases.", {
   items: Type.Array(LeaseStatusAnswer),
   next_after: OrNull(Type.String({ description: "`after` for the next page; null on the last." })),
   revision: Count,
 });
-export const RevokeAnswer = answer(
+export const RevokeAnswer = named(
+  "RevokeAnswer",
+  "A revoked lease, and how many keys were deleted with it.",
   { lease: Lease, deleted: Count },
-  "How many keys ended with it.",
 );
 
-export const LockAnswer = answer(
+export const LockAnswer = named(
+  "LockAnswer",
+  "A lock that was acquired.",
   { name: Type.String(), ...keyFields, token: Token, ...granted },
   { examples: [{ name: "job", key: "job/4b6", token: 1207, lease: "1206", ttl_ms: 10_000 }] },
 );
-const Place = answer({
-  ...keyFields,
-  token: Token,
-  lease: Type.Optional(Lease),
-  value: JsonValue,
-  encoding: Encoding,
-});
-export const LockQueueAnswer = answer({
+const Contender = named(
+  "Leader",
+  "The holder of a lock, an elected leader, or a client that waits to be one.",
+  {
+    ...keyFields,
+    token: Token,
+    lease: Type.Optional(Lease),
+    value: { ...JsonValue, description: "The value that it has published." },
+    encoding: Encoding,
+  },
+);
+export const LockQueueAnswer = named("LockQueue", "The holder of a lock and its waiters.", {
   name: Type.String(),
-  holder: OrNull(Place),
-  waiting: Type.Array(Place, { description: "In the order in which they will get it." }),
+  holder: OrNull(Contender),
+  waiting: Type.Array(Contender, { description: "In the order in which they will get it." }),
 });
-export const LeaderAnswer = answer({ name: Type.String(), leader: OrNull(Place) });
+export const LeaderAnswer = named(
+  "LeaderAnswer",
+  "The leader of an election; null while there is none.",
+  { name: Type.String(), leader: OrNull(Contender) },
+);
 export const ReleaseAnswer = answer({ name: Type.String(), token: Token });

@@ -8,7 +8,9 @@ import {
   KeyValueAnswer,
   keyFacts,
   keyFields,
+  named,
   OrNull,
+  TYPE_NAME,
 } from "../schemas";
 
 const setChange = {
@@ -19,9 +21,15 @@ const setChange = {
   ...keyFacts,
 };
 const deleteChange = { type: Type.Literal("delete"), ...keyFields, mod_revision: Count };
-export const HistoryAnswer = answer(
+const KeyChange = Type.Union([answer(setChange), answer(deleteChange)], {
+  [TYPE_NAME]: "KeyChange",
+  description: "A change of a key: a new version, or its deletion.",
+});
+export const HistoryAnswer = named(
+  "HistoryPage",
+  "The changes of a key, newest first.",
   {
-    items: Type.Array(Type.Union([answer(setChange), answer(deleteChange)])),
+    items: Type.Array(KeyChange),
     next_before: OrNull(
       Type.Integer({ description: "`before` for the next page; null on the last." }),
     ),
@@ -43,14 +51,22 @@ export const HistoryAnswer = answer(
     ],
   },
 );
-const previous = Type.Optional(OrNull(KeyValueAnswer));
-/** What one event of `GET /v1/watch` carries. */
-export const WatchedRevision = answer(
+const previous = Type.Optional(
+  OrNull(KeyValueAnswer, { description: "Present with `previous`; null if the key was absent." }),
+);
+const WatchedChange = Type.Union(
+  [answer({ ...setChange, previous }), answer({ ...deleteChange, previous })],
+  { [TYPE_NAME]: "WatchedChange", description: "A change of a watched key." },
+);
+export const WatchProgress = named("WatchProgress", "The data of a `progress` event of a watch.", {
+  revision: Count,
+});
+export const WatchedRevision = named(
+  "WatchEvent",
+  "The data of a `change` event of a watch.",
   {
     revision: Count,
-    events: Type.Array(
-      Type.Union([answer({ ...setChange, previous }), answer({ ...deleteChange, previous })]),
-    ),
+    events: Type.Array(WatchedChange),
     more: Type.Optional(
       Type.Literal(true, { description: "The rest of the revision follows in further events." }),
     ),

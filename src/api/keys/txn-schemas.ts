@@ -11,7 +11,9 @@ import {
   KeyValueAnswer,
   Lease,
   ListedKey,
+  named,
   OrNull,
+  TYPE_NAME,
 } from "../schemas";
 
 const encoding = Type.Optional(
@@ -109,23 +111,41 @@ export const TxnDescription = bodyOf(ConditionBody, OperationDescription, {
   ],
 });
 
-const SetResult = answer({ key: Key, key_encoding: KeyEncoding, version: Count }, "Of a set.");
-const DeleteResult = answer({ deleted: Count }, "Of a delete: how many keys there were.");
-const GetResult = answer({ item: OrNull(KeyValueAnswer) }, "Of a get: null for an absent key.");
+const SetResult = answer(
+  { key: Key, key_encoding: KeyEncoding, version: Count },
+  "The result of `set`.",
+);
+const DeleteResult = answer(
+  { deleted: Count },
+  "The result of `delete` or `delete_prefix`: how many keys were deleted.",
+);
+const GetResult = answer(
+  { item: OrNull(KeyValueAnswer) },
+  "The result of `get`; null if the key is absent.",
+);
 const ListResult = answer(
   { items: Type.Array(ListedKey), more: Type.Boolean() },
-  "Of a list; `more` if its limit left keys out.",
+  "The result of `list`. `more` is true if the limit left keys out.",
 );
 const WithinResult = answer(
-  { succeeded: Type.Boolean(), results: Type.Array(Type.Unknown()) },
-  "Of a transaction within.",
+  {
+    succeeded: Type.Boolean(),
+    results: Type.Array(Type.Unknown({ [TYPE_NAME]: "OperationAnswer" })),
+  },
+  "The result of a nested transaction.",
 );
+const OperationAnswer = Type.Union([SetResult, DeleteResult, GetResult, ListResult, WithinResult], {
+  [TYPE_NAME]: "OperationAnswer",
+  description: "The result of an operation. Only the fields of its kind are present.",
+});
 
-export const TxnAnswer = answer(
+export const TxnAnswer = named(
+  "TxnAnswer",
+  "The result of a transaction.",
   {
     succeeded: Type.Boolean({ description: "Whether all conditions held: `then` was done." }),
     results: OrNull(
-      Type.Array(Type.Union([SetResult, DeleteResult, GetResult, ListResult, WithinResult]), {
+      Type.Array(OperationAnswer, {
         description:
           "One for each operation of the branch; null if they are too large, or no longer kept.",
       }),

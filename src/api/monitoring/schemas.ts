@@ -4,7 +4,7 @@ import { t } from "elysia";
 import { TRANSITIONS_ITEMS_DEFAULT, TRANSITIONS_ITEMS_MAX } from "../../model/limits";
 import { ROLES } from "../../model/types";
 import { from, limit } from "../request-schemas";
-import { answer, Count, closed, OneOf, OrNull } from "../schemas";
+import { answer, Count, closed, named, OneOf, OrNull } from "../schemas";
 
 const Millis = Type.Number({ description: "In ms." });
 const times = {
@@ -16,7 +16,7 @@ const Path = Type.String({
   examples: ["leader.serving"],
 });
 
-export const InspectAnswer = answer({
+export const InspectAnswer = named("InspectAnswer", "The state machines of a node.", {
   node: Count,
   ...times,
   first_seq: Count,
@@ -33,26 +33,30 @@ export const InspectAnswer = answer({
   ),
 });
 
-export const TransitionItem = answer({
-  seq: Count,
-  node: Count,
-  machine: Type.String(),
-  from: OrNull(Path),
-  event: Type.String({ examples: ["AppendEntries", "after electionTimeout"] }),
-  to: OrNull(Path),
-  term: Count,
-  index: OrNull(Count),
-  reason: Type.String({ examples: ["heard no leader for 612 ms"] }),
-  ...times,
-});
-export const TransitionsAnswer = answer({
+export const TransitionItem = named(
+  "Transition",
+  "A change of a machine's state, as its node reports it.",
+  {
+    seq: Count,
+    node: Count,
+    machine: Type.String(),
+    from: OrNull(Path),
+    event: Type.String({ examples: ["AppendEntries", "after electionTimeout"] }),
+    to: OrNull(Path),
+    term: Count,
+    index: OrNull(Count),
+    reason: Type.String({ examples: ["heard no leader for 612 ms"] }),
+    ...times,
+  },
+);
+export const TransitionsAnswer = named("TransitionsAnswer", "A page of transitions.", {
   items: Type.Array(TransitionItem),
   next_from: Count,
   first_seq: Count,
   last_seq: Count,
 });
 
-export const ChartAnswer = answer({
+export const ChartAnswer = named("ChartAnswer", "The definition of a machine.", {
   chart: Type.String(),
   charts: Type.Array(Type.String()),
   states: Type.Array(
@@ -79,9 +83,9 @@ export const ChartAnswer = answer({
   mermaid: Type.String(),
 });
 
-const Rate = OrNull(Type.Number({ description: "Per second; null on a first look." }));
-const Percentile = OrNull(Type.Number({ description: "In ms; null where nothing was asked." }));
-const RequestsAnswer = answer({
+const Rate = OrNull(Type.Number({ description: "Per second; null in the first sample." }));
+const Percentile = OrNull(Type.Number({ description: "In ms; null if there was no request." }));
+const RequestsAnswer = named("RequestRates", "Counts, rates and latencies of requests.", {
   under_way: Count,
   total: Count,
   failed: Count,
@@ -97,54 +101,58 @@ const Transfer = answer({
   sent_bytes: Count,
   total_bytes: Count,
 });
-export const LiveAnswer = answer({
-  node: Count,
-  ...times,
-  last_seq: Count,
-  state: Path,
-  role: OneOf(ROLES),
-  term: Count,
-  leader_id: OrNull(Count),
-  ready: Type.Boolean(),
-  trouble: OrNull(Type.String({ description: "What is wrong, in one sentence." })),
-  log: answer({
-    base_index: Count,
-    snapshot_index: OrNull(Count),
-    applied_index: Count,
-    commit_index: Count,
-    durable_index: Count,
-    last_index: Count,
-    bytes_written: Count,
-    syncs: Count,
-  }),
-  store: answer({ keys: Count, revision: Count }),
-  disk: answer({ has_room: Type.Boolean(), full: Type.Boolean() }),
-  interval_ms: OrNull(Count),
-  entries_per_second: Rate,
-  syncs_per_second: Rate,
-  writes: RequestsAnswer,
-  reads: RequestsAnswer,
-  peers: Type.Array(
-    answer({
-      id: Count,
-      voter: Type.Boolean(),
-      healthy: Type.Boolean(),
-      last_contact_ms: OrNull(Millis),
-      link: OrNull(Type.String()),
-      reason: OrNull(Type.String()),
-      replicator: OrNull(Path),
-      match_index: OrNull(Count),
-      next_index: OrNull(Count),
-      in_flight: OrNull(Count),
-      snapshot: OrNull(Transfer),
-      sent: Counts,
-      received: Counts,
+export const LiveAnswer = named(
+  "LiveAnswer",
+  "A node's progress and load, and the state of its peers.",
+  {
+    node: Count,
+    ...times,
+    last_seq: Count,
+    state: Path,
+    role: OneOf(ROLES),
+    term: Count,
+    leader_id: OrNull(Count),
+    ready: Type.Boolean(),
+    trouble: OrNull(Type.String({ description: "What is wrong, in one sentence." })),
+    log: answer({
+      base_index: Count,
+      snapshot_index: OrNull(Count),
+      applied_index: Count,
+      commit_index: Count,
+      durable_index: Count,
+      last_index: Count,
+      bytes_written: Count,
+      syncs: Count,
     }),
-  ),
-});
+    store: answer({ keys: Count, revision: Count }),
+    disk: answer({ has_room: Type.Boolean(), full: Type.Boolean() }),
+    interval_ms: OrNull(Count),
+    entries_per_second: Rate,
+    syncs_per_second: Rate,
+    writes: RequestsAnswer,
+    reads: RequestsAnswer,
+    peers: Type.Array(
+      answer({
+        id: Count,
+        voter: Type.Boolean(),
+        healthy: Type.Boolean(),
+        last_contact_ms: OrNull(Millis),
+        link: OrNull(Type.String()),
+        reason: OrNull(Type.String()),
+        replicator: OrNull(Path),
+        match_index: OrNull(Count),
+        next_index: OrNull(Count),
+        in_flight: OrNull(Count),
+        snapshot: OrNull(Transfer),
+        sent: Counts,
+        received: Counts,
+      }),
+    ),
+  },
+);
 
 const says = Type.String({ description: "One sentence." });
-export const WhyAnswer = answer({
+export const WhyAnswer = named("WhyAnswer", "A node's diagnosis of itself and its cluster.", {
   node: Count,
   ...times,
   ok: Type.Boolean(),

@@ -1,0 +1,25 @@
+/** Uses of the client that must compile without casts. Nothing runs here: `tsc` checks the file. */
+import type { Client, Storable } from "../src/client";
+
+interface Flag {
+  readonly isOn: boolean;
+}
+
+/** Compiles while a generic function can pass a value on, as docs/client.md says. */
+export const save = <T>(client: Client, key: string, value: T & Storable<T>) =>
+  client.set<T>(key, value);
+
+/** Compiles while programs need no casts: for values of their own types, or a missing signal. */
+export async function* flagsOf(client: Client, signal?: AbortSignal): AsyncGenerator<Flag> {
+  for (const { value } of (await client.page<Flag>({ signal })).items) yield value;
+  for await (const { value } of client.list<Flag>({ signal })) yield value;
+  const { items } = await client.history<Flag>("flag", { signal });
+  for (const change of items) if (change.type === "set") yield change.value;
+  for await (const { events } of client.watch<Flag>({ key: "flag", signal })) {
+    for (const change of events) if (change.type === "set") yield change.value;
+  }
+  const { results } = await client.txn<Flag>({ then: [{ get: "flag" }] }, { signal });
+  for (const { item } of results ?? []) if (item) yield item.value;
+  for await (const leader of client.leaders<Flag>("job", { signal }))
+    if (leader) yield leader.value;
+}

@@ -1,0 +1,66 @@
+/**
+ * The building blocks of the checks in `responses.ts`. Any server may respond with status 200 and
+ * JSON, so a call accepts only a response of the expected shape. Unknown fields are allowed,
+ * because a later release may add some.
+ */
+
+/** Checks a whole response. Values that stand for bytes are still base64: see `decodedItem`. */
+export type Shape<Response> = (part: unknown) => part is Response;
+type Check = (part: unknown) => boolean;
+
+export const shape =
+  <Response>(check: Check): Shape<Response> =>
+  (part): part is Response =>
+    check(part);
+
+export const string: Check = (part) => typeof part === "string";
+export const boolean: Check = (part) => typeof part === "boolean";
+export const number: Check = (part) => typeof part === "number";
+export const present: Check = (part) => part !== undefined;
+export const equal =
+  (expected: string | null): Check =>
+  (part) =>
+    part === expected;
+export const optional =
+  (check: Check): Check =>
+  (part) =>
+    part === undefined || check(part);
+export const anyOf =
+  (...checks: readonly Check[]): Check =>
+  (part) =>
+    checks.some((check) => check(part));
+export const listOf =
+  (check: Check): Check =>
+  (part) =>
+    Array.isArray(part) && part.every(check);
+
+export const isObject = (part: unknown): part is Readonly<Record<string, unknown>> =>
+  typeof part === "object" && part !== null;
+
+/** An object that has at least these fields. */
+export function object(fields: Readonly<Record<string, Check>>): Check {
+  const entries = Object.entries(fields);
+  return (part) => isObject(part) && entries.every(([name, check]) => check(part[name]));
+}
+
+const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
+
+/** An object with a stored `value`, which must be base64 if the object has an `encoding`. */
+export function objectWithValue(fields: Readonly<Record<string, Check>>): Check {
+  const hasFields = object(fields);
+  return (part) => {
+    if (!isObject(part) || !hasFields(part)) return false;
+    const { encoding, value } = part;
+    if (encoding === undefined) return true;
+    return encoding === "base64" && typeof value === "string" && BASE64.test(value);
+  };
+}
+
+/** A response about the key that was requested. */
+export const aboutKey =
+  <Response extends { readonly key: string }>(
+    key: string,
+    check: Shape<Response>,
+  ): Shape<Response> =>
+  (part): part is Response =>
+    check(part) && part.key === key;

@@ -1,0 +1,1173 @@
+// Generated from the schemas in src/api by `npm run generate`. Do not edit.
+import * as is from "./checks";
+import type { StoredValue } from "./values";
+
+/** The result of a compaction. */
+export interface CompactAnswer {
+  /** The oldest revision that can be read. */
+  compacted_revision: number;
+  revision: number;
+  term: number;
+  index: number;
+}
+export const isCompactAnswer: is.Shape<CompactAnswer> = is.shape(
+  is.object({
+    compacted_revision: is.number,
+    revision: is.number,
+    term: is.number,
+    index: is.number,
+  }),
+);
+
+/** The result of a delete, and its position in the log. */
+export interface DeleteAnswer {
+  /** 1 to 1,024 bytes of well-formed UTF-8. */
+  key: string;
+  /** False where there was no such key. */
+  deleted: boolean;
+  revision: number;
+  term: number;
+  index: number;
+}
+export const isDeleteAnswer: is.Shape<DeleteAnswer> = is.shape(
+  is.object({
+    key: is.string,
+    deleted: is.boolean,
+    revision: is.number,
+    term: is.number,
+    index: is.number,
+  }),
+);
+
+/** A key with its value and revisions. */
+export interface KeyValue<Value = StoredValue> {
+  /** 1 to 1,024 bytes of well-formed UTF-8. */
+  key: string;
+  /** Present where `key` stands for bytes. */
+  key_encoding?: "base64";
+  value: Value;
+  /** The revision at which the key was created. */
+  create_revision: number;
+  /** The revision at which the key was last set. Compare-and-swap checks it. */
+  mod_revision: number;
+  /** How often the key was set since it was created. */
+  version: number;
+  /** The lease that the key is attached to, if any. */
+  lease?: string;
+}
+export const isKeyValue: is.Shape<KeyValue> = is.shape(
+  is.objectWithValue({
+    key: is.string,
+    key_encoding: is.optional(is.string),
+    value: is.present,
+    create_revision: is.number,
+    mod_revision: is.number,
+    version: is.number,
+    lease: is.optional(is.string),
+  }),
+);
+
+/** A listed key. It has no value if only keys were requested. */
+export interface ListedKey<Value = StoredValue> {
+  /** 1 to 1,024 bytes of well-formed UTF-8. */
+  key: string;
+  /** Present where `key` stands for bytes. */
+  key_encoding?: "base64";
+  value?: Value;
+  /** The revision at which the key was created. */
+  create_revision: number;
+  /** The revision at which the key was last set. Compare-and-swap checks it. */
+  mod_revision: number;
+  /** How often the key was set since it was created. */
+  version: number;
+  /** The lease that the key is attached to, if any. */
+  lease?: string;
+}
+export const isListedKey: is.Shape<ListedKey> = is.shape(
+  is.objectWithValue({
+    key: is.string,
+    key_encoding: is.optional(is.string),
+    value: is.optional(is.present),
+    create_revision: is.number,
+    mod_revision: is.number,
+    version: is.number,
+    lease: is.optional(is.string),
+  }),
+);
+
+/** A page of keys in byte order. */
+export interface ListAnswer<Value = StoredValue> {
+  items: readonly ListedKey<Value>[];
+  /** `cursor` for the next page; null on the last. */
+  next_cursor: string | null;
+  revision: number;
+}
+export const isListAnswer: is.Shape<ListAnswer> = is.shape(
+  is.object({
+    items: is.listOf(isListedKey),
+    next_cursor: is.anyOf(is.string, is.equal(null)),
+    revision: is.number,
+  }),
+);
+
+/** A committed entry, with its value as it was stored. */
+export interface LogItem<Value = StoredValue> {
+  index: number;
+  term: number;
+  /** Such as `SET name`. */
+  command: string;
+  key: string | null;
+  /** Present where `key` stands for bytes. */
+  key_encoding?: "base64";
+  value: Value;
+  /** False where it changed nothing; null where that is unknown. */
+  took_effect: boolean | null;
+  /** Why an entry changed nothing; null unless `took_effect` is false. */
+  reason:
+    | "precondition_failed"
+    | "key_not_found"
+    | "repeated"
+    | "idempotency_mismatch"
+    | "no_change"
+    | "refused"
+    | null;
+}
+export const isLogItem: is.Shape<LogItem> = is.shape(
+  is.objectWithValue({
+    index: is.number,
+    term: is.number,
+    command: is.string,
+    key: is.anyOf(is.string, is.equal(null)),
+    key_encoding: is.optional(is.string),
+    value: is.present,
+    took_effect: is.optional(is.anyOf(is.boolean, is.equal(null))),
+    reason: is.optional(is.anyOf(is.string, is.equal(null))),
+  }),
+);
+
+/** A page of committed entries. */
+export interface LogPage<Value = StoredValue> {
+  items: readonly LogItem<Value>[];
+  next_from: number;
+  commit_index: number;
+}
+export const isLogPage: is.Shape<LogPage> = is.shape(
+  is.object({ items: is.listOf(isLogItem), next_from: is.number, commit_index: is.number }),
+);
+
+/** A member of the cluster. */
+export interface MemberAnswer {
+  id: number;
+  peer_address: string;
+  /** The address of its API; null if it has never connected. */
+  address: string | null;
+  /** `joining`: a learner that the cluster has not met yet. */
+  state: "joining" | "learner" | "voter";
+  voter: boolean;
+  /** False if it is promoted once it has caught up. */
+  stays_learner: boolean;
+  healthy: boolean;
+  last_log_index: number | null;
+}
+export const isMemberAnswer: is.Shape<MemberAnswer> = is.shape(
+  is.object({
+    id: is.number,
+    peer_address: is.string,
+    address: is.anyOf(is.string, is.equal(null)),
+    state: is.string,
+    voter: is.boolean,
+    stays_learner: is.boolean,
+    healthy: is.boolean,
+    last_log_index: is.anyOf(is.number, is.equal(null)),
+  }),
+);
+
+/** The membership of the cluster. */
+export interface MembersAnswer {
+  cluster_id: string;
+  leader_id: number | null;
+  /** The index of its log entry; 0 for the founders. */
+  index: number;
+  committed: boolean;
+  members: MemberAnswer[];
+  /** Ids that are never used again. */
+  removed: number[];
+  /** The members that the log began with. */
+  founders: {
+    id: number;
+    peer_address: string;
+  }[];
+}
+export const isMembersAnswer: is.Shape<MembersAnswer> = is.shape(
+  is.object({
+    cluster_id: is.string,
+    leader_id: is.anyOf(is.number, is.equal(null)),
+    index: is.number,
+    committed: is.boolean,
+    members: is.listOf(isMemberAnswer),
+    removed: is.listOf(is.number),
+    founders: is.listOf(is.object({ id: is.number, peer_address: is.string })),
+  }),
+);
+
+/** The result of removing a member. */
+export interface RemovedAnswer {
+  id: number;
+  removed: true;
+  index: number;
+  /** Present while too few remaining members respond. */
+  committed?: false;
+}
+export const isRemovedAnswer: is.Shape<RemovedAnswer> = is.shape(
+  is.object({
+    id: is.number,
+    removed: is.boolean,
+    index: is.number,
+    committed: is.optional(is.boolean),
+  }),
+);
+
+/** The position of a write in the log, and the revision that it produced. */
+export interface SetAnswer {
+  /** 1 to 1,024 bytes of well-formed UTF-8. */
+  key: string;
+  revision: number;
+  term: number;
+  index: number;
+}
+export const isSetAnswer: is.Shape<SetAnswer> = is.shape(
+  is.object({ key: is.string, revision: is.number, term: is.number, index: is.number }),
+);
+
+/** A snapshot that a node has taken. */
+export interface SnapshotAnswer {
+  node: number;
+  /** The last log index that it contains. */
+  index: number;
+  term: number;
+  /** Length of its file. */
+  bytes: number;
+}
+export const isSnapshotAnswer: is.Shape<SnapshotAnswer> = is.shape(
+  is.object({ node: is.number, index: is.number, term: is.number, bytes: is.number }),
+);
+
+/** The role, progress and health of a node. */
+export interface NodeStatus {
+  id: number;
+  address: string | null;
+  peer_address: string;
+  peers: string[];
+  role: "Leader" | "Follower" | "Candidate" | null;
+  healthy: boolean;
+  voter: boolean;
+  term: number | null;
+  commit_index: number | null;
+  applied_index: number | null;
+  last_log_index: number | null;
+  snapshot_index: number | null;
+  /** A snapshot on its way from the leader; absent while none is. */
+  installing?: {
+    snapshot_index: number;
+    received_bytes: number;
+    total_bytes: number;
+  };
+  last_contact_ms: number | null;
+}
+export const isNodeStatus: is.Shape<NodeStatus> = is.shape(
+  is.object({
+    id: is.number,
+    address: is.anyOf(is.string, is.equal(null)),
+    peer_address: is.string,
+    peers: is.listOf(is.string),
+    role: is.anyOf(is.string, is.equal(null)),
+    healthy: is.boolean,
+    voter: is.boolean,
+    term: is.anyOf(is.number, is.equal(null)),
+    commit_index: is.anyOf(is.number, is.equal(null)),
+    applied_index: is.anyOf(is.number, is.equal(null)),
+    last_log_index: is.anyOf(is.number, is.equal(null)),
+    snapshot_index: is.anyOf(is.number, is.equal(null)),
+    installing: is.optional(
+      is.object({ snapshot_index: is.number, received_bytes: is.number, total_bytes: is.number }),
+    ),
+    last_contact_ms: is.anyOf(is.number, is.equal(null)),
+  }),
+);
+
+/** What the responding node knows about every node. */
+export interface StatusAnswer {
+  cluster_id: string;
+  term: number;
+  leader: {
+    id: number;
+    address: string | null;
+  } | null;
+  quorum: {
+    voters: number;
+    needed: number;
+    reachable: number;
+  };
+  nodes: NodeStatus[];
+  /** The command level in use. Level 0 has no transactions or history. */
+  level?: number;
+  /** Members whose version does not know the next level. */
+  level_held_back_by?: number[];
+}
+export const isStatusAnswer: is.Shape<StatusAnswer> = is.shape(
+  is.object({
+    cluster_id: is.string,
+    term: is.number,
+    leader: is.anyOf(
+      is.object({ id: is.number, address: is.anyOf(is.string, is.equal(null)) }),
+      is.equal(null),
+    ),
+    quorum: is.object({ voters: is.number, needed: is.number, reachable: is.number }),
+    nodes: is.listOf(isNodeStatus),
+    level: is.optional(is.number),
+    level_held_back_by: is.optional(is.listOf(is.number)),
+  }),
+);
+
+/** The leader after a transfer of leadership. */
+export interface TransferAnswer {
+  leader_id: number;
+}
+export const isTransferAnswer: is.Shape<TransferAnswer> = is.shape(
+  is.object({ leader_id: is.number }),
+);
+
+/** A change of a key: a new version, or its deletion. */
+export type KeyChange<Value = StoredValue> =
+  | {
+      type: "set";
+      /** 1 to 1,024 bytes of well-formed UTF-8. */
+      key: string;
+      /** Present where `key` stands for bytes. */
+      key_encoding?: "base64";
+      value: Value;
+      /** The revision at which the key was created. */
+      create_revision: number;
+      /** The revision at which the key was last set. Compare-and-swap checks it. */
+      mod_revision: number;
+      /** How often the key was set since it was created. */
+      version: number;
+      /** The lease that the key is attached to, if any. */
+      lease?: string;
+    }
+  | {
+      type: "delete";
+      /** 1 to 1,024 bytes of well-formed UTF-8. */
+      key: string;
+      /** Present where `key` stands for bytes. */
+      key_encoding?: "base64";
+      mod_revision: number;
+    };
+export const isKeyChange: is.Shape<KeyChange> = is.shape(
+  is.anyOf(
+    is.objectWithValue({
+      type: is.equal("set"),
+      key: is.string,
+      key_encoding: is.optional(is.string),
+      value: is.present,
+      create_revision: is.number,
+      mod_revision: is.number,
+      version: is.number,
+      lease: is.optional(is.string),
+    }),
+    is.object({
+      type: is.equal("delete"),
+      key: is.string,
+      key_encoding: is.optional(is.string),
+      mod_revision: is.number,
+    }),
+  ),
+);
+
+/** The changes of a key, newest first. */
+export interface HistoryPage<Value = StoredValue> {
+  items: readonly KeyChange<Value>[];
+  /** `before` for the next page; null on the last. */
+  next_before: number | null;
+  revision: number;
+}
+export const isHistoryPage: is.Shape<HistoryPage> = is.shape(
+  is.object({
+    items: is.listOf(isKeyChange),
+    next_before: is.anyOf(is.number, is.equal(null)),
+    revision: is.number,
+  }),
+);
+
+/** The data of a `progress` event of a watch. */
+export interface WatchProgress {
+  revision: number;
+}
+export const isWatchProgress: is.Shape<WatchProgress> = is.shape(
+  is.object({ revision: is.number }),
+);
+
+/** A change of a watched key. */
+export type WatchedChange<Value = StoredValue> =
+  | {
+      type: "set";
+      /** 1 to 1,024 bytes of well-formed UTF-8. */
+      key: string;
+      /** Present where `key` stands for bytes. */
+      key_encoding?: "base64";
+      value: Value;
+      /** The revision at which the key was created. */
+      create_revision: number;
+      /** The revision at which the key was last set. Compare-and-swap checks it. */
+      mod_revision: number;
+      /** How often the key was set since it was created. */
+      version: number;
+      /** The lease that the key is attached to, if any. */
+      lease?: string;
+      /** Present with `previous`; null if the key was absent. */
+      previous?: KeyValue<Value> | null;
+    }
+  | {
+      type: "delete";
+      /** 1 to 1,024 bytes of well-formed UTF-8. */
+      key: string;
+      /** Present where `key` stands for bytes. */
+      key_encoding?: "base64";
+      mod_revision: number;
+      /** Present with `previous`; null if the key was absent. */
+      previous?: KeyValue<Value> | null;
+    };
+export const isWatchedChange: is.Shape<WatchedChange> = is.shape(
+  is.anyOf(
+    is.objectWithValue({
+      type: is.equal("set"),
+      key: is.string,
+      key_encoding: is.optional(is.string),
+      value: is.present,
+      create_revision: is.number,
+      mod_revision: is.number,
+      version: is.number,
+      lease: is.optional(is.string),
+      previous: is.optional(is.anyOf(isKeyValue, is.equal(null))),
+    }),
+    is.object({
+      type: is.equal("delete"),
+      key: is.string,
+      key_encoding: is.optional(is.string),
+      mod_revision: is.number,
+      previous: is.optional(is.anyOf(isKeyValue, is.equal(null))),
+    }),
+  ),
+);
+
+/** The data of a `change` event of a watch. */
+export interface WatchEvent<Value = StoredValue> {
+  revision: number;
+  events: readonly WatchedChange<Value>[];
+  /** The rest of the revision follows in further events. */
+  more?: true;
+}
+export const isWatchEvent: is.Shape<WatchEvent> = is.shape(
+  is.object({
+    revision: is.number,
+    events: is.listOf(isWatchedChange),
+    more: is.optional(is.boolean),
+  }),
+);
+
+/** The result of an operation. Only the fields of its kind are present. */
+export interface OperationAnswer<Value = StoredValue> {
+  /** 1 to 1,024 bytes of well-formed UTF-8. */
+  key?: string;
+  /** Present where `key` stands for bytes. */
+  key_encoding?: "base64";
+  /** The result of `set`. */
+  version?: number;
+  /** The result of `delete` or `delete_prefix`: how many keys were deleted. */
+  deleted?: number;
+  /** The result of `get`; null if the key is absent. */
+  item?: KeyValue<Value> | null;
+  /** The result of `list`. `more` is true if the limit left keys out. */
+  items?: readonly ListedKey<Value>[];
+  /** The result of `list`. `more` is true if the limit left keys out. */
+  more?: boolean;
+  /** The result of a nested transaction. */
+  succeeded?: boolean;
+  /** The result of a nested transaction. */
+  results?: readonly OperationAnswer<Value>[];
+}
+export const isOperationAnswer: is.Shape<OperationAnswer> = is.shape(
+  is.object({
+    key: is.optional(is.string),
+    key_encoding: is.optional(is.string),
+    version: is.optional(is.number),
+    deleted: is.optional(is.number),
+    item: is.optional(is.anyOf(isKeyValue, is.equal(null))),
+    items: is.optional(is.listOf(isListedKey)),
+    more: is.optional(is.boolean),
+    succeeded: is.optional(is.boolean),
+    results: is.optional(is.listOf((part) => isOperationAnswer(part))),
+  }),
+);
+
+/** The result of a transaction. */
+export interface TxnAnswer<Value = StoredValue> {
+  /** Whether all conditions held: `then` was done. */
+  succeeded: boolean;
+  /** One for each operation of the branch; null if they are too large, or no longer kept. */
+  results: readonly OperationAnswer<Value>[] | null;
+  revision: number;
+  term: number;
+  index: number;
+}
+export const isTxnAnswer: is.Shape<TxnAnswer> = is.shape(
+  is.object({
+    succeeded: is.boolean,
+    results: is.anyOf(is.listOf(isOperationAnswer), is.equal(null)),
+    revision: is.number,
+    term: is.number,
+    index: is.number,
+  }),
+);
+
+/** The holder of a lock, an elected leader, or a client that waits to be one. */
+export interface Leader<Value = StoredValue> {
+  /** 1 to 1,024 bytes of well-formed UTF-8. */
+  key: string;
+  /** Present where `key` stands for bytes. */
+  key_encoding?: "base64";
+  /** Greater for each holder than for the one before: the key's `create_revision`. */
+  token: number;
+  /** The number of a lease, in digits. */
+  lease?: string;
+  /** The value that it has published. */
+  value: Value;
+}
+export const isLeader: is.Shape<Leader> = is.shape(
+  is.objectWithValue({
+    key: is.string,
+    key_encoding: is.optional(is.string),
+    token: is.number,
+    lease: is.optional(is.string),
+    value: is.present,
+  }),
+);
+
+/** The leader of an election; null while there is none. */
+export interface LeaderAnswer<Value = StoredValue> {
+  name: string;
+  leader: Leader<Value> | null;
+}
+export const isLeaderAnswer: is.Shape<LeaderAnswer> = is.shape(
+  is.object({ name: is.string, leader: is.anyOf(isLeader, is.equal(null)) }),
+);
+
+/** A lease that was just granted or renewed. */
+export interface LeaseAnswer {
+  /** The number of a lease, in digits. */
+  lease: string;
+  /** Counted from when the request was sent. */
+  ttl_ms: number;
+}
+export const isLeaseAnswer: is.Shape<LeaseAnswer> = is.shape(
+  is.object({ lease: is.string, ttl_ms: is.number }),
+);
+
+/** A lease with its remaining time and its keys. */
+export interface LeaseStatus {
+  /** The number of a lease, in digits. */
+  lease: string;
+  /** Counted from when the request was sent. */
+  ttl_ms: number;
+  expires_in_ms: number;
+  key_count: number;
+  /** The first 100 keys that end with it. */
+  keys: {
+    /** 1 to 1,024 bytes of well-formed UTF-8. */
+    key: string;
+    /** Present where `key` stands for bytes. */
+    key_encoding?: "base64";
+  }[];
+}
+export const isLeaseStatus: is.Shape<LeaseStatus> = is.shape(
+  is.object({
+    lease: is.string,
+    ttl_ms: is.number,
+    expires_in_ms: is.number,
+    key_count: is.number,
+    keys: is.listOf(is.object({ key: is.string, key_encoding: is.optional(is.string) })),
+  }),
+);
+
+/** A page of leases. */
+export interface LeasePage {
+  items: LeaseStatus[];
+  /** `after` for the next page; null on the last. */
+  next_after: string | null;
+  revision: number;
+}
+export const isLeasePage: is.Shape<LeasePage> = is.shape(
+  is.object({
+    items: is.listOf(isLeaseStatus),
+    next_after: is.anyOf(is.string, is.equal(null)),
+    revision: is.number,
+  }),
+);
+
+/** A lock that was acquired. */
+export interface LockAnswer {
+  name: string;
+  /** 1 to 1,024 bytes of well-formed UTF-8. */
+  key: string;
+  /** Present where `key` stands for bytes. */
+  key_encoding?: "base64";
+  /** Greater for each holder than for the one before: the key's `create_revision`. */
+  token: number;
+  /** The number of a lease, in digits. */
+  lease: string;
+  /** Counted from when the request was sent. */
+  ttl_ms: number;
+}
+export const isLockAnswer: is.Shape<LockAnswer> = is.shape(
+  is.object({
+    name: is.string,
+    key: is.string,
+    key_encoding: is.optional(is.string),
+    token: is.number,
+    lease: is.string,
+    ttl_ms: is.number,
+  }),
+);
+
+/** The holder of a lock and its waiters. */
+export interface LockQueue<Value = StoredValue> {
+  name: string;
+  holder: Leader<Value> | null;
+  /** In the order in which they will get it. */
+  waiting: readonly Leader<Value>[];
+}
+export const isLockQueue: is.Shape<LockQueue> = is.shape(
+  is.object({
+    name: is.string,
+    holder: is.anyOf(isLeader, is.equal(null)),
+    waiting: is.listOf(isLeader),
+  }),
+);
+
+/** The leases that were renewed. The others no longer exist. */
+export interface RenewedAnswer {
+  renewed: LeaseAnswer[];
+}
+export const isRenewedAnswer: is.Shape<RenewedAnswer> = is.shape(
+  is.object({ renewed: is.listOf(isLeaseAnswer) }),
+);
+
+/** A revoked lease, and how many keys were deleted with it. */
+export interface RevokeAnswer {
+  /** The number of a lease, in digits. */
+  lease: string;
+  deleted: number;
+}
+export const isRevokeAnswer: is.Shape<RevokeAnswer> = is.shape(
+  is.object({ lease: is.string, deleted: is.number }),
+);
+
+/** An account and its rights. */
+export interface Account {
+  /** Letters, digits and any of `_ . @ -`. For a certificate its common name. */
+  name: string;
+  proof: "token" | "password" | "certificate";
+  /** The prefixes of the keys that it may read; an empty one stands for all keys. */
+  read: string[];
+  /** The prefixes of the keys that it may write; an empty one stands for all keys. */
+  write: string[];
+  /** `operate`: members, snapshots, compaction. `administer`: accounts, too. */
+  cluster: "none" | "operate" | "administer";
+  /** A time in UTC. */
+  expires_at: string | null;
+}
+export const isAccount: is.Shape<Account> = is.shape(
+  is.object({
+    name: is.string,
+    proof: is.string,
+    read: is.listOf(is.string),
+    write: is.listOf(is.string),
+    cluster: is.string,
+    expires_at: is.anyOf(is.string, is.equal(null)),
+  }),
+);
+
+/** All accounts. */
+export interface AccountList {
+  /** Whether every request needs an account. */
+  enabled: boolean;
+  items: Account[];
+}
+export const isAccountList: is.Shape<AccountList> = is.shape(
+  is.object({ enabled: is.boolean, items: is.listOf(isAccount) }),
+);
+
+/** An account that was just created. */
+export interface MadeAccount {
+  /** Letters, digits and any of `_ . @ -`. For a certificate its common name. */
+  name: string;
+  proof: "token" | "password" | "certificate";
+  /** The prefixes of the keys that it may read; an empty one stands for all keys. */
+  read: string[];
+  /** The prefixes of the keys that it may write; an empty one stands for all keys. */
+  write: string[];
+  /** `operate`: members, snapshots, compaction. `administer`: accounts, too. */
+  cluster: "none" | "operate" | "administer";
+  /** A time in UTC. */
+  expires_at: string | null;
+  /** Returned only once; null if the account has no token. */
+  token: string | null;
+}
+export const isMadeAccount: is.Shape<MadeAccount> = is.shape(
+  is.object({
+    name: is.string,
+    proof: is.string,
+    read: is.listOf(is.string),
+    write: is.listOf(is.string),
+    cluster: is.string,
+    expires_at: is.anyOf(is.string, is.equal(null)),
+    token: is.anyOf(is.string, is.equal(null)),
+  }),
+);
+
+/** The result of turning authentication on. */
+export interface EnabledAnswer {
+  /** Whether every request needs an account. */
+  enabled: boolean;
+  administrator: MadeAccount | null;
+}
+export const isEnabledAnswer: is.Shape<EnabledAnswer> = is.shape(
+  is.object({ enabled: is.boolean, administrator: is.anyOf(isMadeAccount, is.equal(null)) }),
+);
+
+/** Whether authentication is on, and the caller's account. */
+export interface OwnAccess {
+  /** Whether every request needs an account. */
+  enabled: boolean;
+  account: Account | null;
+}
+export const isOwnAccess: is.Shape<OwnAccess> = is.shape(
+  is.object({ enabled: is.boolean, account: is.anyOf(isAccount, is.equal(null)) }),
+);
+
+/** The result of removing an account. */
+export interface RemovedAccount {
+  /** Letters, digits and any of `_ . @ -`. For a certificate its common name. */
+  name: string;
+  removed: boolean;
+}
+export const isRemovedAccount: is.Shape<RemovedAccount> = is.shape(
+  is.object({ name: is.string, removed: is.boolean }),
+);
+
+/** The definition of a machine. */
+export interface ChartAnswer {
+  chart: string;
+  charts: string[];
+  states: {
+    /** A dotted path of the chart. */
+    id: string;
+    key: string;
+    /** A dotted path of the chart. */
+    parent: string | null;
+    type: string;
+    /** A dotted path of the chart. */
+    initial: string | null;
+    entry: string[];
+    exit: string[];
+    runs: {
+      id: string;
+      machine: string;
+    }[];
+  }[];
+  transitions: {
+    /** A dotted path of the chart. */
+    from: string;
+    /** Empty for one that needs no event. */
+    event: string;
+    guard: string | null;
+    actions: string[];
+    /** A dotted path of the chart. */
+    to: string | null;
+  }[];
+  mermaid: string;
+}
+export const isChartAnswer: is.Shape<ChartAnswer> = is.shape(
+  is.object({
+    chart: is.string,
+    charts: is.listOf(is.string),
+    states: is.listOf(
+      is.object({
+        id: is.string,
+        key: is.string,
+        parent: is.anyOf(is.string, is.equal(null)),
+        type: is.string,
+        initial: is.anyOf(is.string, is.equal(null)),
+        entry: is.listOf(is.string),
+        exit: is.listOf(is.string),
+        runs: is.listOf(is.object({ id: is.string, machine: is.string })),
+      }),
+    ),
+    transitions: is.listOf(
+      is.object({
+        from: is.string,
+        event: is.string,
+        guard: is.anyOf(is.string, is.equal(null)),
+        actions: is.listOf(is.string),
+        to: is.anyOf(is.string, is.equal(null)),
+      }),
+    ),
+    mermaid: is.string,
+  }),
+);
+
+/** The state machines of a node. */
+export interface InspectAnswer {
+  node: number;
+  /** In ms, from an arbitrary start. */
+  monotonic_ms: number;
+  /** In ms since the epoch. */
+  wall_ms: number;
+  first_seq: number;
+  last_seq: number;
+  machines: {
+    machine: string;
+    chart: string | null;
+    /** A dotted path of the chart. */
+    state: string;
+    /** In ms. */
+    in_state_ms: number;
+    /** The transition that led here. */
+    seq: number | null;
+    context: Record<string, unknown>;
+  }[];
+}
+export const isInspectAnswer: is.Shape<InspectAnswer> = is.shape(
+  is.object({
+    node: is.number,
+    monotonic_ms: is.number,
+    wall_ms: is.number,
+    first_seq: is.number,
+    last_seq: is.number,
+    machines: is.listOf(
+      is.object({
+        machine: is.string,
+        chart: is.anyOf(is.string, is.equal(null)),
+        state: is.string,
+        in_state_ms: is.number,
+        seq: is.anyOf(is.number, is.equal(null)),
+        context: is.object({}),
+      }),
+    ),
+  }),
+);
+
+/** Counts, rates and latencies of requests. */
+export interface RequestRates {
+  under_way: number;
+  total: number;
+  failed: number;
+  /** Per second; null in the first sample. */
+  per_second: number | null;
+  /** In ms; null if there was no request. */
+  p50_ms: number | null;
+  /** In ms; null if there was no request. */
+  p90_ms: number | null;
+  /** In ms; null if there was no request. */
+  p99_ms: number | null;
+}
+export const isRequestRates: is.Shape<RequestRates> = is.shape(
+  is.object({
+    under_way: is.number,
+    total: is.number,
+    failed: is.number,
+    per_second: is.anyOf(is.number, is.equal(null)),
+    p50_ms: is.anyOf(is.number, is.equal(null)),
+    p90_ms: is.anyOf(is.number, is.equal(null)),
+    p99_ms: is.anyOf(is.number, is.equal(null)),
+  }),
+);
+
+/** A node's progress and load, and the state of its peers. */
+export interface LiveAnswer {
+  node: number;
+  /** In ms, from an arbitrary start. */
+  monotonic_ms: number;
+  /** In ms since the epoch. */
+  wall_ms: number;
+  last_seq: number;
+  /** A dotted path of the chart. */
+  state: string;
+  role: "Leader" | "Follower" | "Candidate";
+  term: number;
+  leader_id: number | null;
+  ready: boolean;
+  /** What is wrong, in one sentence. */
+  trouble: string | null;
+  log: {
+    base_index: number;
+    snapshot_index: number | null;
+    applied_index: number;
+    commit_index: number;
+    durable_index: number;
+    last_index: number;
+    bytes_written: number;
+    syncs: number;
+  };
+  store: {
+    keys: number;
+    revision: number;
+  };
+  disk: {
+    has_room: boolean;
+    full: boolean;
+  };
+  interval_ms: number | null;
+  /** Per second; null in the first sample. */
+  entries_per_second: number | null;
+  /** Per second; null in the first sample. */
+  syncs_per_second: number | null;
+  writes: RequestRates;
+  reads: RequestRates;
+  peers: {
+    id: number;
+    voter: boolean;
+    healthy: boolean;
+    /** In ms. */
+    last_contact_ms: number | null;
+    link: string | null;
+    reason: string | null;
+    /** A dotted path of the chart. */
+    replicator: string | null;
+    match_index: number | null;
+    next_index: number | null;
+    in_flight: number | null;
+    snapshot: {
+      snapshot_index: number;
+      acknowledged_bytes: number;
+      sent_bytes: number;
+      total_bytes: number;
+    } | null;
+    sent: Record<string, number>;
+    received: Record<string, number>;
+  }[];
+}
+export const isLiveAnswer: is.Shape<LiveAnswer> = is.shape(
+  is.object({
+    node: is.number,
+    monotonic_ms: is.number,
+    wall_ms: is.number,
+    last_seq: is.number,
+    state: is.string,
+    role: is.string,
+    term: is.number,
+    leader_id: is.anyOf(is.number, is.equal(null)),
+    ready: is.boolean,
+    trouble: is.anyOf(is.string, is.equal(null)),
+    log: is.object({
+      base_index: is.number,
+      snapshot_index: is.anyOf(is.number, is.equal(null)),
+      applied_index: is.number,
+      commit_index: is.number,
+      durable_index: is.number,
+      last_index: is.number,
+      bytes_written: is.number,
+      syncs: is.number,
+    }),
+    store: is.object({ keys: is.number, revision: is.number }),
+    disk: is.object({ has_room: is.boolean, full: is.boolean }),
+    interval_ms: is.anyOf(is.number, is.equal(null)),
+    entries_per_second: is.anyOf(is.number, is.equal(null)),
+    syncs_per_second: is.anyOf(is.number, is.equal(null)),
+    writes: isRequestRates,
+    reads: isRequestRates,
+    peers: is.listOf(
+      is.object({
+        id: is.number,
+        voter: is.boolean,
+        healthy: is.boolean,
+        last_contact_ms: is.anyOf(is.number, is.equal(null)),
+        link: is.anyOf(is.string, is.equal(null)),
+        reason: is.anyOf(is.string, is.equal(null)),
+        replicator: is.anyOf(is.string, is.equal(null)),
+        match_index: is.anyOf(is.number, is.equal(null)),
+        next_index: is.anyOf(is.number, is.equal(null)),
+        in_flight: is.anyOf(is.number, is.equal(null)),
+        snapshot: is.anyOf(
+          is.object({
+            snapshot_index: is.number,
+            acknowledged_bytes: is.number,
+            sent_bytes: is.number,
+            total_bytes: is.number,
+          }),
+          is.equal(null),
+        ),
+        sent: is.object({}),
+        received: is.object({}),
+      }),
+    ),
+  }),
+);
+
+/** A change of a machine's state, as its node reports it. */
+export interface Transition {
+  seq: number;
+  node: number;
+  machine: string;
+  /** A dotted path of the chart. */
+  from: string | null;
+  event: string;
+  /** A dotted path of the chart. */
+  to: string | null;
+  term: number;
+  index: number | null;
+  reason: string;
+  /** In ms, from an arbitrary start. */
+  monotonic_ms: number;
+  /** In ms since the epoch. */
+  wall_ms: number;
+}
+export const isTransition: is.Shape<Transition> = is.shape(
+  is.object({
+    seq: is.number,
+    node: is.number,
+    machine: is.string,
+    from: is.anyOf(is.string, is.equal(null)),
+    event: is.string,
+    to: is.anyOf(is.string, is.equal(null)),
+    term: is.number,
+    index: is.anyOf(is.number, is.equal(null)),
+    reason: is.string,
+    monotonic_ms: is.number,
+    wall_ms: is.number,
+  }),
+);
+
+/** A page of transitions. */
+export interface TransitionsAnswer {
+  items: Transition[];
+  next_from: number;
+  first_seq: number;
+  last_seq: number;
+}
+export const isTransitionsAnswer: is.Shape<TransitionsAnswer> = is.shape(
+  is.object({
+    items: is.listOf(isTransition),
+    next_from: is.number,
+    first_seq: is.number,
+    last_seq: is.number,
+  }),
+);
+
+/** A node's diagnosis of itself and its cluster. */
+export interface WhyAnswer {
+  node: number;
+  /** In ms, from an arbitrary start. */
+  monotonic_ms: number;
+  /** In ms since the epoch. */
+  wall_ms: number;
+  ok: boolean;
+  /** One sentence. */
+  summary: string;
+  facts: {
+    about: string;
+    ok: boolean;
+    /** One sentence. */
+    says: string;
+    numbers: Record<string, number | string | null>;
+  }[];
+  leader: {
+    id: number | null;
+    ok: boolean;
+    /** One sentence. */
+    says: string;
+    voters: number;
+    needed: number;
+    reachable: number;
+  };
+  ready: {
+    ok: boolean;
+    /** One sentence. */
+    says: string;
+  };
+  writes: {
+    ok: boolean;
+    code: string;
+    /** One sentence. */
+    says: string;
+    under_way: number;
+    limit: number;
+  };
+  last_election: {
+    term: number;
+    leader_id: number;
+    /** One sentence. */
+    says: string;
+    /** In ms, from an arbitrary start. */
+    monotonic_ms: number;
+    /** In ms since the epoch. */
+    wall_ms: number;
+  } | null;
+  followers: {
+    id: number;
+    ok: boolean;
+    code: string;
+    /** One sentence. */
+    says: string;
+    match_index: number;
+    behind: number;
+  }[];
+}
+export const isWhyAnswer: is.Shape<WhyAnswer> = is.shape(
+  is.object({
+    node: is.number,
+    monotonic_ms: is.number,
+    wall_ms: is.number,
+    ok: is.boolean,
+    summary: is.string,
+    facts: is.listOf(
+      is.object({ about: is.string, ok: is.boolean, says: is.string, numbers: is.object({}) }),
+    ),
+    leader: is.object({
+      id: is.anyOf(is.number, is.equal(null)),
+      ok: is.boolean,
+      says: is.string,
+      voters: is.number,
+      needed: is.number,
+      reachable: is.number,
+    }),
+    ready: is.object({ ok: is.boolean, says: is.string }),
+    writes: is.object({
+      ok: is.boolean,
+      code: is.string,
+      says: is.string,
+      under_way: is.number,
+      limit: is.number,
+    }),
+    last_election: is.anyOf(
+      is.object({
+        term: is.number,
+        leader_id: is.number,
+        says: is.string,
+        monotonic_ms: is.number,
+        wall_ms: is.number,
+      }),
+      is.equal(null),
+    ),
+    followers: is.listOf(
+      is.object({
+        id: is.number,
+        ok: is.boolean,
+        code: is.string,
+        says: is.string,
+        match_index: is.number,
+        behind: is.number,
+      }),
+    ),
+  }),
+);
