@@ -12,19 +12,24 @@ import type {
   CommandResult,
   GrantCommand,
   RevokeCommand,
+  TxnBranch,
 } from "../model/command";
-import {
-  beforeWrite,
-  compacted,
-  invalidRevision,
-  notEnabled,
-  RequestError,
-  shuttingDown,
-  timedOut,
-} from "../model/errors";
-import type { LeaseDetail, LeaseRange, LeaseStatus, RenewalOptions } from "../model/lease";
+import { beforeWrite, compacted, RequestError, shuttingDown, timedOut } from "../model/errors";
+import type { LeaseDetail, LeaseRange, RenewalOptions } from "../model/lease";
 import { LEASE_KEYS_SHOWN } from "../model/limits";
-import { byteLengthOf, isWriting, type KeySpan, type SpanPart, type Txn } from "../model/txn";
+import type {
+  CommandRequest,
+  Done,
+  NodeRequest,
+  RequestContext,
+  RequestKind,
+  RequestOf,
+  ResponseOf,
+  TxnRequest,
+  TxnResponse,
+} from "../model/request";
+import type { KeySpan, RangeQuery, SpanPart, Txn } from "../model/txn";
+import { summarize } from "../model/txn-summary";
 import {
   type AccountId,
   type Address,
@@ -51,6 +56,7 @@ import type {
   ChangeAnswer,
   ChangesOptions,
   ClusterStatus,
+  ExecutingNode,
   Holdings,
   ListAnswer,
   ListOptions,
@@ -59,48 +65,181 @@ import type {
   Metric,
   NodeHandle,
   NodeVitals,
-  ReadContext,
   ReadOptions,
   TxnAnswer,
   TxnOptions,
 } from "./node-handle";
 import type { NodeSettings } from "./node-options";
 import type { NodeParts } from "./node-parts";
-import { ClientMemory, type Release } from "./requests/memory-budget";
+import type { Release } from "./requests/memory-budget";
 import { promised, type Settle } from "./requests/request-queue";
 import { logPage, nodeMetrics } from "./status/node-facts";
-import { formatNodes, noLeaderSentence } from "./status/phrases";
+import { noLeaderSentence } from "./status/phrases";
 
-/** How often a request looks whether the commands that it needs are in use. Units: ms. */
-const LEVEL_POLL_MS = 20;
+type Handlers = {
+  readonly [Kind in RequestKind]: (
+    request: RequestOf<Kind>,
+    context: RequestContext,
+    done: Done<ResponseOf<Kind>>,
+  ) => void;
+};
 
-interface Lookup<Found> {
-  /** Of the keys and values that `look` would read. Units: bytes. */
-  byteLength(): number;
-  look(): Found;
+function levelOf(request: NodeRequest): number {
+  if (request.kind === "txn" && !request.needsHistory) return summarize(request.command).level;
+  return "command" in request ? HISTORY_LEVEL : 0;
 }
 
-type SettleCommand = Settle<CommandResult>;
-
-export class LocalNode implements NodeHandle {
+export class LocalNode implements ExecutingNode {
   private readonly options: NodeSettings;
   private readonly parts: NodeParts;
-  private readonly memory: ClientMemory;
   readonly renewals: Renewals;
-  /** Looks whether the commands are in use for which a request waits. */
-  readonly #awaitingLevel = new Set<() => void>();
   leaving = false;
   stopping = false;
 
   constructor(options: NodeSettings, parts: NodeParts) {
     this.options = options;
     this.parts = parts;
-    this.memory = new ClientMemory({ ...options, deadlines: parts.deadlines });
     this.renewals = new Renewals({
       ...options,
       deadlines: parts.deadlines,
       submit: (command, timeoutMs, settle, id) => this.submit(command, timeoutMs, settle, id),
     });
+  }
+
+  execute<Kind extends RequestKind>(
+    request: RequestOf<Kind>,
+    context: RequestContext,
+    done: Done<ResponseOf<Kind>>,
+  ): void {
+    const handle: Handlers[Kind] = this.#handlers[request.kind];
+    const level = levelOf(request);
+    if (this.options.projection.level >= level) {
+      handle(request, context, done);
+      return;
+    }
+    this.parts.levelWaiters.wait(level, context.timeoutMs, (end) => {
+      if (end instanceof RequestError) done(end);
+      else handle(request, { account: context.account, timeoutMs: end }, done);
+    });
+  }
+
+  readonly #handlers: Handlers = {
+    txn: (request, context, done) => this.#txn(request, context, done),
+    compact: (request, context, done) => this.#compact(request, context, done),
+    grant: (request, context, done) => this.#commit(request, context, done),
+    revoke: (request, context, done) => this.#commit(request, context, done),
+    access: (request, context, done) => this.#commit(request, context, done),
+    renew: ({ command, isUrgent }, { account, timeoutMs }, done) => {
+      const isAnonymous = account === ANONYMOUS;
+      this.renewals.renew(command.leases, { isAnonymous, isUrgent, timeoutMs }, done);
+    },
+    range: (request, { timeoutMs }, done) => this.parts.reader.range(request, timeoutMs, done),
+    history: (request, { timeoutMs }, done) => this.parts.reader.history(request, timeoutMs, done),
+    lease: (request, { timeoutMs }, done) => this.parts.reader.lease(request, timeoutMs, done),
+    leases: (request, { timeoutMs }, done) => this.parts.reader.leases(request, timeoutMs, done),
+    catchUp: (_, { timeoutMs }, done) => this.parts.reader.catchUp(timeoutMs, done),
+    accounts: (_, { timeoutMs }, done) =>
+      this.parts.reader.catchUp(timeoutMs, (error) =>
+        done(error ?? { ...this.access.access, basis: this.access.index }),
+      ),
+    backup: (_, { timeoutMs }, done) =>
+      this.parts.reader.catchUp(timeoutMs, (error) => done(error ?? this.#backup())),
+    hash: (_, __, done) => done(this.options.projection.contentHash),
+    log: ({ from, limit }, _, done) => done(this.#logPage(from, limit)),
+    snapshot: (_, { timeoutMs }, done) => this.requestSnapshot(timeoutMs, done),
+    clusterStatus: (_, { timeoutMs }, done) => void this.status(timeoutMs).then(done),
+    members: (_, { timeoutMs }, done) => void this.members(timeoutMs).then(done),
+    changeMembers: ({ change }, { account, timeoutMs }, done) =>
+      this.requestChange(change, timeoutMs, done, account),
+    awaitMember: ({ id }, { timeoutMs }, done) =>
+      this.parts.membership.whenSettled(id, timeoutMs, done),
+    transferLeadership: ({ to }, { account, timeoutMs }, done) =>
+      this.requestTransfer(to, timeoutMs, done, account),
+  };
+
+  /** Proposes the request's command and calls back when it is applied. */
+  #commit(request: CommandRequest, context: RequestContext, done: Done<CommandResult>): void {
+    this.submit(request.command, context.timeoutMs, done, context.account);
+  }
+
+  #txn(request: TxnRequest, context: RequestContext, done: Done<TxnResponse>): void {
+    const { projection } = this.options;
+    const { command, resultsBytesMax } = request;
+    if (!command.isSingleKey && summarize(command).isReadOnly) {
+      this.parts.reader.txn(request, context.timeoutMs, done);
+      return;
+    }
+    this.#commit(request, context, (end) => {
+      if (end instanceof RequestError) done(end);
+      else if (projection.mustApplyFirst(command, end)) {
+        const respond = () => done(projection.resultOf(command, end, resultsBytesMax));
+        this.#whenApplied(end, context, respond);
+      } else done(projection.resultOf(command, end, resultsBytesMax));
+    });
+  }
+
+  /** Reports a refused revision with the error that a read at that revision would get. */
+  #compact(
+    request: RequestOf<"compact">,
+    context: RequestContext,
+    done: Done<CommandResult>,
+  ): void {
+    this.#commit(request, context, (end) => {
+      if (end instanceof RequestError || end.kind !== "refused" || end.reason === "forbidden") {
+        done(end);
+        return;
+      }
+      this.#whenApplied(end, context, () => {
+        const error = this.parts.reader.checkRevision(revision(request.command.revision));
+        done(error === null ? end : beforeWrite(error));
+      });
+    });
+  }
+
+  /** Calls back when this node has applied the entry of a result, or has failed to catch up. */
+  #whenApplied({ index }: CommandResult, { timeoutMs }: RequestContext, then: () => void): void {
+    if (this.options.projection.appliedIndex >= index) then();
+    else this.parts.reader.catchUp(timeoutMs, then);
+  }
+
+  #logPage(from: LogIndex | null, limit: number): LogPage | RequestError {
+    const { log, limits } = this.options;
+    const { baseIndex } = this.parts.host.context.log;
+    const { appliedIndex: lastIndex, outcomes } = this.parts.applier;
+    const pageBytes = limits.readPageBytes;
+    return logPage({ log, outcomes, baseIndex, from, limit, lastIndex, pageBytes });
+  }
+
+  #backup(): Backup {
+    const { identity, projection } = this.options;
+    const cut = projection.cut();
+    const configuration = configurationAt(this.parts.host.context, projection.appliedIndex);
+    return {
+      revision: projection.revision,
+      lastIndex: projection.appliedIndex,
+      pieces: encodeSnapshot(cut, { clusterId: identity.clusterId, configuration }),
+      release: () => cut.release(),
+    };
+  }
+
+  openWatch(request: WatchRequest, timeoutMs: number, sink: WatchSink, done: Done<Watch>): void {
+    const { levelWaiters, reader } = this.parts;
+    const begin: Done<null> = (error) => done(error ?? this.#startWatch(request, sink));
+    levelWaiters.wait(HISTORY_LEVEL, timeoutMs, (end) => {
+      const isKnown = request.from !== null && request.from <= this.options.projection.revision + 1;
+      if (end instanceof RequestError) done(end);
+      else if (isKnown) begin(null);
+      else reader.catchUp(end, begin);
+    });
+  }
+
+  #startWatch(request: WatchRequest, sink: WatchSink): Watch | RequestError {
+    const { projection } = this.options;
+    const { oldestRevision } = projection.changes;
+    const from = request.from ?? revision(projection.revision + 1);
+    if (this.leaving) return shuttingDown(null);
+    if (from >= oldestRevision) return this.parts.watches.add(request, from, sink);
+    return compacted(`changes are kept from revision ${oldestRevision} on`, oldestRevision);
   }
 
   get access(): AccessTable {
@@ -112,7 +251,12 @@ export class LocalNode implements NodeHandle {
   }
 
   /** Has a command committed and applied. */
-  submit(command: Command, timeoutMs: number, settle: SettleCommand, account = NOBODY): void {
+  submit(
+    command: Command,
+    timeoutMs: number,
+    settle: Settle<CommandResult>,
+    account = NOBODY,
+  ): void {
     // A lease may be renewed twice.
     const isRepeatable = command.idempotencyKey !== null || command.op === "renew";
     // At level 0 there are no accounts, and members may not read an account's number.
@@ -122,290 +266,120 @@ export class LocalNode implements NodeHandle {
     proposals.submit({ command: bytes, isRepeatable, isForwarded: false, timeoutMs, settle });
   }
 
-  propose(command: Command, timeoutMs: number, account?: AccountId): Promise<CommandResult> {
-    return promised((settle) => this.submit(command, timeoutMs, settle, account));
-  }
-
-  async changeAccess(
-    command: AccessCommand,
-    timeoutMs: number,
-    account?: AccountId,
-  ): Promise<CommandResult> {
-    return this.propose(command, await this.enabled(timeoutMs), account);
-  }
-
   onAccessChanged(listener: () => void): () => void {
     const { accessListeners } = this.parts.applier;
     accessListeners.add(listener);
     return () => accessListeners.delete(listener);
   }
 
-  catchUp(timeoutMs: number): Promise<void> {
-    return promised((settle) => this.whenReadable(timeoutMs, (end) => settle(end ?? undefined)));
+  #call<Kind extends RequestKind>(
+    request: RequestOf<Kind>,
+    timeoutMs: number,
+    account = NOBODY,
+  ): Promise<ResponseOf<Kind>> {
+    return promised((done) => this.execute<Kind>(request, { account, timeoutMs }, done));
   }
-
-  /** Calls back once this node's copy is as new as the request. */
+  propose(command: Command, timeoutMs: number, account?: AccountId): Promise<CommandResult> {
+    return promised((settle) => this.submit(command, timeoutMs, settle, account));
+  }
+  changeAccess(command: AccessCommand, timeoutMs: number, account?: AccountId) {
+    return this.#call({ kind: "access", command }, timeoutMs, account);
+  }
+  async catchUp(timeoutMs: number): Promise<void> {
+    await this.#call({ kind: "catchUp" }, timeoutMs);
+  }
   whenReadable(timeoutMs: number, settle: (error: RequestError | null) => void): void {
-    this.parts.reads.submit({
-      timeoutMs,
-      isForwarded: false,
-      settle: (end) => settle(end instanceof RequestError ? end : null),
-    });
+    this.parts.reader.catchUp(timeoutMs, settle);
   }
-
-  /** How old this node's copy is at most, in ms; null where nobody knows. */
   stalenessMs(): number | null {
     return this.parts.rounds.stalenessMs(this.parts.applier.appliedIndex);
   }
-
-  get(key: Key, options: ReadOptions): ReturnType<NodeHandle["get"]> {
-    const { projection } = this.options;
-    return this.read(options, {
-      byteLength: () => projection.byteLengthOf(key, options.revision),
-      look: () => ({ item: projection.get(key, options.revision) ?? null }),
-    });
-  }
-
-  changesOf(key: Key, options: ChangesOptions): ReturnType<NodeHandle["changesOf"]> {
-    const { projection } = this.options;
-    return this.read(options, {
-      byteLength: () => projection.byteLengthOfChanges(key, options),
-      look: () => projection.changesOf(key, options),
-    });
-  }
-
-  /** What a transaction reads is read here, as soon as this copy has come as far. */
-  async transact(txn: Txn, options: TxnOptions): Promise<TxnAnswer> {
-    const { limits, projection } = this.options;
-    const { account, answerBytesMax: bytesMax, idempotencyKey } = options;
-    const timeoutMs = await this.enabled(options.timeoutMs);
-    const decide = (result: CommandResult): TxnAnswer => {
-      const isReadable = result.kind === "txn" && projection.appliedIndex >= result.index;
-      return { result, results: isReadable ? projection.resultsOf(txn, result, bytesMax) : null };
-    };
-    if (!isWriting(txn)) {
-      const look = () => decide(projection.read(txn));
-      // How much it answers is known once it is decided. A large answer waits without its data.
-      let small: TxnAnswer | null = null;
-      const byteLength = () => {
-        const answer = look();
-        const bytes = byteLengthOf(answer.results ?? []);
-        small = bytes <= limits.smallBytesMax ? answer : null;
-        return bytes;
-      };
-      const linearizable = { consistency: "linearizable", timeoutMs } as const;
-      return this.read(linearizable, { byteLength, look: () => small ?? look() });
-    }
-    const command = { op: "txn", idempotencyKey, ...txn } as const;
-    const result = await this.propose(command, timeoutMs, account);
-    await this.#whenApplied(result.index, timeoutMs);
-    return decide(result);
-  }
-
-  /** Waits, for a while at most, until this copy has come as far as an answer of the leader. */
-  async #whenApplied(index: LogIndex, timeoutMs: number): Promise<void> {
-    if (this.options.projection.appliedIndex >= index) return;
-    await new Promise((resolve) => this.whenReadable(timeoutMs, resolve));
-  }
-
-  list(options: ListOptions): Promise<ListAnswer> {
-    const { projection } = this.options;
-    return this.read(options, {
-      byteLength: () => projection.byteLengthOfRange(spanOfPage(options), options),
-      look: () => projection.list(options),
-    });
-  }
-
-  within(span: KeySpan, options: ReadOptions & SpanPart): ReturnType<NodeHandle["within"]> {
-    const { projection } = this.options;
-    return this.read(options, {
-      byteLength: () => (options.keysOnly ? 0 : projection.byteLengthOfRange(span, options)),
-      look: () => projection.within(span, options),
-    });
-  }
-
-  async compactHistory(
-    revision: Revision,
-    withinMs: number,
-    account?: AccountId,
-  ): Promise<CommandResult> {
-    const timeoutMs = await this.enabled(withinMs);
-    const command = { op: "compact", idempotencyKey: null, revision } as const;
-    const result = await this.propose(command, timeoutMs, account);
-    if (result.kind !== "refused" || result.reason === "forbidden") return result;
-    await this.#whenApplied(result.index, timeoutMs);
-    const refusal = this.#refusalOf(revision);
-    if (refusal === null) return result;
-    throw beforeWrite(refusal);
-  }
-
-  private read<T extends object>(
-    options: ReadOptions,
-    lookup: Lookup<T>,
-  ): Promise<T & ReadContext> {
-    const { clock, limits, projection } = this.options;
-    const isStale = options.consistency === "stale";
-    const dueMs = clock.nowMs() + options.timeoutMs;
-    return promised((settle) => {
-      const answer = (release?: Release) => {
-        const refusal = this.#refusalOf(options.revision);
-        if (refusal !== null) {
-          release?.();
-          settle(refusal);
-          return;
-        }
-        const stalenessMs = isStale ? this.stalenessMs() : null;
-        const revision = options.revision ?? projection.revision;
-        settle({ ...lookup.look(), revision, stalenessMs, release });
-      };
-      const begin = (error: RequestError | null) => {
-        if (error !== null) settle(error);
-        else if (lookup.byteLength() <= limits.smallBytesMax) answer();
-        else {
-          this.memory.answers.acquire(lookup.byteLength, dueMs, (end) =>
-            end instanceof RequestError ? settle(end) : answer(end),
-          );
-        }
-      };
-      if (isStale) begin(this.stopping ? shuttingDown(null) : null);
-      else this.whenReadable(options.timeoutMs, begin);
-    });
-  }
-
-  /** `whenEnabled` as a promise. */
-  private enabled(timeoutMs: number): Promise<number> {
-    return promised((settle) => this.whenEnabled(timeoutMs, settle));
-  }
-
-  /**
-   * Calls back with the time that is left once the cluster has `HISTORY_LEVEL`. A new cluster
-   * takes a moment for that, and a node that starts has to read it in its log. Errors:
-   * `not_enabled` while a member cannot apply its commands, and those of a read.
-   */
-  private whenEnabled(timeoutMs: number, settle: Settle<number>): void {
-    const { clock } = this.options;
-    const dueMs = clock.nowMs() + timeoutMs;
-    const look = () => {
-      this.#awaitingLevel.delete(look);
-      const leftMs = dueMs - clock.nowMs();
-      if (this.hasHistory) settle(leftMs);
-      else if (this.stopping) settle(shuttingDown());
-      else if (leftMs <= 0 || this.parts.upkeep.heldBackBy().length > 0) settle(this.notEnabled());
-      else {
-        this.#awaitingLevel.add(look);
-        clock.setTimeout(() => this.#awaitingLevel.has(look) && look(), LEVEL_POLL_MS);
-      }
-    };
-    if (this.hasHistory) settle(timeoutMs);
-    else
-      this.whenReadable(timeoutMs, (error) => {
-        if (error === null) look();
-        else settle(beforeWrite(error));
-      });
-  }
-
-  /** Answers those who wait for commands to come into use: this node stops. */
-  private settleAwaitingLevel(): void {
-    for (const look of this.#awaitingLevel) look();
-  }
-
-  private notEnabled(): RequestError {
-    const members = this.parts.upkeep.heldBackBy();
-    return notEnabled(
-      members.length === 0
-        ? "the cluster is about to enable this; send it again in a second"
-        : `this needs a later version of Balsa on ${formatNodes(members)}`,
+  #range(span: KeySpan, options: ReadOptions & Omit<RangeQuery, "key" | "end">) {
+    return this.#call(
+      { ...options, key: span.key, end: span.end, kind: "range" },
+      options.timeoutMs,
     );
   }
-
-  /** An error for a revision that cannot be read. */
-  #refusalOf(revision: Revision | null = null): RequestError | null {
-    const { compactedRevision, revision: current } = this.options.projection;
-    if (revision === null) return null;
-    if (revision > current) return invalidRevision(revision, current);
-    if (revision >= compactedRevision) return null;
-    const detail = `revision ${revision} is compacted; the oldest that is kept is`;
-    return compacted(`${detail} ${compactedRevision}`, compactedRevision);
+  async get(key: Key, options: ReadOptions): ReturnType<NodeHandle["get"]> {
+    const {
+      items,
+      count: _,
+      more: __,
+      ...context
+    } = await this.#range({ key, end: null }, options);
+    return { item: items[0] ?? null, ...context };
   }
-
+  async list(options: ListOptions): Promise<ListAnswer> {
+    const { count: _, ...page } = await this.#range(spanOfPage(options), options);
+    return page;
+  }
+  within(span: KeySpan, options: ReadOptions & SpanPart): ReturnType<NodeHandle["within"]> {
+    return this.#range(span, { ...options, countsAll: true });
+  }
+  changesOf(key: Key, options: ChangesOptions): ReturnType<NodeHandle["changesOf"]> {
+    return this.#call({ ...options, kind: "history", key }, options.timeoutMs);
+  }
+  async transact(txn: Txn, options: TxnOptions): Promise<TxnAnswer> {
+    const { account, answerBytesMax: resultsBytesMax, idempotencyKey, timeoutMs } = options;
+    const command = { op: "txn", idempotencyKey, ...txn } as const;
+    const request = { kind: "txn", command, resultsBytesMax, needsHistory: true } as const;
+    const { release, ...end } = await this.#call(request, timeoutMs, account);
+    if (end.kind !== "txn") return { result: end, results: null };
+    const pathOf = ({ nested, succeeded }: TxnBranch): string =>
+      (succeeded ? "1" : "0") + nested.map(pathOf).join("");
+    const { changes, index, kind, results, revision, term } = end;
+    return {
+      result: { kind, path: pathOf(end), changes, index, revision, term },
+      results,
+      release,
+    };
+  }
+  compactHistory(revision: Revision, timeoutMs: number, account?: AccountId) {
+    const command = { op: "compact", idempotencyKey: null, revision } as const;
+    return this.#call({ kind: "compact", command }, timeoutMs, account);
+  }
   watch(request: WatchRequest, timeoutMs: number, sink: WatchSink): Promise<Watch> {
-    return promised((settle) => this.beginWatch(request, { timeoutMs, sink }, settle));
+    return promised((settle) => this.openWatch(request, timeoutMs, sink, settle));
   }
-
-  /** `watch` without a promise. */
   beginWatch(
     request: WatchRequest,
     { sink, timeoutMs }: { readonly sink: WatchSink; readonly timeoutMs: number },
     settle: Settle<Watch>,
   ): void {
-    const { projection } = this.options;
-    const begin = (error: RequestError | null) => {
-      if (error !== null) settle(error);
-      else settle(this.#startWatch(request, request.from ?? nextRevision(), sink));
-    };
-    const nextRevision = () => revision(projection.revision + 1);
-    this.whenEnabled(timeoutMs, (end) => {
-      const isKnown = request.from !== null && request.from <= nextRevision();
-      if (end instanceof RequestError) settle(end);
-      else if (isKnown) begin(null);
-      else this.whenReadable(end, begin);
-    });
+    this.openWatch(request, timeoutMs, sink, settle);
   }
-
-  #startWatch(request: WatchRequest, from: Revision, sink: WatchSink): Watch | RequestError {
-    const { oldestRevision } = this.options.projection.changes;
-    const { watches } = this.parts;
-    if (this.leaving) return shuttingDown(null);
-    if (from >= oldestRevision) return watches.add(request, from, sink);
-    return compacted(`changes are kept from revision ${oldestRevision} on`, oldestRevision);
+  changeLease(command: GrantCommand | RevokeCommand, timeoutMs: number, account?: AccountId) {
+    return command.op === "grant"
+      ? this.#call({ kind: "grant", command }, timeoutMs, account)
+      : this.#call({ kind: "revoke", command }, timeoutMs, account);
   }
-
-  async changeLease(
-    command: GrantCommand | RevokeCommand,
-    timeoutMs: number,
-    account?: AccountId,
-  ): Promise<CommandResult> {
-    return this.propose(command, await this.enabled(timeoutMs), account);
-  }
-
-  async renewLeases(
+  renewLeases(
     leases: readonly LeaseId[],
-    options: RenewalOptions,
-  ): Promise<readonly number[]> {
-    const timeoutMs = await this.enabled(options.timeoutMs);
-    return promised((settle) => this.renewals.renew(leases, { ...options, timeoutMs }, settle));
+    { isAnonymous, isUrgent = false, timeoutMs }: RenewalOptions,
+  ) {
+    const command = { op: "renew", idempotencyKey: null, leases } as const;
+    return this.#call(
+      { kind: "renew", command, isUrgent },
+      timeoutMs,
+      isAnonymous ? ANONYMOUS : NOBODY,
+    );
   }
-
   lease(
     lease: LeaseId,
-    { keysMax, ...options }: ReadOptions & LeaseDetail,
-  ): ReturnType<NodeHandle["lease"]> {
-    return this.read(options, {
-      byteLength: () => 0,
-      look: () => ({ lease: this.#statusOf(lease, keysMax) }),
-    });
+    { keysMax = LEASE_KEYS_SHOWN, consistency, timeoutMs }: ReadOptions & LeaseDetail,
+  ) {
+    return this.#call({ kind: "lease", lease, keysMax, consistency }, timeoutMs);
   }
-
-  leases(range: LeaseRange, options: ReadOptions): ReturnType<NodeHandle["leases"]> {
-    const { leases } = this.options.projection;
-    const look = () => {
-      const { ids, more } = leases.list(range);
-      return { leases: ids.flatMap((id) => this.#statusOf(id) ?? []), more };
-    };
-    return this.read(options, { byteLength: () => 0, look });
+  leases(range: LeaseRange, { consistency, timeoutMs }: ReadOptions) {
+    return this.#call({ ...range, kind: "leases", consistency }, timeoutMs);
   }
-
-  #statusOf(id: LeaseId, keysMax = LEASE_KEYS_SHOWN): LeaseStatus | null {
-    const { projection } = this.options;
-    const lease = projection.leases.get(id);
-    if (lease === undefined) return null;
-    return {
-      id,
-      ttlMs: lease.ttlMs,
-      expiresInMs: Math.max(0, lease.deadlineMs - this.parts.time.timeMs),
-      keyCount: projection.leases.keysOf(id).size,
-      keys: projection.keysOfLease(id, keysMax),
-    };
+  backup(timeoutMs: number): Promise<Backup> {
+    return this.#call({ kind: "backup" }, timeoutMs);
+  }
+  log(from: LogIndex | null, limit: number): LogPage {
+    const page = this.#logPage(from, limit);
+    if (page instanceof RequestError) throw page;
+    return page;
   }
 
   /** Keeps serving, but tells clients that the node will stop, and ends watches. */
@@ -418,10 +392,11 @@ export class LocalNode implements NodeHandle {
   close(): void {
     this.leaving = true;
     this.stopping = true;
-    this.settleAwaitingLevel();
+    this.parts.reader.stop();
+    this.parts.levelWaiters.stop();
     this.parts.proposals.stop();
     this.parts.reads.stop();
-    this.memory.stop();
+    this.parts.memory.stop();
     this.parts.changes.stop();
     this.parts.transfers.stop();
     this.parts.upkeep.stop();
@@ -469,15 +444,7 @@ export class LocalNode implements NodeHandle {
 
   awaitMemory(bytes: number, timeoutMs: number): Promise<Release> {
     const byMs = this.options.clock.nowMs() + timeoutMs;
-    return promised((settle) => this.memory.writes.acquire(() => bytes, byMs, settle));
-  }
-
-  log(from: LogIndex | null, limit: number): LogPage {
-    const { log, limits } = this.options;
-    const { baseIndex } = this.parts.host.context.log;
-    const { appliedIndex: lastIndex, outcomes } = this.parts.applier;
-    const pageBytes = limits.readPageBytes;
-    return logPage({ log, outcomes, baseIndex, from, limit, lastIndex, pageBytes });
+    return promised((settle) => this.parts.memory.writes.acquire(() => bytes, byMs, settle));
   }
 
   takeSnapshot(timeoutMs: number): Promise<SnapshotInfo> {
@@ -498,21 +465,6 @@ export class LocalNode implements NodeHandle {
     compaction.request((end) => {
       if (deadlines.cancel(deadline)) settle(end);
     });
-  }
-
-  async backup(timeoutMs: number): Promise<Backup> {
-    const { identity, projection } = this.options;
-    const options = { consistency: "linearizable", timeoutMs } as const;
-    await this.read(options, { byteLength: () => 0, look: () => ({}) });
-    // Nothing else runs between the proof and the cut but what makes the copy newer.
-    const cut = projection.cut();
-    const configuration = configurationAt(this.parts.host.context, projection.appliedIndex);
-    return {
-      revision: projection.revision,
-      lastIndex: projection.appliedIndex,
-      pieces: encodeSnapshot(cut, { clusterId: identity.clusterId, configuration }),
-      release: () => cut.release(),
-    };
   }
 
   status(timeoutMs: number): Promise<ClusterStatus> {

@@ -1,7 +1,19 @@
 /** All that the API may know of a node. */
 import type { AccessHandle } from "../model/access";
+import type { ChangeAnswer, ClusterStatus, Members } from "../model/cluster-status";
 import type { CommandResult, GrantCommand, KeyCommand, RevokeCommand } from "../model/command";
 import type { LeaseDetail, LeaseRange, LeaseStatus, RenewalOptions } from "../model/lease";
+import type {
+  Backup,
+  Consistency,
+  Done,
+  LogPage,
+  ReadContext,
+  RequestContext,
+  RequestKind,
+  RequestOf,
+  ResponseOf,
+} from "../model/request";
 import type { KeySpan, OperationResult, SpanPart, Txn } from "../model/txn";
 import type {
   AccountId,
@@ -10,7 +22,6 @@ import type {
   Key,
   KeyValue,
   LeaseId,
-  LogEntry,
   LogIndex,
   MembershipChange,
   NodeId,
@@ -20,27 +31,23 @@ import type {
 } from "../model/types";
 import type { Watch, WatchRequest, WatchSink } from "../model/watch";
 import type { KeyChange } from "../store/kv/key-pages";
-import type { ChangeAnswer, ClusterStatus, Members } from "./members/cluster-status";
 
-export type * from "./members/cluster-status";
-
-/** `stale` reads answer at once from this node's own copy. */
-export type Consistency = "linearizable" | "stale";
+export type * from "../model/cluster-status";
+export type {
+  Backup,
+  Consistency,
+  EntryOutcome,
+  LogPage,
+  NoEffectReason,
+  ReadContext,
+} from "../model/request";
+export { NO_EFFECT_REASONS } from "../model/request";
 
 export interface ReadOptions {
   readonly consistency: Consistency;
   readonly timeoutMs: number;
   /** A revision that is kept; the present one where absent. */
   readonly revision?: Revision;
-}
-/** What a read was answered from. */
-export interface ReadContext {
-  /** The store's revision the answer was taken at. */
-  readonly revision: Revision;
-  /** For stale reads: how old at most, in ms, or null where nobody knows. */
-  readonly stalenessMs: number | null;
-  /** Only of a large answer: to be called once it has been sent, or never will be. */
-  readonly release?: (() => void) | undefined;
 }
 export interface ListOptions extends ReadOptions {
   readonly prefix: Key;
@@ -114,43 +121,6 @@ export const gauge = (name: string, help: string, value: number): Metric => ({
 /** A timeout for an internal read, which can take three round trips: `msMin` or more. */
 export const readTimeoutMs = (node: Pick<NodeHandle, "electionTimeoutMs">, msMin: number): number =>
   Math.max(msMin, 3 * node.electionTimeoutMs);
-
-/** Why a committed command changed nothing. */
-export const NO_EFFECT_REASONS = [
-  /** Its condition did not hold. */
-  "precondition_failed",
-  /** It deletes a key that did not exist. */
-  "key_not_found",
-  /** An earlier entry has the same idempotency key and the same request. */
-  "repeated",
-  /** An earlier entry has the same idempotency key and another request. */
-  "idempotency_mismatch",
-  /** A transaction that only read, or of which a part was refused. */
-  "no_change",
-  "refused",
-] as const;
-export type NoEffectReason = (typeof NO_EFFECT_REASONS)[number];
-/** What a committed entry did. */
-export type EntryOutcome = "effective" | NoEffectReason;
-
-export interface LogPage {
-  /** The first index that was asked for. */
-  readonly from: LogIndex;
-  readonly entries: readonly LogEntry[];
-  /** What each of them did; null where this node does not know. */
-  readonly outcomes: readonly (EntryOutcome | null)[];
-  readonly commitIndex: LogIndex;
-}
-
-/** A consistent copy of the state at one revision, on its way out. */
-export interface Backup {
-  readonly revision: Revision;
-  readonly lastIndex: LogIndex;
-  /** The bytes of a snapshot's file, piece by piece; each piece is encoded when it is asked for. */
-  readonly pieces: Iterator<Uint8Array>;
-  /** To be called in the end, whether all pieces were taken or not. */
-  release(): void;
-}
 
 export interface NodeHandle extends AccessHandle {
   vitals(): NodeVitals;
@@ -269,4 +239,14 @@ export interface NodeHandle extends AccessHandle {
   readonly leaving: boolean;
   /** True once it takes nothing new. */
   readonly stopping: boolean;
+}
+
+export interface ExecutingNode extends NodeHandle {
+  /** Executes any request. It never throws: `done` receives the response or the error. */
+  execute<Kind extends RequestKind>(
+    request: RequestOf<Kind>,
+    context: RequestContext,
+    done: Done<ResponseOf<Kind>>,
+  ): void;
+  openWatch(request: WatchRequest, timeoutMs: number, sink: WatchSink, done: Done<Watch>): void;
 }

@@ -13,6 +13,7 @@ import { MemoryCheck } from "./health/memory-check";
 import { ReplicationLag } from "./health/replication-lag";
 import { MARK_ENTRIES, StateComparison } from "./health/state-comparison";
 import { ClusterTime } from "./leases/cluster-time";
+import { LevelWaiters } from "./level-waiters";
 import { Gate } from "./links/gate";
 import { Inbox } from "./links/inbox";
 import { ClusterView } from "./members/cluster-view";
@@ -24,12 +25,14 @@ import { Transfers } from "./members/transfers";
 import type { NodeSettings } from "./node-options";
 import { RaftHost, type RaftHostOptions } from "./raft-host";
 import { Deadlines } from "./requests/deadlines";
+import { ClientMemory } from "./requests/memory-budget";
 import { PeerRequests } from "./requests/peer-requests";
 import { Proposals } from "./requests/proposals";
 import { Reads } from "./requests/reads";
 import { RoundClock } from "./requests/round-clock";
 import { Compaction } from "./snapshots/compaction";
 import { SnapshotInstaller } from "./snapshots/snapshot-installer";
+import { StateReader } from "./state-reader";
 import { explainNoLeader } from "./status/no-leader";
 import { nodeReport } from "./status/node-facts";
 import { defaultHistory, Upkeep } from "./upkeep";
@@ -62,6 +65,9 @@ export class NodeParts {
   readonly host: RaftHost;
   readonly gate: Gate;
   readonly inbox: Inbox;
+  readonly memory: ClientMemory;
+  readonly reader: StateReader;
+  readonly levelWaiters: LevelWaiters;
   readonly startedMs: number;
   readonly #options: NodeSettings;
   readonly #runner: EffectRunner;
@@ -84,6 +90,13 @@ export class NodeParts {
     this.changes = this.#makeChanges(operators);
     this.transfers = this.#makeTransfers(operators);
     this.upkeep = this.#makeUpkeep();
+    const { deadlines, reads, rounds, time, upkeep } = this;
+    const { limits, projection } = options;
+    this.memory = new ClientMemory({ clock, deadlines, limits });
+    const memory = this.memory.answers;
+    const reader = new StateReader({ clock, limits, projection, reads, rounds, time, memory });
+    this.reader = reader;
+    this.levelWaiters = new LevelWaiters({ clock, deadlines, projection, reader, upkeep });
     this.watches = new Watches({
       ...options,
       isLed: () => this.host.isLed,
@@ -153,6 +166,7 @@ export class NodeParts {
       },
       onAdvanced: (appliedIndex) => {
         this.lag.onApplied();
+        this.levelWaiters.onApplied();
         if (this.#options.projection.isRestoring) this.upkeep.finishRestoreSoon();
         else if (this.reads.underWay > 0) this.reads.onApplied(appliedIndex);
         if (!this.compaction.isTelling) this.compaction.onApplied();

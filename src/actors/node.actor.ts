@@ -169,6 +169,7 @@ export class NodeActor {
     const { host, membership, upkeep, view } = this.#parts;
     view.onMet(hello);
     upkeep.onMet(peer, hello.levelMax);
+    this.#parts.levelWaiters.onPeerMet();
     membership.onMet(hello);
     if (!this.#inTouch.has(peer)) this.#options.logger("info", `node ${peer} is reachable`);
     this.#inTouch.add(peer);

@@ -1,5 +1,5 @@
 /** Facts of a node that people and programs look at. */
-import { compacted } from "../../model/errors";
+import { compacted, type RequestError } from "../../model/errors";
 import type { NodeReport } from "../../model/messages";
 import type { LogEntry, LogIndex, Revision } from "../../model/types";
 import { indexPlus, logIndex } from "../../model/types";
@@ -24,11 +24,11 @@ export interface LogPageOptions {
 }
 
 /** Committed entries `from…`, at most `limit` and about one page of bytes. Errors: `compacted`. */
-export function logPage(options: LogPageOptions): LogPage {
+export function logPage(options: LogPageOptions): LogPage | RequestError {
   const { baseIndex, lastIndex, limit, log, pageBytes } = options;
   const first = indexPlus(baseIndex, 1);
   const from = options.from ?? first;
-  if (from < first) throw compacted(`the log of this node begins at index ${first}`);
+  if (from < first) return compacted(`the log of this node begins at index ${first}`);
   const last = logIndex(Math.min(lastIndex, indexPlus(from, limit - 1)));
   const entries: readonly LogEntry[] = last < from ? [] : log.read(from, last, pageBytes);
   const outcomes = entries.map(({ index, kind }) =>

@@ -1,6 +1,6 @@
 /** Who takes part and where each stands, as one node knows it. */
-import type { SnapshotProgress } from "../../model/messages";
-import type { Address, ClusterId, LogIndex, NodeId, Role, Term } from "../../model/types";
+import type { SnapshotProgress } from "./messages";
+import type { Address, ClusterId, LogIndex, NodeId, Role, Term } from "./types";
 
 /** One node as some node knows it; null is "never heard". Matches `GET /cluster/status`. */
 export interface NodeStatus {

@@ -1,0 +1,97 @@
+/**
+ * Holds requests until the cluster has the command level that they need. A new cluster takes a
+ * moment to raise its level, and a node that starts has to read the level from its log.
+ */
+import { beforeWrite, notEnabled, RequestError, shuttingDown } from "../model/errors";
+import type { Done } from "../model/request";
+import type { KvProjection } from "../store/kv/kv-projection";
+import type { Clock } from "./clock";
+import type { Deadline, Deadlines } from "./requests/deadlines";
+import type { StateReader } from "./state-reader";
+import { formatNodes } from "./status/phrases";
+import type { Upkeep } from "./upkeep";
+
+export interface LevelWaitersOptions {
+  readonly clock: Clock;
+  readonly deadlines: Deadlines;
+  readonly projection: Pick<KvProjection, "level">;
+  readonly reader: Pick<StateReader, "catchUp">;
+  readonly upkeep: Pick<Upkeep, "heldBackBy">;
+}
+
+interface Waiter {
+  readonly level: number;
+  readonly dueMs: number;
+  readonly deadline: Deadline;
+  readonly done: Done<number>;
+}
+
+export class LevelWaiters {
+  readonly #options: LevelWaitersOptions;
+  readonly #waiters = new Set<Waiter>();
+
+  constructor(options: LevelWaitersOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Calls back with the rest of `timeoutMs` once the cluster has `level`. Errors: `not_enabled`
+   * while a member cannot apply that level's commands, and those of a read.
+   */
+  wait(level: number, timeoutMs: number, done: Done<number>): void {
+    const { clock, deadlines, projection, reader } = this.#options;
+    if (projection.level >= level) {
+      done(timeoutMs);
+      return;
+    }
+    const dueMs = clock.nowMs() + timeoutMs;
+    reader.catchUp(timeoutMs, (error) => {
+      if (error instanceof RequestError) {
+        done(beforeWrite(error));
+        return;
+      }
+      const deadline = deadlines.add(dueMs, () => this.#settle(waiter, this.#notEnabled()));
+      const waiter = { level, dueMs, deadline, done };
+      this.#waiters.add(waiter);
+      this.#check(waiter);
+    });
+  }
+
+  onApplied(): void {
+    if (this.#waiters.size > 0) this.#checkAll();
+  }
+
+  /** The peer may be too old for the level. */
+  onPeerMet(): void {
+    this.#checkAll();
+  }
+
+  stop(): void {
+    for (const waiter of this.#waiters) this.#settle(waiter, shuttingDown());
+  }
+
+  #checkAll(): void {
+    for (const waiter of this.#waiters) this.#check(waiter);
+  }
+
+  #check(waiter: Waiter): void {
+    const { clock, projection, upkeep } = this.#options;
+    if (projection.level >= waiter.level) this.#settle(waiter, waiter.dueMs - clock.nowMs());
+    else if (upkeep.heldBackBy().length > 0) this.#settle(waiter, this.#notEnabled());
+  }
+
+  #settle(waiter: Waiter, end: number | RequestError): void {
+    this.#waiters.delete(waiter);
+    this.#options.deadlines.cancel(waiter.deadline);
+    waiter.done(end);
+  }
+
+  #notEnabled(): RequestError {
+    const members = this.#options.upkeep.heldBackBy();
+    return notEnabled(
+      members.length === 0
+        ? "the cluster is about to enable this; send it again in a second"
+        : `this needs a later version of Balsa on ${formatNodes(members)}`,
+    );
+  }
+}

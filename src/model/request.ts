@@ -1,0 +1,205 @@
+/**
+ * Every request that a node executes, and the response to each. `request-kinds.ts` has the rules
+ * for each kind: its right, level, audit line, retries and behavior on a full disk.
+ */
+import type { ReadAccess } from "./account";
+import type { ChangeAnswer, ClusterStatus, Members } from "./cluster-status";
+import type {
+  AccessCommand,
+  CommandResult,
+  CompactCommand,
+  GrantCommand,
+  Rejection,
+  RenewCommand,
+  RevokeCommand,
+  TxnCommand,
+  TxnResult,
+} from "./command";
+import type { RequestError } from "./errors";
+import type { LeaseRange, LeaseStatus } from "./lease";
+import type { HistoryQuery, KeyChange, RangeQuery } from "./txn";
+import type {
+  AccountId,
+  Key,
+  KeyValue,
+  LeaseId,
+  LogEntry,
+  LogIndex,
+  MembershipChange,
+  NodeId,
+  Revision,
+  SnapshotInfo,
+} from "./types";
+
+/** Who sends a request, and how long it may take. */
+export interface RequestContext {
+  /** The log checks a write against this account's rights; `NOBODY` skips that check. */
+  readonly account: AccountId;
+  readonly timeoutMs: number;
+}
+
+/** Called exactly once, possibly before `execute` returns. */
+export type Done<Response> = (end: Response | RequestError) => void;
+
+/** A `stale` read is served at once from this node's own copy. */
+export type Consistency = "linearizable" | "stale";
+
+/** Describes the state that a read was served from. */
+export interface ReadContext {
+  readonly revision: Revision;
+  /** For stale reads, an upper bound for the age of the state; otherwise, or if unknown, null. */
+  readonly stalenessMs: number | null;
+  /** Present on a large response. Call it once the response is sent or discarded. */
+  readonly release?: (() => void) | undefined;
+}
+
+/** Every write of keys. A transaction that only reads is served without a log entry. */
+export interface TxnRequest {
+  readonly kind: "txn";
+  readonly command: TxnCommand;
+  /** Larger `results` are left out of the response. The default is `LIST_BYTES_MAX`. */
+  readonly resultsBytesMax?: number | undefined;
+  /** Waits for `HISTORY_LEVEL` even if the write itself does not need it. */
+  readonly needsHistory?: boolean;
+}
+export type TxnResponse = (TxnResult | Rejection) & Pick<ReadContext, "release">;
+
+/** Every read of keys: one key, a page of a prefix, or a range. */
+export interface RangeRequest extends RangeQuery {
+  readonly kind: "range";
+  readonly consistency: Consistency;
+}
+export interface RangeResponse extends ReadContext {
+  readonly items: readonly KeyValue[];
+  readonly more: boolean;
+  /** The number of keys in the span. Only meaningful with `countsAll`. */
+  readonly count: number;
+}
+
+/** The retained versions of one key, newest first. */
+export interface HistoryRequest extends HistoryQuery {
+  readonly kind: "history";
+  readonly key: Key;
+  readonly consistency: Consistency;
+}
+export interface HistoryResponse extends ReadContext {
+  readonly changes: readonly KeyChange[];
+  readonly more: boolean;
+}
+
+/** Why a committed command changed nothing. */
+export const NO_EFFECT_REASONS = [
+  /** Its condition did not hold. */
+  "precondition_failed",
+  /** It deletes a key that did not exist. */
+  "key_not_found",
+  /** An earlier entry has the same idempotency key and the same request. */
+  "repeated",
+  /** An earlier entry has the same idempotency key and another request. */
+  "idempotency_mismatch",
+  /** A transaction that only read, or of which a part was refused. */
+  "no_change",
+  "refused",
+] as const;
+export type NoEffectReason = (typeof NO_EFFECT_REASONS)[number];
+/** What a committed entry did. */
+export type EntryOutcome = "effective" | NoEffectReason;
+
+export interface LogPage {
+  /** The first index that was requested. */
+  readonly from: LogIndex;
+  readonly entries: readonly LogEntry[];
+  /** What each entry did; null where this node does not know. */
+  readonly outcomes: readonly (EntryOutcome | null)[];
+  readonly commitIndex: LogIndex;
+}
+
+/** A consistent copy of the state at one revision. */
+export interface Backup {
+  readonly revision: Revision;
+  readonly lastIndex: LogIndex;
+  /** The bytes of a snapshot file. Each piece is encoded on demand. */
+  readonly pieces: Iterator<Uint8Array>;
+  /** Must be called at the end, whether or not all pieces were read. */
+  release(): void;
+}
+
+/** A request that becomes an entry of the log. Its `kind` is the `op` of its command. */
+export type CommandRequest =
+  | TxnRequest
+  | { readonly kind: "compact"; readonly command: CompactCommand }
+  | { readonly kind: "grant"; readonly command: GrantCommand }
+  | { readonly kind: "revoke"; readonly command: RevokeCommand }
+  /**
+   * Renewals share an entry, unless one `isUrgent`. The log checks no rights for them, except that
+   * it refuses those of `ANONYMOUS` while authentication is on: the response is then empty.
+   */
+  | { readonly kind: "renew"; readonly command: RenewCommand; readonly isUrgent: boolean }
+  | { readonly kind: "access"; readonly command: AccessCommand };
+
+export type NodeRequest =
+  | CommandRequest
+  | RangeRequest
+  | HistoryRequest
+  /** One lease, with at most `keysMax` of its keys. */
+  | {
+      readonly kind: "lease";
+      readonly lease: LeaseId;
+      readonly keysMax: number;
+      readonly consistency: Consistency;
+    }
+  | ({ readonly kind: "leases"; readonly consistency: Consistency } & LeaseRange)
+  /** All accounts, read linearizably. */
+  | { readonly kind: "accounts" }
+  /** Completes once this node has applied everything that was acknowledged before the request. */
+  | { readonly kind: "catchUp" }
+  /** These two complete within one second, whichever nodes are down. */
+  | { readonly kind: "clusterStatus" }
+  | { readonly kind: "members" }
+  /** Completes when the leader has committed the change. The leader checks the account's rights. */
+  | { readonly kind: "changeMembers"; readonly change: MembershipChange }
+  /** Waits until an added node has become a voter, or a permanent learner has connected. */
+  | { readonly kind: "awaitMember"; readonly id: NodeId }
+  /** null transfers to the most up-to-date voter. The leader checks the account's rights. */
+  | { readonly kind: "transferLeadership"; readonly to: NodeId | null }
+  /** Takes a snapshot on this node, unless nothing was applied since the last one. */
+  | { readonly kind: "snapshot" }
+  /** Contains everything that was acknowledged before the request. */
+  | { readonly kind: "backup" }
+  /** This node's committed entries; null starts at the first one that it retains. */
+  | { readonly kind: "log"; readonly from: LogIndex | null; readonly limit: number }
+  /** Hash of keys, leases and cached results. Equal on all nodes that applied the same writes. */
+  | { readonly kind: "hash" };
+
+export interface Responses {
+  txn: TxnResponse;
+  compact: CommandResult;
+  grant: CommandResult;
+  revoke: CommandResult;
+  /** The TTL of each lease in ms, or 0 if the lease does not exist. */
+  renew: readonly number[];
+  access: CommandResult;
+  range: RangeResponse;
+  history: HistoryResponse;
+  lease: ReadContext & { readonly lease: LeaseStatus | null };
+  leases: ReadContext & { readonly leases: readonly LeaseStatus[]; readonly more: boolean };
+  accounts: ReadAccess;
+  catchUp: null;
+  clusterStatus: ClusterStatus;
+  members: Members;
+  changeMembers: ChangeAnswer;
+  /** false if the timeout came first. */
+  awaitMember: boolean;
+  /** The new leader. */
+  transferLeadership: NodeId;
+  snapshot: SnapshotInfo;
+  backup: Backup;
+  log: LogPage;
+  hash: string;
+}
+
+export type RequestKind = NodeRequest["kind"];
+type Requests = { [Request in NodeRequest as Request["kind"]]: Request };
+/** The request of one kind. A generic function infers `Kind` from an argument of this type. */
+export type RequestOf<Kind extends RequestKind> = Requests[Kind] & { readonly kind: Kind };
+export type ResponseOf<Kind extends RequestKind> = Responses[Kind];
