@@ -2,7 +2,7 @@
  * Commands of version 2, which only a state of the right level has; `commands.ts` has version 1.
  * Plain msgpack arrays, a key and a compared value as binary:
  *
- *     [2, 0, level]                                                       raise the level
+ *     [2, 0, level]                                                       raise the level to 4
  *     [2, 1, idempotencyKey | nil, [compares, success, failure]]          transaction
  *     [2, 2, idempotencyKey | nil, lease, ttlMs]                          grant a lease
  *     [2, 3, leases, isExpiry]                                            revoke leases
@@ -10,6 +10,7 @@
  *     [2, 5, idempotencyKey | nil, revision]                              compact the history
  *     [2, 6, idempotencyKey | nil, basis, accounts]                       replace the accounts
  *     [2, 7, clusterId, revision]                                         finish a restore
+ *     [2, 8, level]                                                       raise it beyond 4
  *
  *     compare    [target, relation, key, end | nil, operand]
  *     operation  [0, key, end | nil, limit, revision, keysOnly, countOnly]     range
@@ -23,6 +24,7 @@
 
 import type { Command, KeyCommand } from "../model/command";
 import { bytesOfKey } from "../model/key";
+import { HISTORY_LEVEL, LEVEL_MAX } from "../model/levels";
 import {
   COMPARE_TARGETS,
   type Compare,
@@ -54,8 +56,10 @@ const RENEW = 4;
 const COMPACT = 5;
 const ACCESS = 6;
 const FINISH_RESTORE = 7;
+/** A release with level 4 accepts any level in `RAISE_LEVEL`. It stops here instead of diverging. */
+const RAISE_FURTHER = 8;
 /** How many fields each of them has, with version and operation. */
-const COMMAND_FIELDS = [3, 4, 5, 4, 3, 4, 5, 4];
+const COMMAND_FIELDS = [3, 4, 5, 4, 3, 4, 5, 4, 3];
 
 const RANGE = 0;
 const PUT = 1;
@@ -77,7 +81,11 @@ export const encodeCommandV2 = (command: CommandV2): Uint8Array =>
 function fieldsOf(command: CommandV2): Field {
   switch (command.op) {
     case "raiseLevel":
-      return [VERSION_2, RAISE_LEVEL, command.level];
+      return [
+        VERSION_2,
+        command.level > HISTORY_LEVEL ? RAISE_FURTHER : RAISE_LEVEL,
+        command.level,
+      ];
     case "finishRestore":
       return [VERSION_2, FINISH_RESTORE, command.clusterId, command.revision];
     case "txn":
@@ -150,7 +158,11 @@ function readCommand(reader: ByteReader, fields: number): CommandV2 {
   if (fields !== COMMAND_FIELDS[op]) reader.fail(`${fields} fields of command ${op}`);
   switch (op) {
     case RAISE_LEVEL:
-      return { op: "raiseLevel", level: reader.integer(), idempotencyKey: null };
+    case RAISE_FURTHER: {
+      const level = reader.integer();
+      if (level > LEVEL_MAX) reader.fail(`level ${level} is not supported by this version`);
+      return { op: "raiseLevel", level, idempotencyKey: null };
+    }
     case TXN: {
       const idempotencyKey = reader.nil() ? null : reader.text();
       reader.list(3);

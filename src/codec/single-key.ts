@@ -5,8 +5,10 @@
  * One that works at level 0 is a short command (`commands.ts`). Any other is a transaction that
  * reads the key's metadata and then has one nested transaction for each alternative.
  */
-import { singleWriteOf } from "../model/single-key";
+
+import { baseConditionOf, singleWriteOf } from "../model/single-key";
 import type { Operation, RangeOptions, Txn } from "../model/txn";
+import type { Key } from "../model/types";
 
 const METADATA: RangeOptions = { limit: 0, revision: 0, keysOnly: true, countOnly: false };
 
@@ -19,4 +21,31 @@ export function toLongForm(txn: Txn): Txn {
   const attempts: readonly Operation[] =
     success[0] === write ? [{ op: "txn", compares, success, failure }] : success;
   return { compares: [], success: [read, ...attempts], failure: [] };
+}
+
+/** The inverse of `toLongForm`. Returns any other transaction unchanged. */
+export function fromLongForm(txn: Txn): Txn {
+  const [read, ...others] = txn.success;
+  if (txn.compares.length > 0 || txn.failure.length > 0 || read?.op !== "range") return txn;
+  const { countOnly, keysOnly, limit, revision } = read.options;
+  if (read.end !== null || !keysOnly || countOnly || limit > 0 || revision > 0) return txn;
+  const attempts = others.filter((operation) => operation.op === "txn");
+  const [first] = attempts;
+  if (first === undefined || attempts.length < others.length) return txn;
+  if (!attempts.every((attempt) => isAttempt(attempt, read.key))) return txn;
+  const { compares, success } = attempts.length === 1 ? first : { compares: [], success: attempts };
+  const single: Txn = { compares, success, failure: [], isSingleKey: true };
+  return baseConditionOf(single) === undefined ? single : txn;
+}
+
+/** Whether a nested transaction only compares `key` and then sets or deletes it. */
+function isAttempt({ compares, failure, success }: Txn, key: Key): boolean {
+  const [write] = success;
+  if (write === undefined || success.length > 1 || failure.length > 0) return false;
+  if (write.op === "txn" || write.op === "range" || write.wantsPrevious) return false;
+  const isWhole =
+    write.op === "put" ? write.value !== null && write.lease !== null : write.end === null;
+  return (
+    isWhole && write.key === key && compares.every((one) => one.key === key && one.end === null)
+  );
 }

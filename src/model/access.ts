@@ -8,6 +8,7 @@ import {
   type Account,
   CLUSTER_RIGHTS,
   type ClusterRight,
+  type Owner,
   type Rights,
 } from "./account";
 import type { AccessCommand, Command, CommandResult, SetCommand } from "./command";
@@ -95,6 +96,39 @@ const covers = (prefixes: readonly Key[], { end, key }: KeySpan): boolean =>
     const limit = end === null ? "" : endOfPrefix(prefix);
     return limit === "" || (end !== "" && end !== null && end <= limit);
   });
+
+/** Whether two accounts have the same name, or some key is writable by both. */
+export const areRelated = (one: Account, other: Account): boolean =>
+  one.name === other.name ||
+  one.write.some((a) => other.write.some((b) => a.startsWith(b) || b.startsWith(a)));
+
+/**
+ * Whether the owner of a lease allows the account to use it. A lease whose owner was removed has
+ * none, so that the account which replaces it can keep the lease alive.
+ */
+export function mayShareLease(access: AccessTable, account: Account, owner: Owner): boolean {
+  const other = owner === null ? undefined : access.named(owner);
+  return other === undefined || account.cluster === "administer" || areRelated(account, other);
+}
+
+/**
+ * Whether the account may renew a lease or attach keys to it. Once the lease has keys, it also needs
+ * the rights to one of them, so that a lock ends when its holder loses those rights.
+ */
+export function mayUseLease(
+  access: AccessTable,
+  account: Account,
+  { keys, owner = null }: { readonly keys: Iterable<Key>; readonly owner?: Owner },
+): boolean {
+  if (!mayShareLease(access, account, owner)) return false;
+  let isEmpty = true;
+  for (const key of keys) {
+    const span = { key, end: null };
+    if (owner === null ? mayChange(account, span) : covers(account.write, span)) return true;
+    isEmpty = false;
+  }
+  return isEmpty;
+}
 
 /** A command whose value does not matter. */
 export type JudgedCommand = Omit<SetCommand, "value"> | Exclude<Command, SetCommand>;

@@ -27,6 +27,12 @@ export interface Account extends Rights {
   readonly proof: Proof;
 }
 
+/**
+ * The name of the account that granted a lease or first used an idempotency key. It is a name
+ * because a new secret gives an account a new ID. null without authentication, and before level 5.
+ */
+export type Owner = string | null;
+
 export interface Access {
   /** Whether every request needs an account. Accounts can be made before. */
   readonly isEnabled: boolean;

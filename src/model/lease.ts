@@ -1,8 +1,10 @@
 /** What a node tells of leases. */
+import type { Owner } from "./account";
 import type { Key, LeaseId } from "./types";
 
 export interface LeaseStatus {
   readonly id: LeaseId;
+  readonly owner?: Owner;
   readonly ttlMs: number;
   /** As far as this node knows: the time of a heartbeat may have to come off. */
   readonly expiresInMs: number;

@@ -1,5 +1,5 @@
 /** The one walk over a transaction. Rights, limits, the audit log and the disk check read it. */
-import { utf8Length } from "../base/utf8";
+import { utf8Length } from "../base/bytes";
 import { BASE_LEVEL, HISTORY_LEVEL } from "./levels";
 import { baseConditionOf } from "./single-key";
 import type { KeySpan, Operation, Txn } from "./txn";

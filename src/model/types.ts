@@ -29,8 +29,8 @@ export type Incarnation = Branded<number, "Incarnation">;
 export type StartId = Branded<number, "StartId">;
 
 /**
- * A lease's number: the index of the entry that granted it (plus the revision, in a restored
- * cluster), unless a client chose one, of 64 bits.
+ * A lease's number: the index of the entry that granted it (plus the revision, from level 5
+ * on), unless a client chose one, of 64 bits.
  * A `bigint` exactly where a double can't hold it, so that `===` compares leases. 0 is none.
  */
 export type LeaseId = Branded<number | bigint, "LeaseId">;

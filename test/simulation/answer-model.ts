@@ -3,8 +3,9 @@ import type { IdempotencyLimits } from "../../src/store/kv/idempotency";
 import { textOf } from "./txn-model";
 
 /** A first answer. */
-interface Kept {
+export interface Kept {
   readonly idempotencyKey: string;
+  readonly owner: string | null;
   readonly asked: string;
   readonly answer: string;
   readonly timeMs: number;
@@ -20,8 +21,8 @@ export class AnswerModel {
     this.#limits = limits;
   }
 
-  get(idempotencyKey: string): Kept | undefined {
-    return this.#kept.find((kept) => kept.idempotencyKey === idempotencyKey);
+  get(idempotencyKey: string): readonly Kept[] {
+    return this.#kept.filter((kept) => kept.idempotencyKey === idempotencyKey);
   }
 
   add(answer: Kept): void {

@@ -2,8 +2,10 @@
  * The key-value map once more, as simple as can be: what the committed commands must have answered.
  * Written from the words of the data model, not from the projection, which is held against it.
  */
+
 import { accountOf, decodeCommandIn } from "../../src/codec/entries";
 import type { Command, CommandResult, KeyCommand, RevokeCommand } from "../../src/model/command";
+import { OWNER_LEVEL } from "../../src/model/levels";
 import type { Txn } from "../../src/model/txn";
 import {
   type LeaseId,
@@ -14,7 +16,7 @@ import {
 } from "../../src/model/types";
 import type { IdempotencyLimits } from "../../src/store/kv/idempotency";
 import type { KeyRange } from "../../src/store/kv/key-pages";
-import { AnswerModel, askedOf, valueText } from "./answer-model";
+import { AnswerModel, askedOf, type Kept, valueText } from "./answer-model";
 import { ChangeModel } from "./change-model";
 import { LeaseModel } from "./lease-model";
 import { RightsModel } from "./rights-model";
@@ -141,23 +143,37 @@ export class KvModel {
 
   #executeOnce(command: Command, entry: LogEntry): string {
     const { idempotencyKey } = command;
-    const keysOf = (lease: LeaseId) => this.#keysOf([lease], entry);
-    if (!this.rights.admits(accountOf(entry), command, entry.index, keysOf)) {
+    const account = accountOf(entry);
+    const leases = {
+      keysOf: (lease: LeaseId) => this.#keysOf([lease], entry),
+      ownerOf: (lease: LeaseId) => this.leases.ownerOf(lease),
+      hasOwners: this.#level >= OWNER_LEVEL,
+    };
+    if (!this.rights.admits(account, command, entry.index, leases)) {
       return this.#refuse("forbidden", entry);
     }
-    if (idempotencyKey === null) return this.#decide(command, entry);
+    const owner = leases.hasOwners ? this.rights.nameOf(account) : null;
+    if (idempotencyKey === null) return this.#decide(command, entry, owner);
     const asked = askedOf(command);
-    const first = this.#answers.get(idempotencyKey);
-    if (first === undefined) {
-      const answer = this.#decide(command, entry);
-      this.#answers.add({ idempotencyKey, asked, answer, timeMs: entry.timeMs });
-      return answer;
+    const earlier = this.#answers.get(idempotencyKey);
+    const isOwn = (kept: Kept) => owner === null || kept.owner === null || kept.owner === owner;
+    const isShared = (kept: Kept) => this.rights.sharePrefix(owner, kept.owner);
+    const same = earlier.filter((kept) => kept.asked === asked);
+    const first =
+      same.find(isOwn) ??
+      same.find((kept) => command.op !== "grant" || isShared(kept) || !this.rights.has(kept.owner));
+    if (first !== undefined) return first.answer;
+    if (
+      earlier.some((kept) => isOwn(kept) || (isShared(kept) && !this.rights.administers(owner)))
+    ) {
+      return this.#answer({ kind: "idempotencyMismatch" }, entry);
     }
-    const mismatch = { kind: "idempotencyMismatch" } as const;
-    return first.asked === asked ? first.answer : this.#answer(mismatch, entry);
+    const answer = this.#decide(command, entry, owner);
+    this.#answers.add({ idempotencyKey, owner, asked, answer, timeMs: entry.timeMs });
+    return answer;
   }
 
-  #decide(command: Command, entry: LogEntry): string {
+  #decide(command: Command, entry: LogEntry, owner: string | null): string {
     if (this.#level === 0 && (command.op === "txn" || command.op === "compact")) {
       throw new Error(`entry ${entry.index} holds a ${command.op}, which not all members know`);
     }
@@ -173,7 +189,8 @@ export class KvModel {
         if (!this.rights.change(command, entry.index)) return this.#refuse("accessChanged", entry);
         return this.#answer({ kind: "accessChanged" }, entry);
       case "grant": {
-        const lease = this.leases.grant(command, entry);
+        const offset = this.#level >= OWNER_LEVEL ? this.#revision : 0;
+        const lease = this.leases.grant(command, entry, { offset, owner });
         if (lease === null) return this.#refuse("leaseExists", entry);
         return this.#answer({ kind: "granted", lease }, entry);
       }

@@ -7,6 +7,13 @@ export class LeaseModel {
   /** By number: the whole time of each, and when it is up. */
   readonly #leases = new Map<LeaseId, { readonly ttlMs: number; readonly endsAtMs: number }>();
 
+  readonly #owners = new Map<LeaseId, string | null>();
+
+  /** The name of the account that granted it, if that is recorded. */
+  ownerOf(id: LeaseId): string | null {
+    return this.has(id) ? (this.#owners.get(id) ?? null) : null;
+  }
+
   get size(): number {
     return this.#leases.size;
   }
@@ -20,12 +27,17 @@ export class LeaseModel {
   }
 
   /** Its number; null where a client has chosen one that is taken. */
-  grant({ lease: wanted, ttlMs }: GrantCommand, { index, timeMs }: LogEntry): LeaseId | null {
+  grant(
+    { lease: wanted, ttlMs }: GrantCommand,
+    { index, timeMs }: LogEntry,
+    { offset = 0, owner = null as string | null } = {},
+  ): LeaseId | null {
     if (this.has(wanted)) return null;
-    let free: number = index;
+    let free = index + offset;
     while (this.has(leaseId(free))) free++;
     const id = wanted || leaseId(free);
     this.#leases.set(id, { ttlMs, endsAtMs: timeMs + ttlMs });
+    this.#owners.set(id, owner);
     return id;
   }
 

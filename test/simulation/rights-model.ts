@@ -1,9 +1,11 @@
 /** Who may do what, from the words of `docs/security.md`: it shares no rule with the product. */
+import { fromLongForm } from "../../src/codec/single-key";
 import type { AccessCommand, Command } from "../../src/model/command";
 import type { KeySpan, Operation, Txn } from "../../src/model/txn";
 import type { LeaseId } from "../../src/model/types";
 
 interface Rights {
+  readonly name: string;
   readonly read: readonly string[];
   readonly write: readonly string[];
   readonly cluster: string;
@@ -18,8 +20,14 @@ interface Table {
   readonly accounts: ReadonlyMap<number, Rights>;
 }
 
-/** The keys that end with a lease. */
-type KeysOf = (lease: LeaseId) => readonly string[];
+/** What the rules need to know about leases. */
+interface Leases {
+  keysOf(lease: LeaseId): readonly string[];
+  ownerOf(lease: LeaseId): string | null;
+  /** Whether the cluster has level 5. */
+  readonly hasOwners: boolean;
+}
+const NO_LEASES: Leases = { keysOf: () => [], ownerOf: () => null, hasOwners: true };
 
 export class RightsModel {
   /** Oldest first. */
@@ -48,13 +56,42 @@ export class RightsModel {
     });
   }
 
+  /** The current name of an account; null while authentication is off. */
+  nameOf(account: number): string | null {
+    const table = this.#tables.at(-1);
+    return table?.isEnabled ? (table.accounts.get(account)?.name ?? null) : null;
+  }
+  has(name: string | null): boolean {
+    return this.#named(name) !== undefined;
+  }
+  administers(name: string | null): boolean {
+    return this.#named(name)?.cluster === "administer";
+  }
+  /** Whether some key is writable by both accounts. The longer of two prefixes is such a key. */
+  sharePrefix(first: string | null, second: string | null): boolean {
+    const [a = [], b = []] = [first, second].map((name) => this.#named(name)?.write);
+    return [...a, ...b].some((key) => begin(a, one(key)) && begin(b, one(key)));
+  }
+
+  #named(name: string | null): Rights | undefined {
+    return [...(this.#tables.at(-1)?.accounts.values() ?? [])].find((one) => one.name === name);
+  }
+
+  /** Whether the current owner of a lease lets the named account use it. */
+  sharesLease(name: string | null, owner: string | null): boolean {
+    if (name === null || name === owner || !this.has(owner)) return true;
+    return this.administers(name) || this.sharePrefix(name, owner);
+  }
+
   /** Whether the entry at `index` may hold a command of an account; 0 stands for none. */
-  admits(account: number, command: Command, index: number, keysOf: KeysOf): boolean {
+  admits(account: number, command: Command, index: number, leases: Leases): boolean {
     const isUpkeep =
       ["compact", "raiseLevel", "renew"].includes(command.op) ||
       (command.op === "revoke" && command.isExpiry);
     if (account === 0 && isUpkeep) return true;
-    return this.allows(account, (rights) => demandOf(command, keysOf)(rights), index - 1);
+    const name = this.nameOf(account);
+    if (!leasesIn(command).every((id) => this.sharesLease(name, leases.ownerOf(id)))) return false;
+    return this.allows(account, (rights) => demandOf(command, leases)(rights), index - 1);
   }
 }
 
@@ -82,7 +119,7 @@ const changing =
 const one = (key: string) => ({ key, end: null }) as KeySpan;
 
 /** What the log's own judgement demands; who may use a lease depends on its keys. */
-export function demandOf(command: Command, keysOf: KeysOf = () => []): Demand {
+export function demandOf(command: Command, leases = NO_LEASES): Demand {
   switch (command.op) {
     case "set": {
       const { condition, key } = command;
@@ -90,10 +127,12 @@ export function demandOf(command: Command, keysOf: KeysOf = () => []): Demand {
     }
     case "delete":
       return changing(one(command.key));
-    case "txn":
-      return (rights) => transacting(command, keysOf).every((demand) => demand(rights));
+    case "txn": {
+      const demands = blindSetting(command, leases) ?? transacting(command, leases);
+      return (rights) => demands.every((demand) => demand(rights));
+    }
     case "revoke": {
-      const keys = command.leases.flatMap((lease) => keysOf(lease));
+      const keys = command.leases.flatMap((lease) => leases.keysOf(lease));
       return (rights) => keys.every((key) => changing(one(key))(rights));
     }
     case "grant":
@@ -110,21 +149,45 @@ export function demandOf(command: Command, keysOf: KeysOf = () => []): Demand {
 }
 
 /** "A transaction needs the rights for all its keys, those of the branch that is not taken too." */
-const transacting = ({ compares, failure, success }: Txn, keysOf: KeysOf): readonly Demand[] => [
+const transacting = ({ compares, failure, success }: Txn, leases: Leases): readonly Demand[] => [
   ...compares.map(reading),
-  ...[...success, ...failure].flatMap((operation) => operating(operation, keysOf)),
+  ...[...success, ...failure].flatMap((operation) => operating(operation, leases)),
 ];
 
-function operating(operation: Operation, keysOf: KeysOf): readonly Demand[] {
-  if (operation.op === "txn") return transacting(operation, keysOf);
+function operating(operation: Operation, leases: Leases): readonly Demand[] {
+  if (operation.op === "txn") return transacting(operation, leases);
   if (operation.op === "range") return [reading(operation)];
   if (operation.op === "delete") return [changing(operation)];
   const put = changing(one(operation.key));
-  return operation.lease ? [put, using(keysOf(operation.lease))] : [put];
+  return operation.lease ? [put, using(operation.lease, leases)] : [put];
 }
 
-/** "A lease can be renewed and used by those who may change one of its keys." */
+/** A set without a condition needs only the right to write; with a lease, from level 5 on. */
+function blindSetting(stored: Txn, leases: Leases): readonly Demand[] | null {
+  const { compares, isSingleKey, success } = fromLongForm(stored);
+  const [put] = success;
+  if (!isSingleKey || compares.length > 0 || put?.op !== "put") return null;
+  if (!put.lease) return [writing(put.key)];
+  return leases.hasOwners ? [writing(put.key), using(put.lease, leases)] : null;
+}
+
+const writing =
+  (key: string): Demand =>
+  ({ write }) =>
+    begin(write, one(key));
+
+/** A lease with keys is for those who may write one of them; without an owner, also read it. */
 const using =
-  (keys: readonly string[]): Demand =>
-  (rights) =>
-    keys.length === 0 || keys.some((key) => changing(one(key))(rights));
+  (lease: LeaseId, { keysOf, ownerOf }: Leases): Demand =>
+  (rights) => {
+    const keys = keysOf(lease);
+    const demandOn = (key: string) => (ownerOf(lease) === null ? changing(one(key)) : writing(key));
+    return keys.length === 0 || keys.some((key) => demandOn(key)(rights));
+  };
+
+/** The leases that a command revokes or attaches keys to. */
+function leasesIn(part: Command | Operation): readonly LeaseId[] {
+  if (part.op === "revoke") return part.leases;
+  if (part.op === "txn") return [...part.success, ...part.failure].flatMap(leasesIn);
+  return part.op === "put" && part.lease ? [part.lease] : [];
+}

@@ -101,9 +101,10 @@ function renderStatus(status: StatusAnswer, look: Pick<Context, "paint" | "termi
 
 /** During an upgrade: names the nodes that still run the older version, and the way back. */
 function upgradeInWords({ level, level_held_back_by: older = [] }: StatusAnswer): string {
-  if (level !== 0 || older.length === 0) return "";
+  if (level === undefined || older.length === 0) return "";
+  const features = level === 0 ? "Transactions and history begin" : "The upgrade is complete";
   return (
-    `\nTransactions and history begin once these nodes are upgraded: ${older.join(", ")}.\n` +
+    `\n${features} once these nodes are upgraded: ${older.join(", ")}.\n` +
     "Until then you can go back to the older version.\n"
   );
 }

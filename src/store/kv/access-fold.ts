@@ -1,60 +1,67 @@
 /**
- * Judges commands by the accounts as they are at their entry. So a right ends at one place in the
- * log: whatever comes behind it is refused on every node, whichever node took the request.
+ * Authorizes each command with the accounts as of its entry. A right therefore ends at one position
+ * in the log: every node refuses the commands after it, whichever node received them.
  */
 
 import type { CommandInPlace } from "../../codec/commands";
-import { type JudgedCommand, mayChange, mayPropose, OPERATOR } from "../../model/access";
+import { fromLongForm } from "../../codec/single-key";
+import {
+  mayChange,
+  mayPropose,
+  mayShareLease,
+  mayTransact,
+  mayUseLease,
+  OPERATOR,
+} from "../../model/access";
 import type { Account } from "../../model/account";
-import type { Txn } from "../../model/txn";
-import { type AccountId, type LeaseId, NOBODY } from "../../model/types";
+import { OWNER_LEVEL } from "../../model/levels";
+import { summarize } from "../../model/txn-summary";
+import { type AccountId, type Key, type LeaseId, NOBODY } from "../../model/types";
 import type { KvState } from "./kv-state";
 
-export function isAllowed(
-  state: KvState,
-  id: AccountId,
-  command: CommandInPlace & JudgedCommand,
-): boolean {
+export function isAllowed(state: KvState, id: AccountId, command: CommandInPlace): boolean {
   if (id === NOBODY) return isOfNode(command);
   if (id === OPERATOR) return command.op === "access";
   const account = state.access.get(id);
-  if (account === undefined || !mayPropose(account, command)) return false;
-  if (command.op === "txn")
-    return leasesIn(command).every((lease) => mayJoin(state, account, lease));
-  if (command.op !== "revoke") return true;
-  // It deletes keys that others may have attached.
-  return command.leases.every((lease) =>
-    state.leases
-      .keysOf(lease)
-      .values()
-      .every((key) => mayChange(account, spanOf(state, key))),
-  );
+  if (account === undefined) return false;
+  switch (command.op) {
+    case "txn": {
+      // Level 4 takes the long form literally, so a set with a lease needs the right to read there.
+      const summary = summarize(state.level >= OWNER_LEVEL ? fromLongForm(command) : command);
+      return (
+        mayTransact(account, summary) &&
+        summary.leases.every((lease) => mayUse(state, account, lease))
+      );
+    }
+    case "revoke":
+      return command.leases.every((lease) => mayRevoke(state, account, lease));
+    default:
+      return mayPropose(account, command);
+  }
 }
 
-/** What nodes propose by themselves, or gather of what they have judged one by one. */
-const isOfNode = (command: JudgedCommand): boolean =>
+/** Commands that nodes propose by themselves, and batches of renewals that they have authorized. */
+const isOfNode = (command: CommandInPlace): boolean =>
   command.op === "raiseLevel" ||
   command.op === "finishRestore" ||
   command.op === "compact" ||
   command.op === "renew" ||
   (command.op === "revoke" && command.isExpiry);
 
-/**
- * A lease is for those who may change one of its keys. Otherwise a stranger could attach a key of
- * his own, and its owner could not end it any more.
- */
-function mayJoin(state: KvState, account: Account, lease: LeaseId): boolean {
-  const keys = state.leases.keysOf(lease);
-  return keys.size === 0 || keys.values().some((key) => mayChange(account, spanOf(state, key)));
+function mayUse(state: KvState, account: Account, id: LeaseId): boolean {
+  const owner = state.leases.get(id)?.owner ?? null;
+  return mayUseLease(state.access, account, { owner, keys: keysOfLease(state, id) });
 }
 
-const spanOf = ({ versions }: KvState, id: number) => ({
-  key: versions.open(versions.newest(id)).key(),
-  end: null,
-});
+/** Revoking deletes all keys of the lease, including those that other accounts have attached. */
+function mayRevoke(state: KvState, account: Account, id: LeaseId): boolean {
+  if (!mayShareLease(state.access, account, state.leases.get(id)?.owner ?? null)) return false;
+  for (const key of keysOfLease(state, id)) {
+    if (!mayChange(account, { key, end: null })) return false;
+  }
+  return true;
+}
 
-const leasesIn = ({ failure, success }: Txn): readonly LeaseId[] =>
-  [...success, ...failure].flatMap((operation) => {
-    if (operation.op === "txn") return leasesIn(operation);
-    return operation.op === "put" && operation.lease ? [operation.lease] : [];
-  });
+function* keysOfLease({ leases, versions }: KvState, id: LeaseId): Generator<Key, void> {
+  for (const keyId of leases.keysOf(id)) yield versions.open(versions.newest(keyId)).key();
+}

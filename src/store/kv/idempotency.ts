@@ -6,11 +6,13 @@
 import type { ByteReader } from "../../codec/byte-reader";
 import type { ByteWriter } from "../../codec/byte-writer";
 import { type CommandInPlace, encodeCommand, type KeyCommandInPlace } from "../../codec/commands";
+import { type AccessTable, areRelated } from "../../model/access";
+import type { Account } from "../../model/account";
 import type { CommandResult } from "../../model/command";
 import { TXN_REFUSALS } from "../../model/txn";
 import { leaseId, logIndex, revision, term } from "../../model/types";
 import { Hash128 } from "./hash-128";
-import { readText, writeText } from "./item-bytes";
+import { readOwner, readText, writeOwner, writeText } from "./item-bytes";
 import type { Fingerprint, RememberedAnswer } from "./remembered-answer";
 import { detailOf, RESULT_KINDS } from "./state-hash";
 
@@ -38,27 +40,32 @@ interface Link extends RememberedAnswer {
   newer: Link | null;
 }
 
+const NO_ANSWERS: readonly RememberedAnswer[] = [];
+
 export class IdempotencyTable {
   /** How many answers there are. */
   size = 0;
-  readonly #byKey = new Map<string, Link>();
+  /** Several accounts can use one key. Their answers are in the order of their entries. */
+  readonly #byKey = new Map<string, Link[]>();
   #oldest: Link | null = null;
   #newest: Link | null = null;
 
   constructor(readonly limits: IdempotencyLimits = IDEMPOTENCY_LIMITS) {}
 
-  get(key: string): RememberedAnswer | undefined {
-    return this.#byKey.get(key);
+  get(key: string): readonly RememberedAnswer[] {
+    return this.#byKey.get(key) ?? NO_ANSWERS;
   }
 
-  /** Remembers the answer to a key that is not in the table. */
+  /** Remembers an answer. Its owner must not have one with the same key. */
   add(answer: RememberedAnswer): void {
-    const { key, fingerprint, timeMs, result } = answer;
-    const link: Link = { key, fingerprint, timeMs, result, newer: null };
+    const { key, owner, fingerprint, timeMs, result } = answer;
+    const link: Link = { key, owner, fingerprint, timeMs, result, newer: null };
     if (this.#newest === null) this.#oldest = link;
     else this.#newest.newer = link;
     this.#newest = link;
-    this.#byKey.set(key, link);
+    const earlier = this.#byKey.get(key);
+    if (earlier === undefined) this.#byKey.set(key, [link]);
+    else earlier.push(link);
     this.size++;
   }
 
@@ -69,7 +76,9 @@ export class IdempotencyTable {
       if (oldest === null || !this.#mayEvict(oldest, nowMs)) return;
       this.#oldest = oldest.newer;
       if (this.#oldest === null) this.#newest = null;
-      this.#byKey.delete(oldest.key);
+      const sameKey = this.#byKey.get(oldest.key) ?? [];
+      if (sameKey.length > 1) sameKey.shift();
+      else this.#byKey.delete(oldest.key);
       this.size--;
       onEvicted(oldest);
     }
@@ -116,14 +125,48 @@ function hashWrite(hash: Hash128, command: KeyCommandInPlace): void {
   if (command.op === "set") hash.value(command.value);
 }
 
+/**
+ * What the earlier uses of an idempotency key mean for a command: the answer to repeat, a mismatch,
+ * or null if the command is new. `account` is undefined where answers have no owner.
+ *
+ * An identical command is a retry whichever account sends it, so it is never applied twice. That
+ * reveals nothing to an unrelated account, because it must have the rights to the same keys. A grant
+ * names no keys, so it is a retry only for an account that is related to the lease's owner.
+ *
+ * A different command is a mismatch only if the key was used without an owner or by a related
+ * account. An administrator is related to most accounts, but none of them can use up its keys.
+ */
+export function findEarlierUse(
+  answers: readonly RememberedAnswer[],
+  { fingerprint, isGrant }: { readonly fingerprint: Fingerprint; readonly isGrant: boolean },
+  access: AccessTable,
+  account: Account | undefined,
+): RememberedAnswer | "mismatch" | null {
+  let found: RememberedAnswer | "mismatch" | null = null;
+  for (const answer of answers) {
+    const { owner } = answer;
+    const isOwn = account === undefined || owner === null || owner === account.name;
+    const other = isOwn ? undefined : access.named(owner);
+    const isRelated = account !== undefined && other !== undefined && areRelated(account, other);
+    if (!sameFingerprint(answer.fingerprint, fingerprint)) {
+      if (isOwn || (isRelated && account.cluster !== "administer")) found ??= "mismatch";
+    } else if (isOwn) {
+      return answer;
+    } else if (!isGrant || isRelated || other === undefined) {
+      if (found === null || found === "mismatch") found = answer;
+    }
+  }
+  return found;
+}
+
 export const sameFingerprint = (one: Fingerprint, other: Fingerprint): boolean =>
   one.a === other.a && one.b === other.b && one.c === other.c && one.d === other.d;
 
 /**
  * Writes a remembered answer: key · fingerprint · timeMs · kind of result · revision · term ·
- * index · detail, and a transaction's path.
+ * index · detail, a transaction's path, and the owner.
  */
-export function writeAnswer(writer: ByteWriter, answer: RememberedAnswer): void {
+export function writeAnswer(writer: ByteWriter, answer: RememberedAnswer, level: number): void {
   const { fingerprint, key, result, timeMs } = answer;
   writeText(writer, key);
   writer
@@ -138,15 +181,18 @@ export function writeAnswer(writer: ByteWriter, answer: RememberedAnswer): void 
     .varint(result.index)
     .longVarint(detailOf(result));
   if (result.kind === "txn") writeText(writer, result.path);
+  writeOwner(writer, answer.owner, level);
 }
 
 /** Errors: `MalformedError`. */
-export function readAnswer(reader: ByteReader): RememberedAnswer {
+export function readAnswer(reader: ByteReader, level: number): RememberedAnswer {
   const key = readText(reader);
   // As the hash leaves them: signed.
   const word = () => reader.u32() | 0;
   const fingerprint = { a: word(), b: word(), c: word(), d: word() };
-  return { key, fingerprint, timeMs: reader.f64(), result: readResult(reader) };
+  const timeMs = reader.f64();
+  const result = readResult(reader);
+  return { key, fingerprint, timeMs, result, owner: readOwner(reader, level) };
 }
 
 function readResult(reader: ByteReader): CommandResult {

@@ -15,6 +15,8 @@
 import { type ByteReader, readLatin1, readUtf8 } from "../../codec/byte-reader";
 import { ByteWriter, type Extent } from "../../codec/byte-writer";
 import type { ValueInPlace } from "../../codec/commands";
+import type { Owner } from "../../model/account";
+import { OWNER_LEVEL } from "../../model/levels";
 import {
   type Key,
   type KeyValue,
@@ -83,6 +85,13 @@ export function readText(reader: ByteReader): string {
   const start = reader.skip(Math.floor(reader.varint() / 2));
   return readUtf8(reader.bytes, start, reader.position);
 }
+
+/** Snapshots have owners from level 5 on. An account's name is never empty. */
+export function writeOwner(writer: ByteWriter, owner: Owner, level: number): void {
+  if (level >= OWNER_LEVEL) writeText(writer, owner ?? "");
+}
+export const readOwner = (reader: ByteReader, level: number): Owner =>
+  level >= OWNER_LEVEL ? readText(reader) || null : null;
 
 /**
  * One item's fields as positions in its memory. No text is made of them before it is needed. Used

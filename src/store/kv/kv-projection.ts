@@ -7,6 +7,7 @@ import { assert } from "../../base/assert";
 import type { CommandInPlace, KeyCommandInPlace, SetInPlace } from "../../codec/commands";
 import { accountOf, openCommandIn } from "../../codec/entries";
 import { AccessTable } from "../../model/access";
+import type { Account, Owner } from "../../model/account";
 import { isProvisional } from "../../model/cluster-id";
 import type {
   AccessCommand,
@@ -18,6 +19,7 @@ import type {
   RevokeCommand,
   TxnResult,
 } from "../../model/command";
+import { HISTORY_LEVEL, OWNER_LEVEL } from "../../model/levels";
 import { LIST_BYTES_MAX } from "../../model/limits";
 import type {
   HistoryQuery,
@@ -45,10 +47,10 @@ import {
 import { isAllowed } from "./access-fold";
 import { ChangeReader } from "./change-reader";
 import {
+  findEarlierUse,
   fingerprintOf,
   IDEMPOTENCY_LIMITS,
   type IdempotencyLimits,
-  sameFingerprint,
 } from "./idempotency";
 import type { ItemFields } from "./item-bytes";
 import type { KeyId } from "./key-index";
@@ -63,7 +65,7 @@ import {
   spanOfPage,
   versionAt,
 } from "./key-pages";
-import { HISTORY_LEVEL, holds, KvState, RESTORE_LEVEL } from "./kv-state";
+import { holds, KvState } from "./kv-state";
 import { grant, renew, revoke } from "./lease-fold";
 import type { LeaseTable } from "./leases";
 import { type KeyHistory, type KeyRange as Range, readHistory, readRange } from "./reads";
@@ -112,7 +114,7 @@ export class KvProjection {
   get level(): number {
     return this.state.level;
   }
-  /** The id of a restored cluster, which replaces the one in the node's identity; else null. */
+  /** If it is not null, it replaces the ID in the node's identity. */
   get clusterId(): ClusterId | null {
     return this.state.clusterId;
   }
@@ -316,7 +318,7 @@ export class KvProjection {
     state.lastTerm = at.term;
     state.currentRevision = at.revision;
     if (at.clusterId !== undefined) {
-      state.raiseLevel(RESTORE_LEVEL);
+      state.raiseLevel(OWNER_LEVEL);
       state.clusterId = at.clusterId;
     }
     // What the old cluster's clients saw between the backup and its end is not in this history.
@@ -337,27 +339,33 @@ export class KvProjection {
   }
 
   #decide(command: CommandInPlace, entry: LogEntry): CommandResult {
-    if (this.state.access.isEnabled && !isAllowed(this.state, accountOf(entry), command)) {
-      return this.#refuse("forbidden");
+    const { access, level } = this.state;
+    let account: Account | undefined;
+    if (access.isEnabled) {
+      const id = accountOf(entry);
+      if (!isAllowed(this.state, id, command)) return this.#refuse("forbidden");
+      if (level >= OWNER_LEVEL) account = access.get(id);
     }
     const key = command.idempotencyKey;
-    return key === null ? this.#execute(command) : this.#executeOnce(command, key, entry.timeMs);
+    if (key === null) return this.#execute(command, account?.name ?? null);
+    return this.#executeOnce(command, key, account);
   }
 
   /** Exactly once: a retry gets the first answer, a failed condition included. */
-  #executeOnce(command: CommandInPlace, key: string, timeMs: number): CommandResult {
+  #executeOnce(command: CommandInPlace, key: string, account?: Account): CommandResult {
+    const { access, answers, lastTimeMs: timeMs } = this.state;
     const fingerprint = fingerprintOf(command);
-    const first = this.state.answers.get(key);
-    if (first !== undefined) {
-      if (sameFingerprint(first.fingerprint, fingerprint)) return first.result;
-      return { kind: "idempotencyMismatch", ...this.#decision() };
-    }
-    const answer = { key, fingerprint, timeMs, result: this.#execute(command) };
-    this.state.remember(answer);
-    return answer.result;
+    const request = { fingerprint, isGrant: command.op === "grant" };
+    const earlier = findEarlierUse(answers.get(key), request, access, account);
+    if (earlier === "mismatch") return { kind: "idempotencyMismatch", ...this.#decision() };
+    if (earlier !== null) return earlier.result;
+    const owner = account?.name ?? null;
+    const result = this.#execute(command, owner);
+    this.state.remember({ key, owner, fingerprint, timeMs, result });
+    return result;
   }
 
-  #execute(command: CommandInPlace): CommandResult {
+  #execute(command: CommandInPlace, owner: Owner): CommandResult {
     if (command.op === "set" || command.op === "delete") return this.#write(command);
     switch (command.op) {
       case "txn":
@@ -365,7 +373,7 @@ export class KvProjection {
       case "compact":
         return this.#compact(command.revision);
       case "grant":
-        return this.#grant(command);
+        return this.#grant(command, owner);
       case "renew":
         return { kind: "renewed", ttlsMs: renew(this.state, command), ...this.#decision() };
       case "revoke":
@@ -405,8 +413,8 @@ export class KvProjection {
     return { kind: "compacted", compactedRevision: state.compactedRevision, ...this.#decision() };
   }
 
-  #grant(command: GrantCommand): CommandResult {
-    const lease = grant(this.state, command);
+  #grant(command: GrantCommand, owner: Owner): CommandResult {
+    const lease = grant(this.state, command, owner);
     if (typeof lease === "string") return this.#refuse(lease);
     return { kind: "granted", lease, ...this.#decision() };
   }

@@ -5,7 +5,7 @@
 import { assert } from "../../base/assert";
 import { type AccessTable, NO_ACCESS } from "../../model/access";
 import type { Condition } from "../../model/command";
-import { HISTORY_LEVEL } from "../../model/levels";
+import { HISTORY_LEVEL, OWNER_LEVEL } from "../../model/levels";
 import {
   type ClusterId,
   type Key,
@@ -25,9 +25,8 @@ import { type Lease, LeaseTable } from "./leases";
 import type { RememberedAnswer } from "./remembered-answer";
 import { digestOf, StateHash, type StateMarks } from "./state-hash";
 
-export { HISTORY_LEVEL };
-/** From this one on the state holds the cluster's id. Only restored clusters have this level. */
-export const RESTORE_LEVEL = 5;
+export { HISTORY_LEVEL, OWNER_LEVEL as RESTORE_LEVEL };
+
 /** What a version takes in memory beside its key and value, for the bound of the history. */
 const VERSION_BYTES = 40;
 /** Bounds of what one entry frees. */
@@ -51,7 +50,7 @@ export class KvState {
   historyBytes = 0;
   /** What commands there may be: raised once every member can apply more. */
   level = 0;
-  /** null below `RESTORE_LEVEL`, where the id never changes. */
+  /** null as long as only the node's identity has the ID. Only a restore changes it. */
   clusterId: ClusterId | null = null;
   /** The store's own count of effective commands. */
   currentRevision = revision(0);

@@ -1,8 +1,10 @@
 /** Folds the commands that are about leases into the state. */
 
+import type { Owner } from "../../model/account";
 import type { GrantCommand, RenewCommand, RevokeCommand } from "../../model/command";
+import { OWNER_LEVEL } from "../../model/levels";
 import { type LeaseId, leaseId, NO_LEASE, revision } from "../../model/types";
-import { type KvState, RESTORE_LEVEL } from "./kv-state";
+import type { KvState } from "./kv-state";
 
 /** No state has more. */
 export const LEASES_MAX = 1_000_000;
@@ -11,16 +13,17 @@ export const LEASES_MAX = 1_000_000;
 export function grant(
   state: KvState,
   { lease: wanted, ttlMs }: GrantCommand,
+  owner: Owner,
 ): LeaseId | "leaseExists" | "tooManyLeases" {
   const { lastIndex, lastTimeMs, leases } = state;
   if (leases.size >= LEASES_MAX) return "tooManyLeases";
   if (leases.get(wanted) !== undefined) return "leaseExists";
   // Two restores of one backup have the same log indexes, but different revisions.
-  let free = lastIndex + (state.level >= RESTORE_LEVEL ? state.currentRevision : 0);
+  let free = lastIndex + (state.level >= OWNER_LEVEL ? state.currentRevision : 0);
   // A client may have chosen the number of this very entry.
   while (leases.get(leaseId(free)) !== undefined) free++;
   const id = wanted === NO_LEASE ? leaseId(free) : wanted;
-  state.setLease({ id, ttlMs, deadlineMs: lastTimeMs + ttlMs });
+  state.setLease({ id, ttlMs, deadlineMs: lastTimeMs + ttlMs, owner });
   return id;
 }
 
@@ -29,8 +32,8 @@ export function renew(state: KvState, { leases }: RenewCommand): readonly number
   return leases.map((id) => {
     const lease = state.leases.get(id);
     if (lease === undefined) return 0;
-    const { ttlMs } = lease;
-    state.setLease({ id, ttlMs, deadlineMs: state.lastTimeMs + ttlMs });
+    const { owner, ttlMs } = lease;
+    state.setLease({ id, ttlMs, deadlineMs: state.lastTimeMs + ttlMs, owner });
     return ttlMs;
   });
 }

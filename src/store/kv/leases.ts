@@ -2,10 +2,13 @@
  * Leases: keys that live as long as somebody renews them. A deadline is a time in the log, which
  * passes only while there is a leader.
  */
+
 import type { ByteReader } from "../../codec/byte-reader";
 import type { ByteWriter } from "../../codec/byte-writer";
+import type { Owner } from "../../model/account";
 import type { LeaseRange } from "../../model/lease";
 import { type LeaseId, leaseId } from "../../model/types";
+import { readOwner, writeOwner } from "./item-bytes";
 import type { KeyId } from "./key-index";
 
 /** Never changed in place: a snapshot may still be written of it. */
@@ -13,15 +16,19 @@ export interface Lease {
   readonly id: LeaseId;
   readonly ttlMs: number;
   readonly deadlineMs: number;
+  readonly owner: Owner;
 }
 
-/** As it stands in a snapshot: number · whole time · deadline. */
-export const writeLease = (writer: ByteWriter, { deadlineMs, id, ttlMs }: Lease): ByteWriter =>
-  writer.longVarint(id).varint(ttlMs).f64(deadlineMs);
-export const readLease = (reader: ByteReader): Lease => ({
+/** In a snapshot: ID · TTL · deadline · owner. */
+export function writeLease(writer: ByteWriter, lease: Lease, level: number): void {
+  writer.longVarint(lease.id).varint(lease.ttlMs).f64(lease.deadlineMs);
+  writeOwner(writer, lease.owner, level);
+}
+export const readLease = (reader: ByteReader, level: number): Lease => ({
   id: leaseId(reader.longVarint()),
   ttlMs: reader.varint(),
   deadlineMs: reader.f64(),
+  owner: readOwner(reader, level),
 });
 
 /** Deadlines are told to within this. Units: ms. */

@@ -1,4 +1,5 @@
 /** What the state keeps of a command with an idempotency key, to answer its retries. */
+import type { Owner } from "../../model/account";
 import type { CommandResult } from "../../model/command";
 
 /**
@@ -16,6 +17,7 @@ export interface Fingerprint {
 export interface RememberedAnswer {
   /** The idempotency key. */
   readonly key: string;
+  readonly owner: Owner;
   /** Of the command, so that the key's use for another one is noticed. */
   readonly fingerprint: Fingerprint;
   /** The entry's time. */

@@ -104,12 +104,12 @@ export class StateCut {
   };
 
   readonly writeAnswer = (writer: ByteWriter, answer: RememberedAnswer): void => {
-    writeAnswer(writer, answer);
+    writeAnswer(writer, answer, this.head.level);
     this.#written.add(hashAnswer(answer));
   };
 
   readonly writeLease = (writer: ByteWriter, lease: Lease): void => {
-    writeLease(writer, lease);
+    writeLease(writer, lease, this.head.level);
     this.#written.add(hashLease(lease));
   };
 

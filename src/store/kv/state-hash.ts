@@ -12,6 +12,7 @@
 
 import { encodeAccess } from "../../codec/access";
 import type { AccessTable } from "../../model/access";
+import type { Owner } from "../../model/account";
 import type { CommandResult } from "../../model/command";
 import { TXN_REFUSALS } from "../../model/txn";
 import { type LogIndex, NO_LEASE, type Revision, type Term } from "../../model/types";
@@ -170,22 +171,27 @@ export function hashItem(item: ItemFields): Hash128 {
   return hash.finish();
 }
 
-export const hashLease = ({ deadlineMs, id, ttlMs }: Lease): Hash128 =>
-  new Hash128().numbers(LEASE, folded(id)).numbers(ttlMs, deadlineMs).finish();
+/** Hashes without an owner are the same as in releases that had no owners. */
+const finishOwned = (hash: Hash128, owner: Owner): Hash128 =>
+  (owner === null ? hash : hash.text(owner)).finish();
+
+export const hashLease = ({ deadlineMs, id, owner, ttlMs }: Lease): Hash128 =>
+  finishOwned(new Hash128().numbers(LEASE, folded(id)).numbers(ttlMs, deadlineMs), owner);
 
 export const hashAccess = ({ access, index }: AccessTable): Hash128 =>
   new Hash128().numbers(ACCESS, index).bytes(encodeAccess(access)).finish();
 
-export const hashAnswer = ({ fingerprint, key, result, timeMs }: RememberedAnswer): Hash128 =>
-  new Hash128()
+export function hashAnswer({ fingerprint, key, owner, result, timeMs }: RememberedAnswer): Hash128 {
+  const hash = new Hash128()
     .numbers(ANSWER, timeMs)
     .numbers(result.index, result.term)
     .numbers(result.revision, RESULT_KINDS.indexOf(result.kind))
     .numbers(folded(detailOf(result)), 0)
     .numbers(fingerprint.a >>> 0, fingerprint.b >>> 0)
     .numbers(fingerprint.c >>> 0, fingerprint.d >>> 0)
-    .text(key)
-    .finish();
+    .text(key);
+  return finishOwned(hash, owner);
+}
 
 /** 64 bits in hex: the sum, and how far the log and the store's own count have come. */
 export function digestOf(sum: HashSum, { history, index, revision, term }: StateMarks): string {

@@ -39,7 +39,8 @@ import { compress, decompress } from "./zstd";
 
 /**
  * A file has the format of its state's level, so that every member can read it: format 1 holds keys
- * and cached results, format 5 adds history, leases and accounts, and format 6 the cluster id.
+ * and cached results, and format 5 adds history, leases and accounts. Format 6 adds the owners of
+ * leases and cached results, and its cluster ID is part of the state.
  */
 export const SNAPSHOT_FORMAT = { magic: "BALSASNP", version: 6 } as const;
 /** The formats that earlier releases wrote. */

@@ -7,13 +7,14 @@ import { crc32 } from "../../base/crc32";
 import { ByteReader, MalformedError, readLatin1 } from "../../codec/byte-reader";
 import { RECORD_HEADER_BYTES } from "../../codec/byte-writer";
 import { isSameCluster } from "../../model/cluster-id";
+import { OWNER_LEVEL } from "../../model/levels";
 import type { ClusterId, Key, LogIndex, SnapshotInfo, Term } from "../../model/types";
 import { hasPreamble, PREAMBLE_BYTES } from "../directory/data-files";
 import { type IdempotencyLimits, readAnswer } from "../kv/idempotency";
 import { ItemFields } from "../kv/item-bytes";
 import type { KeyId } from "../kv/key-index";
 import type { KvProjection } from "../kv/kv-projection";
-import { KvState, RESTORE_LEVEL } from "../kv/kv-state";
+import { KvState } from "../kv/kv-state";
 import { type Lease, readLease } from "../kv/leases";
 import type { RememberedAnswer } from "../kv/remembered-answer";
 import { KEPT_VERSION, KEY_EVENT, VERSION_EVENT } from "../kv/state-cut";
@@ -133,13 +134,13 @@ export class SnapshotLoader {
       while (!reader.isAtEnd) this.#builder.addItem(this.#item.read(reader));
     } else if (kind === ANSWERS && this.#head !== null && this.#kind <= ANSWERS) {
       const reader = new ByteReader("snapshot", decodeBlock(payload));
-      while (!reader.isAtEnd) this.#builder.addAnswer(readAnswer(reader));
+      while (!reader.isAtEnd) this.#builder.addAnswer(readAnswer(reader, this.#head.level));
     } else if (kind === HISTORY && this.#head !== null && this.#kind <= HISTORY) {
       const reader = new ByteReader("snapshot", decodeBlock(payload));
       while (!reader.isAtEnd) this.#addChange(reader);
     } else if (kind === LEASES && this.#head !== null) {
       const reader = new ByteReader("snapshot", decodeBlock(payload));
-      while (!reader.isAtEnd) this.#builder.addLease(readLease(reader));
+      while (!reader.isAtEnd) this.#builder.addLease(readLease(reader, this.#head.level));
     } else {
       fail("a record is out of order");
     }
@@ -248,7 +249,8 @@ export class StateBuilder {
 
   /** From the oldest to the newest. Errors: `MalformedError` for a key that was there before. */
   addAnswer(answer: RememberedAnswer): void {
-    if (this.#state.answers.get(answer.key) !== undefined) fail("an answer is there twice");
+    const earlier = this.#state.answers.get(answer.key);
+    if (earlier.some(({ owner }) => owner === answer.owner)) fail("an answer is there twice");
     this.#state.remember(answer);
   }
 
@@ -279,7 +281,7 @@ export class StateBuilder {
     state.lastTerm = head.lastTerm;
     state.lastTimeMs = head.timeMs;
     state.level = head.level;
-    state.clusterId = head.level >= RESTORE_LEVEL ? head.clusterId : null;
+    state.clusterId = head.level >= OWNER_LEVEL ? head.clusterId : null;
     state.compactedRevision = head.compactedRevision;
     state.eventsFrom = head.eventsFrom;
     state.setAccess(head.access);

@@ -14,6 +14,7 @@ import { AppliedLog, deleteCommand, keyIsAbsent, revisionIs, setCommand } from "
 
 const answer = (key: string, timeMs: number): RememberedAnswer => ({
   key,
+  owner: null,
   fingerprint: { a: 1, b: 2, c: 3, d: 4 },
   timeMs,
   result: { kind: "set", revision: revision(1), term: term(1), index: logIndex(1) },
@@ -40,20 +41,20 @@ describe("an answer is kept", () => {
   test("while it is at most ten minutes old, however many are newer", () => {
     const table = tableOf(newerKeysMin + 10);
     table.evict(ageMsMin, none);
-    expect(table.get("key 0")).toBeDefined();
+    expect(table.get("key 0")).toHaveLength(1);
     table.evict(ageMsMin + 1, none);
-    expect(table.get("key 0")).toBeUndefined();
-    expect(table.get("key 1")).toBeDefined();
+    expect(table.get("key 0")).toEqual([]);
+    expect(table.get("key 1")).toHaveLength(1);
   });
 
   test("while fewer than 100,000 are newer, however old it is", () => {
     const table = tableOf(newerKeysMin);
     table.evict(ageMsMin * 1000, none);
-    expect(table.get("key 0")).toBeDefined();
+    expect(table.get("key 0")).toHaveLength(1);
     table.add(answer("one more", 1_000_000));
     table.evict(ageMsMin * 1000, none);
-    expect(table.get("key 0")).toBeUndefined();
-    expect(table.get("key 1")).toBeDefined();
+    expect(table.get("key 0")).toEqual([]);
+    expect(table.get("key 1")).toHaveLength(1);
     expect(table.size).toBe(newerKeysMin);
   });
 
@@ -76,7 +77,7 @@ describe("an answer is kept", () => {
     expect(table.size).toBe(0);
     table.add(answer("again", 2_000));
     table.evict(2_005, none);
-    expect(table.get("again")).toBeDefined();
+    expect(table.get("again")).toHaveLength(1);
     table.evict(2_011, none);
     expect(table.size).toBe(0);
   });

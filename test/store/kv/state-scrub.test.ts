@@ -128,7 +128,7 @@ describe("a scrub", () => {
     const { kv, log, state } = openState();
     log.set("a", "a value", { idempotencyKey: "once" });
     expect(scrubbed(kv)).toBe("end");
-    const answer = state.answers.get("once");
+    const [answer] = state.answers.get("once");
     Object.assign(answer, { timeMs: answer.timeMs + 1 });
     expect(scrubbed(kv)).toBe("damaged");
   });
