@@ -20,6 +20,7 @@ import type { ClusterTime } from "./leases/cluster-time";
 import type { NodeLimits } from "./limits";
 import type { Transport } from "./links/transport";
 import type { MemberChanges } from "./members/member-changes";
+import type { CommitNotifier } from "./requests/commit-notifier";
 import type { Proposals } from "./requests/proposals";
 import type { Reads } from "./requests/reads";
 import type { RoundClock } from "./requests/round-clock";
@@ -33,6 +34,7 @@ type Handlers = { readonly [T in RaftEffect["type"]]: (effect: Effect<T>) => voi
 export interface EffectRunnerOptions {
   readonly applier: Applier;
   readonly changes: MemberChanges;
+  readonly commitNotifier: CommitNotifier;
   readonly installer: SnapshotInstaller;
   readonly lag: ReplicationLag;
   readonly log: LogStore;
@@ -97,13 +99,17 @@ export class EffectRunner {
       stepDown: () => {
         proposals.onSteppedDown(context().commitIndex);
         changes.onSteppedDown();
+        options.commitNotifier.onSteppedDown();
       },
     };
   }
 
   #onCommitted(commitIndex: LogIndex): void {
-    const { applier, changes, context, lag, proposals } = this.#options;
-    if (context().leadership !== null) lag.onLeaderCommit(commitIndex);
+    const { applier, changes, commitNotifier, context, lag, proposals } = this.#options;
+    if (context().leadership !== null) {
+      lag.onLeaderCommit(commitIndex);
+      commitNotifier.onCommitted();
+    }
     applier.applyThrough(commitIndex);
     proposals.onCommitted();
     if (changes.underWay > 0) changes.onCommitted(commitIndex);
@@ -119,8 +125,9 @@ export class EffectRunner {
   }
 
   #send(to: NodeId, outgoing: OutgoingRaftMessage): void {
-    const { context, outbox } = this.#options;
+    const { commitNotifier, context, outbox } = this.#options;
     const { fullDisks, id } = context();
+    if (outgoing.type === "AppendEntries") commitNotifier.onSent(to, outgoing.leaderCommit);
     const message = this.#withContent(outgoing);
     outbox.send(to, encodePeerMessage({ kind: "raft", hasRoom: !fullDisks.has(id), message }));
   }
@@ -142,12 +149,13 @@ export class EffectRunner {
   }
 
   #appendDrafts({ drafts, firstIndex, generation, term }: Effect<"appendDrafts">): void {
-    const { proposals, time } = this.#options;
+    const { commitNotifier, proposals, time } = this.#options;
     const timeMs = time.advance();
     const entries = drafts.map((draft, at) =>
       encodeEntry(draft, { index: indexPlus(firstIndex, at), term, timeMs }),
     );
     this.#append(entries, generation);
+    commitNotifier.onAppended();
     if (drafts[0]?.kind === "command") proposals.onAppended(firstIndex, term);
   }
 

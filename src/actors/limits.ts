@@ -1,29 +1,18 @@
 import { defaultWindow, type WindowLimits } from "../machines/raft/progress";
+import { type AdmissionLimits, defaultAdmissionLimits } from "./requests/admission";
 
 /** Every bound of a running node, by name. */
-export interface NodeLimits {
+export interface NodeLimits extends AdmissionLimits {
   /** Writes under way on this node before new ones wait for room. */
   readonly proposalsMax: number;
-  /** How long a write waits at most for room before it is told `overloaded`. Units: ms. */
-  readonly lineWaitMsMax: number;
-  /** Writes that wait for room before new ones are told at once. */
-  readonly lineMax: number;
   /** Commands in one batch. */
   readonly batchCommandsMax: number;
   /** Bytes of commands in one batch; one command always fits. */
   readonly batchBytesMax: number;
-  /** How long a batch gathers at most while the one before is not committed. Units: ms. */
-  readonly gatherMsMax: number;
-  /** How long a batch waits at most for callers who are expected: see `BatchDelay`. Units: ms. */
-  readonly anticipateMsMax: number;
-  /** How long a node whose clients watch waits for a commit before it asks. Units: ms. */
-  readonly commitNewsMs: number;
+  /** How long a batch is held back for more requests: see `Batcher`. */
+  readonly batchDelayMsMax: number;
   /** Reads that nobody has answered yet before new ones are told `overloaded`. */
   readonly readsMax: number;
-  /** Requests and answers with more than this are large: see `MemoryBudget`. Units: bytes. */
-  readonly smallBytesMax: number;
-  /** Of large writes under way, or large answers not sent yet, before others wait. Units: bytes. */
-  readonly largeBytesMax: number;
   /** Changes of membership, and transfers, under way before new ones are told `overloaded`. */
   readonly changesMax: number;
   /** Raft messages that wait for a hard state to be on disk before the oldest are dropped. */
@@ -128,17 +117,12 @@ export interface NodeLimits {
 }
 
 export const defaultLimits: NodeLimits = {
+  ...defaultAdmissionLimits,
   proposalsMax: 8192,
-  lineWaitMsMax: 800,
-  lineMax: 32_768,
   batchCommandsMax: 1024,
   batchBytesMax: 1024 * 1024,
-  gatherMsMax: 5,
-  anticipateMsMax: 4,
-  commitNewsMs: 1,
+  batchDelayMsMax: 4,
   readsMax: 65_536,
-  smallBytesMax: 64 * 1024,
-  largeBytesMax: 32 * 1024 * 1024,
   changesMax: 64,
   heldMessagesMax: 1024,
   applySliceEntries: 2048,

@@ -71,7 +71,7 @@ import type {
 } from "./node-handle";
 import type { NodeSettings } from "./node-options";
 import type { NodeParts } from "./node-parts";
-import type { Release } from "./requests/memory-budget";
+import type { Release } from "./requests/admission";
 import { promised, type Settle } from "./requests/request-queue";
 import { logPage, nodeMetrics } from "./status/node-facts";
 import { noLeaderSentence } from "./status/phrases";
@@ -199,7 +199,7 @@ export class LocalNode implements ExecutingNode {
   /** Calls back when this node has applied the entry of a result, or has failed to catch up. */
   #whenApplied({ index }: CommandResult, { timeoutMs }: RequestContext, then: () => void): void {
     if (this.options.projection.appliedIndex >= index) then();
-    else this.parts.reader.catchUp(timeoutMs, then);
+    else this.parts.reads.awaitApplied(index, timeoutMs, then);
   }
 
   #logPage(from: LogIndex | null, limit: number): LogPage | RequestError {
@@ -396,7 +396,7 @@ export class LocalNode implements ExecutingNode {
     this.parts.levelWaiters.stop();
     this.parts.proposals.stop();
     this.parts.reads.stop();
-    this.parts.memory.stop();
+    this.parts.commitNotifier.stop();
     this.parts.changes.stop();
     this.parts.transfers.stop();
     this.parts.upkeep.stop();
@@ -433,18 +433,19 @@ export class LocalNode implements ExecutingNode {
   }
 
   get admitsWrites(): boolean {
-    return this.parts.proposals.admitsWrites;
+    return this.parts.proposals.admission.isOpen;
   }
 
-  awaitAdmission(timeoutMs: number): Promise<void> {
-    return promised((settle) =>
-      this.parts.proposals.awaitAdmission(timeoutMs, (refusal) => settle(refusal ?? undefined)),
-    );
+  admit(bodyBytes: number, timeoutMs: number, done: Done<Release>): void {
+    this.parts.proposals.admission.acquire(bodyBytes, this.options.clock.nowMs() + timeoutMs, done);
+  }
+
+  async awaitAdmission(timeoutMs: number): Promise<void> {
+    await this.awaitMemory(0, timeoutMs);
   }
 
   awaitMemory(bytes: number, timeoutMs: number): Promise<Release> {
-    const byMs = this.options.clock.nowMs() + timeoutMs;
-    return promised((settle) => this.parts.memory.writes.acquire(() => bytes, byMs, settle));
+    return promised((done) => this.admit(bytes, timeoutMs, done));
   }
 
   takeSnapshot(timeoutMs: number): Promise<SnapshotInfo> {
@@ -562,7 +563,7 @@ export class LocalNode implements ExecutingNode {
       links: transport.links(),
       comparison: this.parts.comparison.latest,
       writesUnderWay: proposals.underWay,
-      writesWaiting: proposals.awaitingAdmission,
+      writesWaiting: proposals.admission.waiting,
       quorum: quorumAmong(this.parts.peers(), host.context),
       leaderChanges: this.parts.view.leaderChanges,
     });

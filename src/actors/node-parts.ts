@@ -24,8 +24,8 @@ import { type Reach, reachOf } from "./members/peer-reach";
 import { Transfers } from "./members/transfers";
 import type { NodeSettings } from "./node-options";
 import { RaftHost, type RaftHostOptions } from "./raft-host";
+import { CommitNotifier } from "./requests/commit-notifier";
 import { Deadlines } from "./requests/deadlines";
-import { ClientMemory } from "./requests/memory-budget";
 import { PeerRequests } from "./requests/peer-requests";
 import { Proposals } from "./requests/proposals";
 import { Reads } from "./requests/reads";
@@ -65,7 +65,7 @@ export class NodeParts {
   readonly host: RaftHost;
   readonly gate: Gate;
   readonly inbox: Inbox;
-  readonly memory: ClientMemory;
+  readonly commitNotifier: CommitNotifier;
   readonly reader: StateReader;
   readonly levelWaiters: LevelWaiters;
   readonly startedMs: number;
@@ -92,9 +92,13 @@ export class NodeParts {
     this.upkeep = this.#makeUpkeep();
     const { deadlines, reads, rounds, time, upkeep } = this;
     const { limits, projection } = options;
-    this.memory = new ClientMemory({ clock, deadlines, limits });
-    const memory = this.memory.answers;
-    const reader = new StateReader({ clock, limits, projection, reads, rounds, time, memory });
+    this.commitNotifier = new CommitNotifier({
+      clock,
+      context: () => this.host.context,
+      hasWaitingWrites: () => this.proposals.hasWaiting,
+      send: (peer) => this.host.step({ type: "commitNotification.due", peer }),
+    });
+    const reader = new StateReader({ clock, limits, projection, reads, rounds, time });
     this.reader = reader;
     this.levelWaiters = new LevelWaiters({ clock, deadlines, projection, reader, upkeep });
     this.watches = new Watches({

@@ -13,7 +13,6 @@ import type { RaftHost, Standing } from "./raft-host";
 import { bytesBehindSnapshot, raftInput } from "./raft-input";
 import { leaderSentence, noLeaderSentence, transferSentence } from "./status/phrases";
 import { type Situation, situationOf } from "./status/situation";
-import { CommitNews } from "./watches/commit-news";
 
 export class NodeActor {
   readonly #options: NodeSettings;
@@ -26,7 +25,6 @@ export class NodeActor {
   readonly #inTouch = new Set<NodeId>();
   #onSuccessor: () => void = () => {};
   #hasLeft = false;
-  readonly #news: CommitNews;
   /** Which peer knows another process as this node, and why; null where none does. */
   #otherProcess: string | null = null;
 
@@ -46,7 +44,6 @@ export class NodeActor {
     });
     this.handle = new LocalNode(this.#options, this.#parts);
     this.raft = this.#parts.host;
-    this.#news = new CommitNews({ ...this.#options, ...this.#parts });
   }
 
   get appliedIndex(): LogIndex {
@@ -89,9 +86,7 @@ export class NodeActor {
 
   /** The log store reports: what `generation` wrote up to `lastIndex` is on disk. */
   onLogDurable(lastIndex: LogIndex, generation: number): void {
-    const { host, watches } = this.#parts;
-    host.step({ type: "log.durable", lastIndex, generation });
-    if (watches.count > 0 && !host.isServing) this.#news.onDurable(lastIndex);
+    this.#parts.host.step({ type: "log.durable", lastIndex, generation });
   }
 
   /** The log store reports that a data sync has begun; what comes back, that it has ended. */

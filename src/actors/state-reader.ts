@@ -22,7 +22,7 @@ import type { KvProjection } from "../store/kv/kv-projection";
 import type { Clock } from "./clock";
 import type { ClusterTime } from "./leases/cluster-time";
 import type { NodeLimits } from "./limits";
-import type { MemoryBudget, Release } from "./requests/memory-budget";
+import type { Release } from "./requests/admission";
 import type { Reads } from "./requests/reads";
 import type { RoundClock } from "./requests/round-clock";
 
@@ -33,8 +33,6 @@ export interface StateReaderOptions {
   readonly reads: Reads;
   readonly rounds: RoundClock;
   readonly time: ClusterTime;
-  /** Bounds the memory of large responses that have not been sent yet. */
-  readonly memory: MemoryBudget;
 }
 
 /** A read that has located its data and knows its size. Valid until the next entry is applied. */
@@ -156,7 +154,7 @@ export class StateReader {
     find: () => Found<Response>,
   ): void {
     const byteLength = () => find().byteLength;
-    this.#options.memory.acquire(byteLength, dueMs, (release) => {
+    this.#options.reads.responses.acquire(byteLength, dueMs, (release) => {
       if (release instanceof RequestError) return done(release);
       const error = this.checkRevision(options.revision ?? null);
       if (error !== null) release();

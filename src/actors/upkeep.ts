@@ -205,15 +205,8 @@ export class Upkeep {
 
   #propose(command: Command): void {
     this.#isProposing = true;
-    this.#options.proposals.submit({
-      command: encodeCommand(command),
-      isRepeatable: false,
-      // Another leader decides for itself.
-      isForwarded: true,
-      timeoutMs: COMMAND_TIMEOUT_MS,
-      settle: () => {
-        this.#isProposing = false;
-      },
+    this.#options.proposals.proposeAsLeader(command, COMMAND_TIMEOUT_MS, () => {
+      this.#isProposing = false;
     });
   }
 }

@@ -10,7 +10,7 @@ type End = CommandResult | RequestError | "refused" | "lost";
 
 /** Three nodes that take two writes each, and let others wait for 500 ms; no disk ever syncs. */
 function crowded() {
-  const limits = { ...defaultLimits, proposalsMax: 2, lineWaitMsMax: 500 };
+  const limits = { ...defaultLimits, proposalsMax: 2, admissionWaitMsMax: 500 };
   const { cluster, follower, leader } = ledWithMuteDisks("overload", { limits });
   const ends: string[] = [];
   const tell = (end: End) =>

@@ -43,8 +43,8 @@ describe("writes on a leader", () => {
     expect(world.clock.pending).toBe(1);
   });
 
-  test("gather behind a slow batch for gatherMsMax at most", () => {
-    const { batch, offered, submit, world } = writing({ gatherMsMax: 5 });
+  test("gather behind a slow batch for batchDelayMsMax at most", () => {
+    const { batch, offered, submit, world } = writing({ batchDelayMsMax: 5 });
     world.route = "here";
     batch.isUnderWay = true;
     submit();
@@ -53,6 +53,16 @@ describe("writes on a leader", () => {
     expect(offered).toEqual([]);
     world.clock.advance(1);
     expect(offered).toEqual([[1, 2]]);
+  });
+
+  test("of its own are never forwarded", () => {
+    const { proposals, world } = writing();
+    world.route = LEADER;
+    const codes = [];
+    const command = { op: "compact", idempotencyKey: null, revision: 1 };
+    proposals.proposeAsLeader(command, 1000, (end) => codes.push(end.code));
+    world.clock.settle();
+    expect([codes, world.asked]).toEqual([["no_leader"], []]);
   });
 
   test("that there is no room for are refused, the others are not", () => {
@@ -144,12 +154,12 @@ describe("writes that nobody has settled", () => {
     submit();
     world.clock.settle();
     submit();
-    expect(proposals.admitsWrites).toBe(false);
+    expect(proposals.admission.isOpen).toBe(false);
     submit({ isForwarded: true });
-    expect([proposals.underWay, proposals.awaitingAdmission]).toEqual([3, 1]);
-    world.clock.advance(defaultLimits.lineWaitMsMax);
+    expect([proposals.underWay, proposals.admission.waiting]).toEqual([3, 1]);
+    world.clock.advance(defaultLimits.admissionWaitMsMax);
     expect(ends).toEqual(["overloaded, not_applied"]);
-    expect([proposals.underWay, proposals.awaitingAdmission]).toEqual([3, 0]);
+    expect([proposals.underWay, proposals.admission.waiting]).toEqual([3, 0]);
   });
 
   test("leave their place to who waits for one, whatever comes meanwhile", () => {
@@ -159,11 +169,11 @@ describe("writes that nobody has settled", () => {
     submit();
     world.clock.settle();
     proposals.onApplied(logIndex(1), TERM, resultAt(1));
-    expect(proposals.admitsWrites).toBe(false);
+    expect(proposals.admission.isOpen).toBe(false);
     world.clock.settle();
     expect(offered).toEqual([[1], [2]]);
     proposals.onApplied(logIndex(2), TERM, resultAt(2));
-    expect([proposals.admitsWrites, proposals.awaitingAdmission]).toEqual([true, 0]);
+    expect([proposals.admission.isOpen, proposals.admission.waiting]).toEqual([true, 0]);
   });
 
   test("have the time that they waited for room taken off theirs", () => {
@@ -185,11 +195,11 @@ describe("writes that nobody has settled", () => {
     submit();
     world.clock.settle();
     // It hangs up, or what it says is no write.
-    proposals.awaitAdmission(5000, () => {});
+    proposals.admission.acquire(0, 5000, () => {});
     submit();
     proposals.onApplied(logIndex(1), TERM, resultAt(1));
     world.clock.settle();
-    expect(proposals.awaitingAdmission).toBe(0);
+    expect(proposals.admission.waiting).toBe(0);
     expect(offered).toEqual([[1], [2]]);
   });
 
@@ -220,8 +230,8 @@ describe("writes that nobody has settled", () => {
     submit();
     world.clock.settle();
     const calls: unknown[] = [];
-    proposals.awaitAdmission(5000, (refusal) => calls.push(refusal));
-    proposals.awaitAdmission(100, (refusal) => calls.push(refusal?.code));
+    proposals.admission.acquire(0, 5000, (end) => calls.push(end.code ?? null));
+    proposals.admission.acquire(0, 100, (end) => calls.push(end.code ?? null));
     world.clock.advance(100);
     expect(calls).toEqual(["overloaded"]);
     proposals.onApplied(logIndex(1), TERM, resultAt(1));
@@ -276,8 +286,8 @@ describe("stopping", () => {
     submit({ isForwarded: true });
     expect(ends).toEqual(Array(2).fill("shutting_down, not_applied"));
     const calls: unknown[] = [];
-    proposals.awaitAdmission(5000, (refusal) => calls.push(refusal?.code));
-    expect([proposals.admitsWrites, calls]).toEqual([false, ["shutting_down"]]);
+    proposals.admission.acquire(0, 5000, (end) => calls.push(end.code ?? null));
+    expect([proposals.admission.isOpen, calls]).toEqual([false, ["shutting_down"]]);
     world.clock.settle();
     expect(world.clock.pending).toBe(0);
   });

@@ -260,3 +260,32 @@ describe("stopping", () => {
     expect(world.clock.pending).toBe(0);
   });
 });
+
+describe("waiting for a committed index on a follower", () => {
+  function awaiting(index: number) {
+    const made = reading();
+    made.world.route = LEADER;
+    made.reads.awaitApplied(logIndex(index), 5000, (end) => made.ends.push(told(end)));
+    return made;
+  }
+
+  test("sends no request if the index is applied in the same turn", () => {
+    const { apply, ends, reads, world } = awaiting(5);
+    apply(4);
+    expect(ends).toEqual([]);
+    apply(5);
+    world.clock.settle();
+    expect([ends, world.asked, reads.underWay]).toEqual([[5], [], 0]);
+  });
+
+  test("requests a read index from a leader that sends no commit notification", () => {
+    const { apply, confirm, ends, reads, world } = awaiting(5);
+    world.clock.settle();
+    expect(world.asked).toMatchObject([{ request: { type: "readIndex" } }]);
+    apply(5);
+    expect(ends).toEqual([5]);
+    confirm(6);
+    apply(6);
+    expect([ends, reads.underWay]).toEqual([[5], 0]);
+  });
+});

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
 import { defaultHistory, LEVEL_TARGET, Upkeep } from "../../src/actors/upkeep";
-import { decodeCommand } from "../../src/codec/commands";
+import { decodeCommand, encodeCommand } from "../../src/codec/commands";
 import { foundedBy } from "../../src/model/types";
 import { KvProjection } from "../../src/store/kv/kv-projection";
 import { StillClock } from "../still-clock";
@@ -29,7 +29,10 @@ function leading({ history = defaultHistory, isNew = false, limits = {} } = {}) 
       limits: { ...defaultLimits, ...limits },
       time: { timeMs: 0 },
       logger: (_, line) => lines.push(line),
-      proposals: { submit: (proposal) => proposed.push(proposal) },
+      proposals: {
+        proposeAsLeader: (command, _, settle) =>
+          proposed.push({ command: encodeCommand(command), settle }),
+      },
       configuration: () => foundedBy(members),
       currentTerm: () => 1,
       hasAppliedLog: () => true,

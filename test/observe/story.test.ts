@@ -14,33 +14,33 @@ test("from start to failover it reads like the paper", () => {
     "node 1 raft: · → follower.awaiting, a node starts as a follower, in term 0",
     "node 2 raft: · → follower.awaiting, a node starts as a follower, in term 0",
     "node 3 raft: · → follower.awaiting, a node starts as a follower, in term 0",
-    "node 3 raft: follower.awaiting → preCandidate, heard no leader for 184 ms",
-    "node 3 raft: preCandidate → candidate, 2 of 3 voters (nodes 2 and 3) would elect this node",
-    "node 3 raft: candidate → leader.serving, won term 1 with 2 of 3 votes (nodes 1 and 3)",
-    "node 2 raft: follower.awaiting → follower.leased, node 3 is the leader of term 1",
-    "node 1 raft: follower.awaiting → follower.leased, node 3 is the leader of term 1",
-    "node 1 raft: follower.leased → follower.awaiting, heard nothing from node 3 for 150 ms",
-    "node 2 raft: follower.leased → follower.awaiting, heard nothing from node 3 for 150 ms",
-    "node 1 raft: follower.awaiting → preCandidate, heard no leader for 151 ms",
-    "node 1 raft: preCandidate → candidate, 2 of 3 voters (nodes 1 and 2) would elect this node",
-    "node 1 raft: candidate → leader.serving, won term 2 with 2 of 3 votes (nodes 1 and 2)",
-    "node 2 raft: follower.awaiting → follower.leased, node 1 is the leader of term 2",
+    "node 2 raft: follower.awaiting → preCandidate, heard no leader for 204 ms",
+    "node 2 raft: preCandidate → candidate, 2 of 3 voters (nodes 2 and 3) would elect this node",
+    "node 2 raft: candidate → leader.serving, won term 1 with 2 of 3 votes (nodes 1 and 2)",
+    "node 3 raft: follower.awaiting → follower.leased, node 2 is the leader of term 1",
+    "node 1 raft: follower.awaiting → follower.leased, node 2 is the leader of term 1",
+    "node 1 raft: follower.leased → follower.awaiting, heard nothing from node 2 for 150 ms",
+    "node 3 raft: follower.leased → follower.awaiting, heard nothing from node 2 for 150 ms",
+    "node 1 raft: follower.awaiting → preCandidate, heard no leader for 160 ms",
+    "node 1 raft: preCandidate → candidate, 2 of 3 voters (nodes 1 and 3) would elect this node",
+    "node 1 raft: candidate → leader.serving, won term 2 with 2 of 3 votes (nodes 1 and 3)",
+    "node 3 raft: follower.awaiting → follower.leased, node 1 is the leader of term 2",
   ]);
   const last = (node: number) => cluster.observatory(node).why().why.lastElection;
   expect(last(1)).toMatchObject({
     term: 2,
     leaderId: 1,
     says:
-      "this node won term 2 with 2 of 3 votes (nodes 1 and 2), because this node heard nothing " +
-      "from node 3 for 150 ms",
+      "this node won term 2 with 2 of 3 votes (nodes 1 and 3), because this node heard nothing " +
+      "from node 2 for 150 ms",
   });
-  expect(last(2)?.says).toBe(
-    "node 1 is the leader of term 2, because this node heard nothing from node 3 for 150 ms",
+  expect(last(3)?.says).toBe(
+    "node 1 is the leader of term 2, because this node heard nothing from node 2 for 150 ms",
   );
   const lastAfterRestart = () => {
     sim.boot(first);
     sim.run(1000);
-    const says = last(3)?.says;
+    const says = last(first.id)?.says;
     sim.kill(first);
     return says;
   };
@@ -124,7 +124,7 @@ test("a follower that lacks what is compacted is brought up, step by step", () =
   sim.kill(away);
   // A leader keeps its log for one that answered lately.
   sim.run(2000);
-  for (let count = 0; count < 80; count++) sim.set(`key ${count}`, "value").wait();
+  for (let count = 0; count < 160; count++) sim.set(`key ${count}`, "value").wait();
   sim.boot(away);
   sim.until(() => sim.isAgreed);
   sim.run(200);

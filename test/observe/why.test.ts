@@ -180,7 +180,7 @@ test("follower behind: it is sent a snapshot, so much of it", () => {
   const { followerOf, leader, one, sim } = settled({ snapshotEntries: 20 });
   sim.kill(one);
   sim.run(2000);
-  for (let count = 0; count < 80; count++) sim.set(`key ${count}`, "x".repeat(200)).wait();
+  for (let count = 0; count < 160; count++) sim.set(`key ${count}`, "x".repeat(200)).wait();
   sim.boot(one);
   sim.until(() => followerOf(leader, one)?.code === "snapshot");
   expect(followerOf(leader, one)?.says).toMatch(

@@ -19,6 +19,7 @@ const MARKED = {
   "leader.serving AppendEntriesReply": "receiveReply",
   "leader.serving client.proposed": "appendProposals",
   "leader.serving client.readRequested": "requestRead",
+  "leader.serving commitNotification.due": "notifyCommit",
   "leader.serving log.durable": "countOwnDisk",
 };
 

@@ -1,5 +1,4 @@
 /** Has the leader end leases whose time is up. The log decides: a renewal that came first wins. */
-import { encodeCommand } from "../../codec/commands";
 import { RequestError } from "../../model/errors";
 import type { LeaseId } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
@@ -15,7 +14,7 @@ export interface LeaseExpiryOptions {
     "expiryCheckMs" | "expiryTimeoutMs" | "leasesExpiredMax" | "leaseKeysExpiredMax"
   >;
   readonly projection: Pick<KvProjection, "leases">;
-  readonly proposals: Pick<Proposals, "submit">;
+  readonly proposals: Pick<Proposals, "proposeAsLeader">;
   readonly time: Pick<ClusterTime, "timeMs">;
   /** Whether this node leads and takes writes. */
   isServing(): boolean;
@@ -52,17 +51,12 @@ export class LeaseExpiry {
     const leases = this.#firstOf(due);
     if (leases.length === 0) return;
     this.#isProposing = true;
-    this.#options.proposals.submit({
-      command: encodeCommand({ op: "revoke", idempotencyKey: null, leases, isExpiry: true }),
-      isRepeatable: false,
-      // Another leader looks for itself.
-      isForwarded: true,
-      timeoutMs: this.#options.limits.expiryTimeoutMs,
-      settle: (end) => {
-        this.#isProposing = false;
-        // What is left here is found due again.
-        if (!(end instanceof RequestError)) this.#expire(due.slice(leases.length));
-      },
+    const { limits, proposals } = this.#options;
+    const command = { op: "revoke", idempotencyKey: null, leases, isExpiry: true } as const;
+    proposals.proposeAsLeader(command, limits.expiryTimeoutMs, (end) => {
+      this.#isProposing = false;
+      // What is left here is found due again.
+      if (!(end instanceof RequestError)) this.#expire(due.slice(leases.length));
     });
   }
 

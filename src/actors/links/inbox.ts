@@ -26,6 +26,7 @@ import type { MemberChanges } from "../members/member-changes";
 import type { Transfers } from "../members/transfers";
 import type { ChangeAnswer } from "../node-handle";
 import type { RaftHost } from "../raft-host";
+import type { CommitNotifier } from "../requests/commit-notifier";
 import type { PeerRequests } from "../requests/peer-requests";
 import type { Proposals } from "../requests/proposals";
 import type { Reads } from "../requests/reads";
@@ -37,6 +38,7 @@ import type { Transport } from "./transport";
 export interface InboxOptions {
   readonly applier: Applier;
   readonly changes: MemberChanges;
+  readonly commitNotifier: CommitNotifier;
   readonly comparison: StateComparison;
   readonly clock: Clock;
   readonly transfers: Transfers;
@@ -126,7 +128,11 @@ export class Inbox {
         decodeCommand(request.command);
         // Copied, because it is kept until it is decided and would keep the whole chunk it came in.
         const command = request.command.slice();
-        const caller = forwarded<CommandResult>((result) => ({ type: "proposed", result }));
+        const caller = forwarded<CommandResult>((result) => {
+          // The follower may have to apply the entry before it can respond to its client.
+          this.#options.commitNotifier.notify(from);
+          return { type: "proposed", result };
+        });
         proposals.submit({ ...caller, command, isRepeatable: false });
         break;
       }

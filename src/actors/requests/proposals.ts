@@ -1,19 +1,13 @@
 /** Writes: a command waits here until the leader has committed it and this node has its result. */
-import { decodeCommandInPlace } from "../../codec/commands";
-import type { CommandResult } from "../../model/command";
-import {
-  noLeader,
-  outcomeUnknown,
-  type RequestError,
-  shuttingDown,
-  timedOut,
-} from "../../model/errors";
+import { decodeCommandInPlace, encodeCommand } from "../../codec/commands";
+import type { Command, CommandResult } from "../../model/command";
+import { noLeader, outcomeUnknown, RequestError, timedOut } from "../../model/errors";
 import type { PeerAnswer, PeerRequest } from "../../model/messages";
 import type { LogIndex, Term } from "../../model/types";
 import { indexPlus } from "../../model/types";
-import { AdmissionQueue, type Admit } from "./admission-queue";
+import { Admission } from "./admission";
 import { LeaderRequests } from "./leader-requests";
-import type { Pending, QueuedRequest, QueueParts } from "./request-queue";
+import type { Pending, QueuedRequest, QueueParts, Settle } from "./request-queue";
 
 export interface Proposal extends QueuedRequest<CommandResult> {
   readonly command: Uint8Array;
@@ -38,36 +32,33 @@ const isForbidden = (end: CommandResult | RequestError): boolean =>
   "kind" in end && end.kind === "refused" && end.reason === "forbidden";
 
 export class Proposals extends LeaderRequests<Proposal, CommandResult> {
+  /** Front ends acquire this before they read a large body, or while it is not open. */
+  readonly admission: Admission;
   readonly #options: ProposalsOptions;
-  /** Callers for whom the queue has no room yet. */
-  readonly #admission: AdmissionQueue;
   #offered: readonly Pending<Proposal>[] = [];
   /** In this node's log and not applied yet; the term tells whether the entry there is ours. */
   readonly #appended = new Map<
     LogIndex,
     { readonly write: Pending<Proposal>; readonly term: Term }
   >();
-  /** Set while a batch gathers behind another. */
-  #gatherTimer: unknown = null;
 
   constructor(options: ProposalsOptions) {
     const pendingMax = options.limits.proposalsMax;
     super(options, { noun: "writes", untouched: "not_applied", pendingMax });
     this.#options = options;
-    this.#admission = new AdmissionQueue({
-      ...options,
-      refusal: this.overloaded,
-      free: () => this.free,
+    this.admission = new Admission({
+      clock: options.clock,
+      deadlines: options.deadlines,
+      limits: options.limits,
+      freeSlots: () => this.free,
+      noSlot: this.overloaded,
+      noMemoryDetail: "too many large writes are under way on this node",
     });
   }
 
-  /** Writes for which there is no room yet. */
-  get awaitingAdmission(): number {
-    return this.#admission.length;
-  }
-  /** Whether one more may come now, without overtaking those who wait for room. */
-  get admitsWrites(): boolean {
-    return this.free > 0 && this.#admission.length === 0;
+  /** Whether writes wait to be appended or forwarded. */
+  get hasWaiting(): boolean {
+    return this.waiting.size > 0;
   }
 
   /** Whether a change of accounts is among the commands that were appended and not applied yet. */
@@ -77,21 +68,22 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
       .some(({ write }) => decodeCommandInPlace(write.request.command).op === "access");
   }
 
-  /** Calls `admit` once there is room, or with the reason why there was none in time. */
-  awaitAdmission(timeoutMs: number, admit: Admit): void {
-    this.#admission.join(admit, this.parts.clock.nowMs() + timeoutMs);
-  }
-
-  /** The node's own callers have waited for room before; those of other nodes wait for it here. */
+  /** A local write has passed admission before its body was read. A forwarded one does so here. */
   override submit(proposal: Proposal): void {
-    const isNext = proposal.isForwarded ? this.admitsWrites : this.free > 0;
+    const isNext = proposal.isForwarded ? this.admission.isOpen : this.free > 0;
     if (isNext) super.submit(proposal);
     else this.#submitWhenAdmitted(proposal);
   }
 
+  /** Proposes a command of the leader's own. It is never forwarded: it fails on other nodes. */
+  proposeAsLeader(command: Command, timeoutMs: number, settle: Settle<CommandResult>): void {
+    const bytes = encodeCommand(command);
+    this.submit({ command: bytes, isRepeatable: false, isForwarded: true, timeoutMs, settle });
+  }
+
   /** The batch under way is committed, so the next one may go. */
   onCommitted(): void {
-    if (this.#gatherTimer !== null) this.#stopGathering();
+    this.batcher.reset();
     this.flushSoon();
   }
 
@@ -134,8 +126,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   }
 
   override stop(): void {
-    this.#stopGathering();
-    this.#admission.close(shuttingDown());
+    this.admission.stop();
     super.stop();
   }
 
@@ -154,8 +145,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   }
 
   protected runHere(): void {
-    if (this.#options.isBatchUnderWay()) this.#gather();
-    else if (this.isBatchDue) this.#append();
+    if (this.batcher.isDue(this.underWay, this.#options.isBatchUnderWay())) this.#append();
   }
 
   protected timeoutError(write: Pending<Proposal>): RequestError {
@@ -166,7 +156,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
 
   /** The queue was full until now; as long as it is not, nobody waits for room. */
   protected override onSettled(): void {
-    if (this.free === 1) this.#admission.admitSoon();
+    if (this.free === 1) this.admission.admitSoon();
   }
 
   /**
@@ -177,25 +167,12 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     const { clock } = this.parts;
     const dueMs = clock.nowMs() + proposal.timeoutMs;
     const byMs = proposal.isForwarded ? dueMs - proposal.timeoutMs / 2 : dueMs;
-    this.#admission.join((refusal) => {
+    // The command is in memory already, so it only needs a slot.
+    this.admission.acquire(0, byMs, (end) => {
       const timeoutMs = Math.max(1, dueMs - clock.nowMs());
-      if (refusal !== null) proposal.settle(refusal);
+      if (end instanceof RequestError) proposal.settle(end);
       else super.submit({ ...proposal, timeoutMs });
-    }, byMs);
-  }
-
-  /** Lets a batch grow while the one before is decided, but not for long behind a slow disk. */
-  #gather(): void {
-    this.#gatherTimer ??= this.parts.clock.setTimeout(() => {
-      this.#gatherTimer = null;
-      if (this.parts.route() === "here") this.#append();
-      this.flushSoon();
-    }, this.parts.limits.gatherMsMax);
-  }
-
-  #stopGathering(): void {
-    this.parts.clock.clearTimeout(this.#gatherTimer);
-    this.#gatherTimer = null;
+    });
   }
 
   /** Offers one batch to the machine; the rest follows in the next turn. */

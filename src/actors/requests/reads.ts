@@ -6,7 +6,14 @@
 import { type RequestError, timedOut } from "../../model/errors";
 import type { PeerAnswer } from "../../model/messages";
 import type { LogIndex, NodeId } from "../../model/types";
-import { type Pending, type QueuedRequest, type QueueParts, RequestQueue } from "./request-queue";
+import { Admission } from "./admission";
+import {
+  type Pending,
+  type QueuedRequest,
+  type QueueParts,
+  RequestQueue,
+  type Settle,
+} from "./request-queue";
 
 /** Ends with the read index: this node's copy is at least as new as the request. */
 export type ReadRequest = QueuedRequest<LogIndex>;
@@ -29,10 +36,12 @@ export interface ReadsOptions extends QueueParts {
 }
 
 export class Reads extends RequestQueue<ReadRequest, LogIndex> {
+  /** Holds the memory of large responses until they are sent. Slow readers never delay writes. */
+  readonly responses: Admission;
   readonly #options: ReadsOptions;
   /** One at a time, so that rounds serve more reads under more load. */
   #round: Round | null = null;
-  /** Confirmed reads that wait for this copy only, with the index it must reach, ascending. */
+  /** Reads that wait for this node to apply a committed index. They are served in this order. */
   readonly #confirmed = new Map<Pending<ReadRequest>, LogIndex>();
   #lastRead = 0;
   /** How long the last request for a read index waited. Units: ms. */
@@ -41,6 +50,35 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
   constructor(options: ReadsOptions) {
     super(options, { noun: "reads", untouched: null, pendingMax: options.limits.readsMax });
     this.#options = options;
+    this.responses = new Admission({
+      clock: options.clock,
+      deadlines: options.deadlines,
+      limits: options.limits,
+      // A read has given up its slot by the time its response is built.
+      freeSlots: () => Number.POSITIVE_INFINITY,
+      noSlot: this.overloaded,
+      noMemoryDetail:
+        "this node is still sending other large answers: ask another, or later, or for fewer keys",
+    });
+  }
+
+  /**
+   * Calls back once this node has applied `index`, which must be committed. The leader sends its
+   * commit notification together with the result of a write, so this normally costs no message. If
+   * none has arrived by the end of the turn, a read round fetches the commit index.
+   */
+  awaitApplied(index: LogIndex, timeoutMs: number, settle: Settle<LogIndex>): void {
+    if (index <= this.#options.appliedIndex()) {
+      settle(index);
+      return;
+    }
+    const pending = this.enqueue({ isForwarded: false, timeoutMs, settle });
+    if (pending !== null) this.#confirmed.set(pending, index);
+  }
+
+  override stop(): void {
+    super.stop();
+    this.responses.stop();
   }
 
   /** A former leader may never answer, so reads turn to the new one at once. */
@@ -77,13 +115,13 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
   }
 
   protected runHere(): void {
-    if (this.#round !== null || !this.isBatchDue) return;
+    if (!this.#isRoundDue()) return;
     this.#options.requestReadIndex(this.#beginRound("here"));
   }
 
   /** Asks once for all reads that wait. */
   protected forward(leader: NodeId): void {
-    if (this.#round !== null || !this.isBatchDue) return;
+    if (!this.#isRoundDue()) return;
     const read = this.#lastRead + 1;
     const { clock } = this.parts;
     const sentMs = clock.nowMs();
@@ -106,6 +144,11 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
 
   protected override onSettled(pending: Pending<ReadRequest>): void {
     this.#confirmed.delete(pending);
+  }
+
+  /** Unlike batches of writes, rounds never overlap, however long one takes. */
+  #isRoundDue(): boolean {
+    return this.#round === null && this.batcher.isDue(this.underWay, false);
   }
 
   /** Twice the last wait, because a follower may be much farther away than the leader's quorum. */

@@ -14,7 +14,7 @@ import {
 import type { NodeId } from "../../model/types";
 import type { Clock } from "../clock";
 import type { NodeLimits } from "../limits";
-import { BatchDelay } from "./batch-delay";
+import { Batcher } from "./batcher";
 import type { Deadline, Deadlines } from "./deadlines";
 import type { PeerRequests } from "./peer-requests";
 
@@ -63,7 +63,7 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
   readonly #pending = new Set<Pending<Request>>();
   /** Those that were not sent on, or came back undecided. */
   protected waiting = new Set<Pending<Request>>();
-  readonly #batchDelay: BatchDelay;
+  protected readonly batcher: Batcher;
   /** One for all, because an error costs what its trace of the stack does. */
   protected readonly overloaded: RequestError;
   /** When the first request runs out of time; null where none does. */
@@ -77,9 +77,9 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
     this.#untouched = untouched;
     this.#pendingMax = pendingMax;
     this.overloaded = overloaded(`${pendingMax} ${noun} are under way on this node`, untouched);
-    this.#batchDelay = new BatchDelay({
+    this.batcher = new Batcher({
       clock: parts.clock,
-      waitMsMax: parts.limits.anticipateMsMax,
+      delayMsMax: parts.limits.batchDelayMsMax,
       onTimeout: () => this.flushSoon(),
     });
   }
@@ -99,15 +99,16 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
   protected get free(): number {
     return this.#isStopped ? 0 : this.#pendingMax - this.#pending.size;
   }
-  /** Whether the next batch is worth sending; if not, it is flushed in a moment. */
-  protected get isBatchDue(): boolean {
-    return this.#batchDelay.isOver(this.#pending.size);
-  }
 
   submit(request: Request): void {
+    this.enqueue(request);
+  }
+
+  /** Returns null if the request was rejected. */
+  protected enqueue(request: Request): Pending<Request> | null {
     if (this.free <= 0) {
       request.settle(this.#isStopped ? shuttingDown(this.#untouched) : this.overloaded);
-      return;
+      return null;
     }
     const dueMs = this.parts.clock.nowMs() + request.timeoutMs;
     const pending = { request, dueMs, isInDoubt: false };
@@ -115,6 +116,7 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
     this.waiting.add(pending);
     if (dueMs < (this.#expiry?.dueMs ?? Number.POSITIVE_INFINITY)) this.#expireAt(dueMs);
     this.flushSoon();
+    return pending;
   }
 
   /** The leader, or the way to it, has changed. */
@@ -125,7 +127,7 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
   /** Answers every request, and takes no more. */
   stop(): void {
     this.#isStopped = true;
-    this.#batchDelay.stop();
+    this.batcher.reset();
     this.parts.clock.clearTimeout(this.#retryTimer);
     for (const pending of this.#pending) {
       const isUntouched = this.#untouched === null || this.waiting.has(pending);

@@ -9,10 +9,24 @@ import { abandonOvertaken } from "./snapshots";
 import type { Forgotten, On, RaftContext, RaftUpdate } from "./types";
 
 /** What a follower does with each message of its leader. */
-export const receiveEntries = (context: RaftContext, event: On<"AppendEntries">): RaftUpdate =>
-  matchesPrevious(context, event.message)
-    ? inOrder(context, event, followLeader, replaceTail, commit, acknowledgeHeld)
-    : inOrder(context, event, followLeader, rejectEntries);
+export function receiveEntries(context: RaftContext, event: On<"AppendEntries">): RaftUpdate {
+  if (!matchesPrevious(context, event.message)) {
+    return inOrder(context, event, followLeader, rejectEntries);
+  }
+  return isCommitNotification(context, event.message)
+    ? inOrder(context, event, followLeader, commit)
+    : inOrder(context, event, followLeader, replaceTail, commit, acknowledgeHeld);
+}
+
+/**
+ * Whether the commit index is the only news in a message. A response would repeat the previous one.
+ * Heartbeats are always answered, because each opens a new round.
+ */
+const isCommitNotification = (context: RaftContext, message: AppendEntries): boolean =>
+  message.entries.length === 0 &&
+  message.leaderCommit > context.commitIndex &&
+  message.round === context.leaderRound &&
+  message.prevLogIndex <= context.verifiedIndex;
 
 /** What a follower does when entries have reached its disk. */
 export function acknowledgeDurable(context: RaftContext, event: On<"log.durable">): RaftUpdate {

@@ -159,6 +159,12 @@ export function startReads(context: RaftContext): RaftUpdate {
 export const sendHeartbeats = (context: RaftContext): RaftUpdate =>
   openRound(context, "heartbeat.due");
 
+/** Sends `commitIndex` in an empty AppendEntries. It opens no round, so it needs no response. */
+export const notifyCommit = (
+  context: RaftContext,
+  { peer }: On<"commitNotification.due">,
+): RaftUpdate => tellPeers(context, "commitNotification.due", null, peer);
+
 function openRound(context: RaftContext, type: "heartbeat.due" | "round.opened"): RaftUpdate {
   const { leadership } = context;
   assert(leadership !== null, "only a leader opens a round");

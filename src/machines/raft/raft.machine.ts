@@ -39,6 +39,7 @@ const ofLeader = ignoring(
   "AppendEntriesReply",
   "InstallSnapshotReply",
   "heartbeat.due",
+  "commitNotification.due",
   "quorumCheck.due",
   "transfer.requested",
   "barrier.committed",
@@ -215,6 +216,7 @@ const leader = raftSetup.createStateConfig({
     "log.durable": { actions: "countOwnDisk", ...fastIn("leader.serving") },
     "barrier.committed": { actions: ["startReads", ...ownChanges] },
     "heartbeat.due": { actions: ["sendHeartbeats", "awaitHeartbeat"] },
+    "commitNotification.due": { actions: "notifyCommit", ...fastIn("leader.serving") },
     "quorumCheck.due": [
       {
         guard: "hasHeardQuorum",

@@ -20,6 +20,8 @@ export interface ProgressEvents {
   readonly "heartbeat.due": null;
   /** The same for a round of reads, which may come a thousand times a second. */
   readonly "round.opened": null;
+  /** Only a peer whose log is known to match can use the commit index. */
+  readonly "commitNotification.due": null;
   readonly "reply.accepted": Acceptance;
   readonly "reply.rejected": Rejection;
   readonly "chunk.acknowledged": snapshot.Receipt;
@@ -129,6 +131,7 @@ export const transitions: { readonly [State in ProgressState]: Transitions } = {
     "log.compacted": [{ do: [log.skipCompacted] }],
     "heartbeat.due": [{ do: [log.sendHeartbeat] }],
     "round.opened": [{ do: [log.sendHeartbeat] }],
+    "commitNotification.due": [{ do: [log.sendHeartbeat] }],
     "reply.accepted": [{ if: log.isKnown }, { do: [log.noteMatch, log.sendEntries] }],
     "reply.rejected": [{ if: log.isStale }, ...onMismatch],
     "link.lost": [{ do: [log.restartBehindMatch], to: "probe.idle" }],

@@ -171,6 +171,7 @@ export const raftSetup = base.extend({
     declineRead: actionOn(["client.readRequested"], leader.declineRead),
     startReads: action(leader.startReads),
     sendHeartbeats: action(leader.sendHeartbeats),
+    notifyCommit: actionOn(["commitNotification.due"], leader.notifyCommit),
     skipCompacted: action(leader.skipCompacted),
 
     notePeerMet: actionOn(["peer.met"], membership.notePeerMet),

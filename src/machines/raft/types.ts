@@ -217,6 +217,8 @@ export type RaftEvent =
   /** The term's first entry or the latest configuration is committed: reads and changes waited. */
   | { readonly type: "barrier.committed" }
   | { readonly type: "heartbeat.due" }
+  /** No message has carried the current commit index to this peer yet. */
+  | { readonly type: "commitNotification.due"; readonly peer: NodeId }
   | { readonly type: "quorumCheck.due" }
   /** This node's own snapshot is durable; the log up to and with `baseIndex` may go. */
   | {

@@ -4,7 +4,6 @@ import { LeaseExpiry } from "../../../src/actors/leases/lease-expiry";
 import { Renewals } from "../../../src/actors/leases/renewals";
 import { defaultLimits } from "../../../src/actors/limits";
 import { Deadlines } from "../../../src/actors/requests/deadlines";
-import { decodeCommand } from "../../../src/codec/commands";
 import { timedOut } from "../../../src/model/errors";
 import { keyOfText } from "../../../src/model/key";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
@@ -40,7 +39,7 @@ function expiring(keysOfEach, limits = {}) {
     projection,
     time,
     limits: { ...defaultLimits, ...limits },
-    proposals: { submit: (proposal) => proposed.push(proposal) },
+    proposals: { proposeAsLeader: (command, _, settle) => proposed.push({ command, settle }) },
     isServing: () => role.isServing,
   });
   expiry.start();
@@ -53,10 +52,10 @@ function expiring(keysOfEach, limits = {}) {
   return {
     ...{ expiry, leases, role, pass, projection, proposed },
     /** The leases that the next entry is to end. */
-    next: () => proposed.map(({ command }) => decodeCommand(command).leases),
+    next: () => proposed.map(({ command }) => command.leases),
     decide: () => {
       const { command, settle } = proposed.shift();
-      settle(log.command(decodeCommand(command)));
+      settle(log.command(command));
     },
   };
 }
@@ -84,10 +83,8 @@ describe("leases whose time is up end", () => {
 
   test("later if an entry fails, unless they were renewed", () => {
     const { leases, next, pass, proposed } = expiring([0, 0], { leasesExpiredMax: 1 });
-    const [{ command, isForwarded, settle }] = proposed;
-    // Another leader looks for itself; the log decides whether it still is due.
-    expect(isForwarded).toBe(true);
-    expect(decodeCommand(command)).toMatchObject({ op: "revoke", isExpiry: true });
+    const [{ command, settle }] = proposed;
+    expect(command).toMatchObject({ op: "revoke", isExpiry: true });
     proposed.pop();
     settle(timedOut("late", "unknown"));
     expect(next()).toEqual([]);

@@ -160,7 +160,6 @@ describe("a stale snapshot is refused", () => {
     expect(one.receive(2, appendEntries({ term: 3, prev: [6, 2], commit: 6 })).effects).toEqual([
       applies(6),
       abandons(snapshot),
-      sends(2, accepted({ term: 3, match: 1 })),
     ]);
     expect(one.context.receiving).toBeNull();
     expect(one.hear(loaded())).toEqual({ state: "follower.leased", effects: [] });

@@ -110,6 +110,8 @@ export const omissions: Readonly<Record<string, Noticed | string>> = {
   appendFirstEntry: progress,
   // Neither appended nor declined, a write waits for ever.
   appendProposals: noticed("L progress", "L answered"),
+  notifyCommit:
+    "the next heartbeat carries the commit index; a test of the actors counts the delay",
   declineProposals: "a host offers commands only to a leader that takes them",
 
   notePeerMet: noticed("I18", "L bindings"),

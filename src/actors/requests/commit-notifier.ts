@@ -1,0 +1,86 @@
+/**
+ * Notifies followers of commits, so that their watches, stale reads and forwarded transactions do
+ * not wait for a heartbeat. Every AppendEntries carries the commit index, so a notification is just
+ * an empty one, and it is only sent to a follower that no other message has informed.
+ */
+import type { RaftContext } from "../../machines/raft/types";
+import type { LogIndex, NodeId } from "../../model/types";
+import type { Clock } from "../clock";
+
+/** While each batch follows the previous commit this quickly, a notification waits this long. */
+export const BUSY_GAP_MS = 2;
+
+export interface CommitNotifierOptions {
+  readonly clock: Clock;
+  context(): RaftContext;
+  /** Whether another batch is about to be appended. */
+  hasWaitingWrites(): boolean;
+  /** Steps the machine, which sends the notification. */
+  send(peer: NodeId): void;
+}
+
+export class CommitNotifier {
+  readonly #options: CommitNotifierOptions;
+  /** The commit index last sent to each peer in this term. A heartbeat makes up for a loss. */
+  readonly #sentCommit = new Map<NodeId, LogIndex>();
+  #committedAtMs = Number.NEGATIVE_INFINITY;
+  /** Whether the last batch was appended within `BUSY_GAP_MS` of the commit before it. */
+  #isBusy = false;
+  #timer: unknown = null;
+
+  constructor(options: CommitNotifierOptions) {
+    this.#options = options;
+  }
+
+  onSent(peer: NodeId, leaderCommit: LogIndex): void {
+    this.#sentCommit.set(peer, leaderCommit);
+  }
+
+  onAppended(): void {
+    this.#isBusy = this.#options.clock.nowMs() - this.#committedAtMs < BUSY_GAP_MS;
+    // The new entries carry the commit index.
+    this.#cancelTimer();
+  }
+
+  onCommitted(): void {
+    this.#committedAtMs = this.#options.clock.nowMs();
+    if (this.#isBusy) this.#notifyLater();
+    else this.#notifyAll();
+  }
+
+  onSteppedDown(): void {
+    this.#sentCommit.clear();
+    this.#cancelTimer();
+  }
+
+  /** Notifies one peer now, even under load, unless it already has the commit index. */
+  notify(peer: NodeId): void {
+    const { commitIndex, leadership } = this.#options.context();
+    if (leadership === null || commitIndex <= (this.#sentCommit.get(peer) ?? 0)) return;
+    this.#sentCommit.set(peer, commitIndex);
+    this.#options.send(peer);
+  }
+
+  stop(): void {
+    this.#cancelTimer();
+  }
+
+  #notifyAll(): void {
+    const { context, hasWaitingWrites } = this.#options;
+    if (hasWaitingWrites()) this.#notifyLater();
+    else for (const peer of context().leadership?.progress.keys() ?? []) this.notify(peer);
+  }
+
+  #notifyLater(): void {
+    this.#timer ??= this.#options.clock.setTimeout(() => {
+      this.#timer = null;
+      this.#notifyAll();
+    }, BUSY_GAP_MS);
+  }
+
+  #cancelTimer(): void {
+    if (this.#timer === null) return;
+    this.#options.clock.clearTimeout(this.#timer);
+    this.#timer = null;
+  }
+}

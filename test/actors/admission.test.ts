@@ -1,0 +1,161 @@
+import { describe, expect, test } from "bun:test";
+import { Admission, defaultAdmissionLimits } from "../../src/actors/requests/admission";
+import { Deadlines } from "../../src/actors/requests/deadlines";
+import { overloaded, RequestError } from "../../src/model/errors";
+import { StillClock } from "../still-clock";
+
+const MIB = 2 ** 20;
+
+/** An admission with a budget of 2 MiB. Each admitted request takes a slot and keeps it. */
+function admitting(free, limits = {}) {
+  const clock = new StillClock();
+  const slots = { free };
+  const admission = new Admission({
+    clock,
+    deadlines: new Deadlines(clock),
+    limits: { ...defaultAdmissionLimits, largeBytesMax: 2 * MIB, ...limits },
+    freeSlots: () => slots.free,
+    noSlot: overloaded("no slot"),
+    noMemoryDetail: "no memory",
+  });
+  const admitted = [];
+  const rejected = [];
+  const releases = [];
+  const acquire = (name, bytes = 0, byMs = 5000) =>
+    admission.acquire(bytes, byMs, (end) => {
+      if (end instanceof RequestError) {
+        const reason = end.code === "overloaded" ? end.facts.detail : end.code;
+        rejected.push(`${name}: ${reason} at ${clock.nowMs()}`);
+        return;
+      }
+      slots.free -= 1;
+      admitted.push(name);
+      releases.push(end);
+    });
+  const freeSlots = (count) => {
+    slots.free += count;
+    admission.admitSoon();
+    clock.settle();
+  };
+  return { acquire, admission, admitted, clock, freeSlots, rejected, releases, slots };
+}
+
+describe("small requests", () => {
+  test("are admitted in arrival order, one per free slot", () => {
+    const { acquire, admission, admitted, clock, freeSlots } = admitting(0);
+    for (const name of ["a", "b", "c"]) acquire(name);
+    clock.advance(799);
+    expect(admitted).toEqual([]);
+    admission.admitSoon();
+    freeSlots(2);
+    expect([admitted, admission.waiting]).toEqual([["a", "b"], 1]);
+  });
+
+  test("may skip the queue only if a slot is free and none of them waits", () => {
+    const { acquire, admission, clock, slots } = admitting(0);
+    expect(admission.isOpen).toBe(false);
+    acquire("a");
+    slots.free = 2;
+    expect(admission.isOpen).toBe(false);
+    clock.settle();
+    expect(admission.isOpen).toBe(true);
+  });
+
+  test("get a slot that an admitted request did not take", () => {
+    const { acquire, admission, admitted, clock } = admitting(1);
+    admission.acquire(0, 5000, () => {});
+    acquire("a");
+    clock.settle();
+    expect(admitted).toEqual(["a"]);
+  });
+
+  test("are rejected after admissionWaitMsMax, or at an earlier deadline", () => {
+    const { acquire, admission, clock, rejected } = admitting(0, { admissionWaitMsMax: 300 });
+    acquire("a");
+    acquire("b", 0, 50);
+    clock.advance(1000);
+    expect(rejected).toEqual(["b: no slot at 50", "a: no slot at 300"]);
+    expect([admission.waiting, clock.pending]).toEqual([0, 0]);
+  });
+
+  test("are rejected at once when admissionWaitersMax are waiting", () => {
+    const { acquire, rejected } = admitting(0, { admissionWaitersMax: 2 });
+    for (const name of ["a", "b", "c"]) acquire(name);
+    expect(rejected).toEqual(["c: no slot at 0"]);
+  });
+
+  test("do not wait behind large ones that lack memory", () => {
+    const { acquire, admission, admitted, clock } = admitting(10, { admissionWaitersMax: 1 });
+    acquire("a", 2 * MIB);
+    clock.settle();
+    acquire("b", MIB);
+    expect(admission.isOpen).toBe(true);
+    acquire("small", defaultAdmissionLimits.smallBytesMax);
+    clock.settle();
+    expect(admitted).toEqual(["a", "small"]);
+  });
+});
+
+describe("large requests", () => {
+  test("are admitted one per turn of the event loop", () => {
+    const { acquire, admitted, clock } = admitting(10);
+    for (const name of ["a", "b"]) acquire(name, MIB);
+    expect(admitted).toEqual([]);
+    clock.turn();
+    expect(admitted).toEqual(["a"]);
+    clock.turn();
+    expect(admitted).toEqual(["a", "b"]);
+  });
+
+  test("wait for memory, which a second release does not free again", () => {
+    const { acquire, admitted, clock, releases } = admitting(10);
+    for (const name of ["a", "b", "c", "d"]) acquire(name, MIB);
+    clock.settle();
+    expect(admitted).toEqual(["a", "b"]);
+    releases[0]();
+    releases[0]();
+    clock.settle();
+    expect(admitted).toEqual(["a", "b", "c"]);
+  });
+
+  test("need a slot too, and small ones do not starve them", () => {
+    const { acquire, admitted, clock, freeSlots } = admitting(0);
+    acquire("large", MIB);
+    acquire("small");
+    clock.settle();
+    expect(admitted).toEqual([]);
+    freeSlots(1);
+    expect(admitted).toEqual(["large"]);
+  });
+
+  test("are measured on admission if their size can change", () => {
+    const { acquire, admitted, clock } = admitting(10);
+    let bytes = 1;
+    acquire("a", () => bytes);
+    acquire("b", MIB);
+    bytes = 2 * MIB;
+    clock.settle();
+    expect(admitted).toEqual(["a"]);
+  });
+
+  test("are rejected at their deadline, or at once when too many are waiting", () => {
+    const { acquire, clock, rejected } = admitting(10, { admissionWaitersMax: 1 });
+    acquire("a", 2 * MIB);
+    clock.settle();
+    acquire("b", MIB, 3000);
+    acquire("c", MIB);
+    clock.advance(3000);
+    expect(rejected).toEqual(["c: no memory at 0", "b: no memory at 3000"]);
+  });
+});
+
+test("stopping rejects waiting and later requests", () => {
+  const { acquire, admission, admitted, clock, rejected } = admitting(10);
+  acquire("small");
+  acquire("large", MIB);
+  admission.stop();
+  acquire("late");
+  clock.advance(10_000);
+  expect(rejected).toEqual(["small", "large", "late"].map((n) => `${n}: shutting_down at 0`));
+  expect([admitted, admission.isOpen, clock.pending]).toEqual([[], false, 0]);
+});

@@ -1,0 +1,52 @@
+import { describe, expect, test } from "bun:test";
+import { Batcher, GROUP_CALLERS_MIN } from "../../src/actors/requests/batcher";
+import { StillClock } from "../still-clock";
+
+function batching() {
+  const clock = new StillClock();
+  const timeouts = [];
+  const onTimeout = () => timeouts.push(clock.nowMs());
+  return { batcher: new Batcher({ clock, delayMsMax: 4, onTimeout }), clock, timeouts };
+}
+
+describe("a batch", () => {
+  test("never waits for the callers of a small group", () => {
+    const { batcher, clock } = batching();
+    for (const callers of [1, 2, 1, GROUP_CALLERS_MIN - 1, 1]) {
+      expect(batcher.isDue(callers, false)).toBe(true);
+    }
+    expect(clock.pending).toBe(0);
+  });
+
+  test("waits until most callers of a large group have returned", () => {
+    const { batcher, clock } = batching();
+    expect([20, 1, 15, 16].map((n) => batcher.isDue(n, false))).toEqual([true, false, false, true]);
+    expect(clock.pending).toBe(0);
+  });
+
+  test("leaves without them after the delay, and then expects only those that came", () => {
+    const { batcher, clock, timeouts } = batching();
+    batcher.isDue(40, false);
+    expect(batcher.isDue(20, false)).toBe(false);
+    clock.advance(10);
+    expect(timeouts).toEqual([4]);
+    expect([20, 20, 15].map((n) => batcher.isDue(n, false))).toEqual([true, true, false]);
+  });
+
+  test("waits for the previous batch, for the same delay at most", () => {
+    const { batcher, clock, timeouts } = batching();
+    expect(batcher.isDue(2, true)).toBe(false);
+    clock.advance(3);
+    expect(batcher.isDue(3, true)).toBe(false);
+    clock.advance(1);
+    expect(timeouts).toEqual([4]);
+    expect([batcher.isDue(3, true), batcher.isDue(4, true)]).toEqual([true, false]);
+  });
+
+  test("has no timer after a reset", () => {
+    const { batcher, clock } = batching();
+    batcher.isDue(2, true);
+    batcher.reset();
+    expect(clock.pending).toBe(0);
+  });
+});

@@ -1,0 +1,110 @@
+/** How soon followers learn of a commit, and how many messages that takes. */
+import { expect, test } from "bun:test";
+import { decodePeerMessage } from "../../src/codec/messages";
+import { keyOfText } from "../../src/model/key";
+import { NOBODY } from "../../src/model/types";
+import { simulate } from "../../src/simulation";
+
+/** So long that no heartbeat explains a prompt result. */
+const HEARTBEAT_MS = 2000;
+
+/** Three nodes. `drops` selects commit notifications to lose, as if the leader sent none. */
+function cluster(roundTripMs, { drops = false } = {}) {
+  const counts = { entries: 0, notifications: 0, heartbeats: 0, replies: 0 };
+  const rounds = new Map();
+  function classify(to, { message }) {
+    if (message?.type === "AppendEntriesReply") return "replies";
+    if (message?.type !== "AppendEntries") return null;
+    const isNewRound = rounds.get(to) !== message.round;
+    rounds.set(to, message.round);
+    if (message.entries.length > 0) return "entries";
+    return isNewRound ? "heartbeats" : "notifications";
+  }
+  const wrapTransport = (transport) => ({
+    ...transport,
+    send(to, bytes) {
+      const kind = classify(to, decodePeerMessage(bytes));
+      if (kind !== null) counts[kind] += 1;
+      return (drops && kind === "notifications") || transport.send(to, bytes);
+    },
+  });
+  const timing = { electionTimeoutMs: 3 * HEARTBEAT_MS, heartbeatIntervalMs: HEARTBEAT_MS };
+  const sim = simulate({ seed: "commit notifications", nodes: 3, timing, wrapTransport });
+  sim.run(30_000);
+  sim.cluster.network.clogMs = () => roundTripMs / 2;
+  const heartbeats = counts.heartbeats;
+  sim.until(() => counts.heartbeats > heartbeats);
+  sim.run(2 * roundTripMs + 20);
+  for (const kind of Object.keys(counts)) counts[kind] = 0;
+  const leader = sim.leader();
+  return { sim, counts, leader, followers: sim.others(leader) };
+}
+
+const put = {
+  op: "put",
+  key: keyOfText("a"),
+  value: { kind: "text", text: "1" },
+  lease: 0,
+  wantsPrevious: true,
+};
+
+/** Writes through a node with a transaction whose result the node reads from its own state. */
+function transact(node, done) {
+  const command = { op: "txn", idempotencyKey: null, compares: [], success: [put], failure: [] };
+  const context = { account: NOBODY, timeoutMs: 5000 };
+  node.running.actor.handle.execute({ kind: "txn", command }, context, done);
+}
+
+function roundTripsOfTransaction(options) {
+  const { sim, followers } = cluster(100, options);
+  sim.set("a", "0").wait();
+  const startMs = sim.nowMs;
+  let response = null;
+  transact(followers[0], (end) => {
+    response = end;
+  });
+  sim.until(() => response !== null);
+  expect(response.results).toMatchObject([{ previous: { value: { text: "0" } } }]);
+  return Math.round((sim.nowMs - startMs) / 100);
+}
+
+test("a transaction through a follower takes two round trips, like a put", () => {
+  const { sim, followers } = cluster(100);
+  const startMs = sim.nowMs;
+  sim.set("a", "0", { on: followers[0] }).wait();
+  expect(Math.round((sim.nowMs - startMs) / 100)).toBe(2);
+  expect(roundTripsOfTransaction()).toBe(2);
+});
+
+test("a transaction does not wait for a heartbeat if the leader sends no notifications", () => {
+  expect(roundTripsOfTransaction({ drops: true })).toBeWithin(3, 5);
+});
+
+test("followers apply a lone write half a round trip after the leader, and do not respond", () => {
+  const { sim, counts, followers } = cluster(100);
+  sim.set("a", "1").wait();
+  sim.run(60);
+  expect(followers.map((node) => sim.textAt(node, "a"))).toEqual(["1", "1"]);
+  sim.run(200);
+  expect(counts).toEqual({ entries: 2, notifications: 2, heartbeats: 0, replies: 2 });
+});
+
+test.each([1, 4, 64])(
+  "%d busy clients cause notifications only at the start and end",
+  (clients) => {
+    const { sim, counts, followers, leader } = cluster(0);
+    let left = 50 * clients;
+    let active = clients;
+    const next = () => {
+      if (left-- > 0) transact(leader, next);
+      else active -= 1;
+    };
+    for (let client = 0; client < clients; client++) next();
+    sim.until(() => active === 0);
+    sim.run(10);
+    expect(counts.entries).toBeGreaterThanOrEqual(100);
+    expect(counts.notifications).toBeLessThanOrEqual(4);
+    const applied = followers.map((node) => node.running.actor.appliedIndex);
+    expect(applied).toEqual([leader.running.actor.appliedIndex, leader.running.actor.appliedIndex]);
+  },
+);
