@@ -79,6 +79,9 @@ export const OPERATOR = accountId(Number.MAX_SAFE_INTEGER);
 /** Of commands that are to be refused if accounts are needed at their entry; no account has it. */
 export const ANONYMOUS = accountId(Number.MAX_SAFE_INTEGER - 1);
 
+export const isExpired = ({ proof }: Account, clock: { wallMs(): number }): boolean =>
+  proof.kind === "token" && proof.expiresMs !== null && proof.expiresMs <= clock.wallMs();
+
 export const hasClusterRight = ({ cluster }: Rights, wanted: ClusterRight): boolean =>
   CLUSTER_RIGHTS.indexOf(cluster) >= CLUSTER_RIGHTS.indexOf(wanted);
 

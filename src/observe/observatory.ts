@@ -19,7 +19,7 @@ import type { Facts } from "./machine-track";
 import { MessageCounts } from "./message-counts";
 import { Pulse } from "./pulse";
 import { type LifeEnd, Recorder } from "./recorder";
-import { RequestTally } from "./requests";
+import { RequestMetrics } from "./requests";
 import { RecentTransitions, TransitionPlace, type Wanted } from "./transitions";
 import { type Subscription, Watchers } from "./watchers";
 import type { Evidence } from "./why/evidence";
@@ -52,7 +52,7 @@ export class Observatory {
   /** For the node: who watches its machines. */
   readonly watch: MachineWatch;
   /** For the API: what it is asked. */
-  readonly requests = { reads: new RequestTally(), writes: new RequestTally() };
+  readonly requests = new RequestMetrics();
   readonly #options: ObservatoryOptions;
   readonly #recent = new RecentTransitions();
   readonly #recorder: Recorder;

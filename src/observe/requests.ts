@@ -1,7 +1,18 @@
 /** Counts the requests of clients and how long they take, for rates and percentiles. */
+import type { RequestErrorCode } from "../model/errors";
+import { RequestSeries, renderSeries } from "./request-series";
 
-/** Status 429 and all of 5xx count as failed; lower ones are answers, or the client's mistake. */
-const FAILED_STATUS_MIN = 429;
+/** These count as failed. Other errors are results, or mistakes of the client. */
+const FAILURES: ReadonlySet<string> = new Set<RequestErrorCode>([
+  "overloaded",
+  "internal",
+  "not_enabled",
+  "no_leader",
+  "shutting_down",
+  "outcome_unknown",
+  "timeout",
+  "out_of_space",
+]);
 
 /** Buckets between a microsecond and about a minute, four to a doubling. */
 const BUCKETS = 26 * 4;
@@ -14,9 +25,9 @@ export class RequestTally {
   /** How many took how long. */
   readonly #latencies = new Float64Array(BUCKETS);
 
-  observe({ seconds, status }: { readonly status: number; readonly seconds: number }): void {
+  observe(seconds: number, hasFailed: boolean): void {
     this.total += 1;
-    if (status >= FAILED_STATUS_MIN) this.failed += 1;
+    if (hasFailed) this.failed += 1;
     const bucket = bucketOf(seconds * 1e6);
     this.#latencies[bucket] = (this.#latencies[bucket] ?? 0) + 1;
   }
@@ -30,6 +41,34 @@ export class RequestTally {
 export interface RequestTallies {
   readonly reads: RequestTally;
   readonly writes: RequestTally;
+}
+
+/** Counts the calls of the service, whichever front end made them. */
+export class RequestMetrics implements RequestTallies {
+  readonly reads = new RequestTally();
+  readonly writes = new RequestTally();
+  readonly #byKind = new Map<string, RequestSeries>();
+
+  /** `rate` is null unless the call read or wrote keys. */
+  count(kind: string, code: string, seconds: number, rate: keyof RequestTallies | null): void {
+    let series = this.#byKind.get(kind);
+    if (series === undefined) {
+      series = new RequestSeries(`kind="${kind}"`);
+      this.#byKind.set(kind, series);
+    }
+    series.observe(code, seconds);
+    if (rate !== null) this[rate].observe(seconds, code !== "ok" && FAILURES.has(code));
+  }
+
+  /** The lines for `/metrics`. */
+  render(): readonly string[] {
+    return renderSeries([...this.#byKind.values()], {
+      prefix: "balsa",
+      resultLabel: "code",
+      totalHelp: "Requests of all APIs, by kind and error code.",
+      durationHelp: "Time that the service took for a request.",
+    });
+  }
 }
 
 /** Percentiles in ms of what was added between two readings; null where nothing was. */

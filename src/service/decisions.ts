@@ -1,6 +1,6 @@
 /** What became of a command: the expected result, or the error that a refusal stands for. */
 import { AssertionError } from "../base/assert";
-import type { CommandResult } from "../model/command";
+import type { CommandResult, Rejection } from "../model/command";
 import {
   compacted,
   forbidden,
@@ -23,19 +23,16 @@ export function decidedAs<Kind extends CommandResult["kind"]>(
   result: CommandResult,
 ): ResultOf<Kind> {
   if (isOf(kinds, result)) return result;
-  switch (result.kind) {
-    case "preconditionFailed":
-      throw preconditionFailed(result.modRevision);
-    case "idempotencyMismatch":
-      throw refused(
-        "idempotency_mismatch",
-        "this Idempotency-Key was used before, for a request that said something else",
-      );
-    case "refused":
-      throw refusalOf(result.reason);
-    default:
-      throw new AssertionError(`a command was answered with ${result.kind}`);
-  }
+  if (result.kind === "preconditionFailed") throw preconditionFailed(result.modRevision);
+  if (result.kind === "refused" || result.kind === "idempotencyMismatch") throw errorOf(result);
+  throw new AssertionError(`a command has the unexpected result ${result.kind}`);
+}
+
+/** The error for a command that the log did not carry out. */
+export function errorOf(rejection: Rejection): RequestError {
+  if (rejection.kind === "refused") return refusalOf(rejection.reason);
+  const detail = "this Idempotency-Key was used before, for a request that said something else";
+  return refused("idempotency_mismatch", detail);
 }
 
 function isOf<Kind extends CommandResult["kind"]>(

@@ -3,9 +3,9 @@ import { percentiles, RequestTally } from "../../src/observe/requests";
 
 test("percentiles are of what was added in between, within an eighth", () => {
   const latencies = new RequestTally();
-  for (let count = 0; count < 100; count++) latencies.observe({ status: 200, seconds: 60 });
+  for (let count = 0; count < 100; count++) latencies.observe(60, false);
   const before = latencies.read().latencies;
-  for (let ms = 1; ms <= 1_000; ms++) latencies.observe({ status: 200, seconds: ms / 1_000 });
+  for (let ms = 1; ms <= 1_000; ms++) latencies.observe(ms / 1_000, false);
   const found = percentiles(before, latencies.read().latencies);
   for (const [part, ms] of Object.entries({ p50_ms: 500, p90_ms: 900, p99_ms: 990 })) {
     const value = found[part as "p50_ms"] ?? 0;
@@ -22,7 +22,7 @@ test("no duration falls out of the buckets", () => {
   const latencies = new RequestTally();
   const none = latencies.read().latencies;
   for (const seconds of [0, 1e-9, 4e-6, 1, 130, 1e9, Number.POSITIVE_INFINITY]) {
-    latencies.observe({ status: 200, seconds: seconds });
+    latencies.observe(seconds, false);
   }
   const total = latencies.read().latencies.reduce((sum, count) => sum + count, 0);
   expect(total).toBe(7);

@@ -1,8 +1,7 @@
 import { decodeCommand } from "../../codec/commands";
 import { quorumHasRoom } from "../../machines/raft/context";
-import type { Command } from "../../model/command";
 import { outOfSpace, type RequestError } from "../../model/errors";
-import { containsPut } from "../../model/txn";
+import { commandRulesOf } from "../../model/request-kinds";
 import type { LogStore } from "../../store/ports";
 import type { Clock } from "../clock";
 import type { NodeLimits } from "../limits";
@@ -21,28 +20,6 @@ export interface DiskKeeperOptions {
 
 /** Total size of the commands that a completely full leader buffers in memory. */
 export const KEPT_BYTES_MAX = 32 * 1024 * 1024;
-
-/**
- * Whether a command can add data to the state, and is therefore rejected when disks are full. All
- * others free space, keep leases alive, or enable the commands that do.
- */
-export function needsSpace(command: Command): boolean {
-  switch (command.op) {
-    case "set":
-    case "grant":
-    case "access":
-      return true;
-    case "txn":
-      return containsPut(command);
-    case "delete":
-    case "compact":
-    case "renew":
-    case "revoke":
-    case "raiseLevel":
-    case "finishRestore":
-      return false;
-  }
-}
 
 /**
  * Looks after the disk now and then. Room (`docs/storage.md`, "Full disks"): a leader refuses sets
@@ -85,7 +62,8 @@ export class DiskKeeper {
   refuse(command: Uint8Array): RequestError | null {
     const { host, log } = this.#options;
     if (!log.isFull && quorumHasRoom(host().context)) return null;
-    const isGrowing = needsSpace(decodeCommand(command));
+    const decoded = decodeCommand(command);
+    const isGrowing = !commandRulesOf(decoded).isAllowedOnFullDisk(decoded);
     if (!log.isFull) return isGrowing ? outOfSpace(`${FEW_HAVE_ROOM}; deletes still work`) : null;
     if (isGrowing || !this.#mayKeepDelete(command)) return outOfSpace(DISK_FULL);
     this.#keptBytes += command.length;

@@ -39,7 +39,7 @@ export class HttpMetrics {
     const { status, seconds } = answered;
     counts.byStatus.set(status, (counts.byStatus.get(status) ?? 0) + 1);
     counts.count++;
-    counts.tally?.observe(answered);
+    counts.tally?.observe(seconds, status >= 429);
     counts.secondsTotal += seconds;
     const bucket = BUCKETS.findIndex((bound) => seconds <= bound);
     if (bucket >= 0) counts.buckets[bucket] = (counts.buckets[bucket] ?? 0) + 1;

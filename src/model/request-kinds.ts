@@ -1,0 +1,245 @@
+/** The rules for every kind of request. A kind without a row does not compile. */
+import { hasClusterRight, mayRead, mayTransact } from "./access";
+import type { Rights } from "./account";
+import type { Command, TxnCommand, TxnResult } from "./command";
+import type { Outcome } from "./errors";
+import { textOfKey } from "./key";
+import { BASE_LEVEL, HISTORY_LEVEL } from "./levels";
+import type { CommandRequest } from "./request";
+import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "./service-request";
+import { baseConditionOf, singleWriteOf } from "./single-key";
+import { type KeySpan, spanOfPrefix } from "./txn";
+import { summarize } from "./txn-summary";
+import type { Key, Revision } from "./types";
+
+/** What the audit log says about a request. It never contains values or secrets. */
+export interface AuditLine {
+  readonly action: string;
+  /** The keys, leases, members or accounts concerned. A range is its first key and its end. */
+  readonly of: readonly (string | number | readonly string[])[];
+  /** By default, a request that has a response was applied. */
+  readonly outcome?: Outcome;
+  readonly revision?: Revision | undefined;
+}
+
+export interface RequestRules<Kind extends ServiceKind> {
+  /** Whether an account's rights suffice. null if the request needs no account. */
+  readonly right: ((rights: Rights, request: ServiceRequestOf<Kind>) => boolean) | null;
+  /** The command level that the node waits for before it executes the request. */
+  readonly level: (request: ServiceRequestOf<Kind>) => number;
+  /** The right to read is checked again with the response, when this node has caught up. */
+  readonly isRead: (request: ServiceRequestOf<Kind>) => boolean;
+  /** null if the request is not audited. `response` is undefined if it failed. */
+  readonly audit: (
+    request: ServiceRequestOf<Kind>,
+    response?: ServiceResponseOf<Kind>,
+  ) => AuditLine | null;
+  /** Whether it counts towards the read and write rates of the dashboard. */
+  readonly accessesKeys?: true;
+  /** Whether the leader checks the right again, although the request is not a command. */
+  readonly isCheckedByLeader?: true;
+}
+
+/** Further rules for a request that becomes an entry of the log, which checks its right again. */
+export interface CommandRules<Op extends Command["op"]> {
+  /** Whether the node may send it again when it cannot tell if the old leader applied it. */
+  readonly isRetryable: (command: CommandOf<Op>) => boolean;
+  /** True for commands that free space or keep leases alive. */
+  readonly isAllowedOnFullDisk: (command: CommandOf<Op>) => boolean;
+}
+type CommandOf<Op extends Command["op"]> = { [One in Command as One["op"]]: One }[Op] & {
+  readonly op: Op;
+};
+type CommandKind = CommandRequest["kind"];
+
+const always = () => true;
+const never = () => false;
+
+const anyAccount = always;
+const operates = (rights: Rights) => hasClusterRight(rights, "operate");
+const administers = (rights: Rights) => hasClusterRight(rights, "administer");
+/** The log and backups contain every value, and the hash can confirm a guess about one. */
+const seesEverything = (rights: Rights) =>
+  operates(rights) && mayRead(rights, spanOfPrefix("" as Key));
+/** The number of keys would reveal to a write-only account whether a key that it sets existed. */
+const seesTotals = (rights: Rights) =>
+  operates(rights) || rights.write.every((prefix) => mayRead(rights, spanOfPrefix(prefix)));
+
+const unaudited = () => null;
+const anyLevel = () => BASE_LEVEL;
+const historyLevel = () => HISTORY_LEVEL;
+const READ = { level: anyLevel, isRead: always, audit: unaudited };
+const WRITE = { level: anyLevel, isRead: never };
+/** The service runs it as a series of other requests, each under the rules of its own row. */
+const STEPS = { ...WRITE, right: anyAccount, audit: unaudited };
+const COMMAND = {
+  ...WRITE,
+  level: historyLevel,
+  isRetryable: ({ idempotencyKey }: Command) => idempotencyKey !== null,
+};
+
+const accountChange = (action: string) => ({
+  ...WRITE,
+  right: administers,
+  audit: (request: { kind: string; name?: string }, response?: { revision: Revision }) => ({
+    action,
+    of: request.name === undefined ? [] : [request.name],
+    revision: response?.revision,
+  }),
+});
+
+export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind> } & {
+  readonly [Kind in CommandKind]: CommandRules<Kind>;
+} = {
+  // Keys
+  txn: {
+    ...COMMAND,
+    right: (rights, { command }) => mayTransact(rights, summarize(command)),
+    isRead: ({ command }) => !command.isSingleKey && summarize(command).isReadOnly,
+    audit: ({ command }, response) => auditTxn(command, response),
+    accessesKeys: true,
+    level: ({ command, needsHistory }) =>
+      needsHistory || baseConditionOf(command) === undefined ? HISTORY_LEVEL : BASE_LEVEL,
+    isAllowedOnFullDisk: (command) => summarize(command).onlyDeletes,
+  },
+  range: { ...READ, right: (rights, request) => mayRead(rights, request), accessesKeys: true },
+  history: {
+    ...READ,
+    right: (rights, { key }) => mayRead(rights, { key, end: null }),
+    accessesKeys: true,
+  },
+  // Its right is checked again for every message.
+  watch: {
+    ...STEPS,
+    level: historyLevel,
+    right: (rights, { spans }) => spans.every((span) => mayRead(rights, span)),
+  },
+  compact: {
+    ...COMMAND,
+    right: operates,
+    audit: ({ command }, response) => ({
+      action: "compact",
+      of: [command.revision],
+      revision: response?.revision,
+    }),
+    isAllowedOnFullDisk: always,
+  },
+
+  // Leases. The right to use one depends on the state, so it is checked where that is read.
+  grant: {
+    ...COMMAND,
+    right: anyAccount,
+    audit: (_, lease) => ({
+      action: "grant lease",
+      of: lease ? [String(lease.id)] : [],
+      revision: lease?.revision,
+    }),
+    isAllowedOnFullDisk: never,
+  },
+  revoke: {
+    ...COMMAND,
+    right: anyAccount,
+    audit: ({ command }, response) => ({
+      action: "revoke lease",
+      of: command.leases.map(String),
+      revision: response?.revision,
+    }),
+    isAllowedOnFullDisk: always,
+  },
+  renew: {
+    ...COMMAND,
+    right: anyAccount,
+    audit: unaudited,
+    isRetryable: always,
+    isAllowedOnFullDisk: always,
+  },
+  lease: { ...READ, right: anyAccount },
+  leases: { ...READ, right: operates },
+
+  // Locks and elections
+  lock: STEPS,
+  unlock: STEPS,
+  unlockKey: STEPS,
+  proclaim: STEPS,
+  lockQueue: STEPS,
+  observe: STEPS,
+
+  // The cluster
+  catchUp: { ...READ, right: anyAccount },
+  clusterStatus: { ...READ, right: anyAccount },
+  members: { ...READ, right: anyAccount },
+  awaitMember: { ...READ, right: anyAccount },
+  member: STEPS,
+  addMember: STEPS,
+  updateMember: STEPS,
+  changeMembers: {
+    ...WRITE,
+    right: operates,
+    audit: ({ change }) => ({ action: `${change.kind} member`, of: [change.id] }),
+    isCheckedByLeader: true,
+  },
+  transferLeadership: {
+    ...WRITE,
+    right: operates,
+    audit: ({ to }) => ({ action: "transfer leadership", of: to === null ? [] : [to] }),
+    isCheckedByLeader: true,
+  },
+  snapshot: { ...WRITE, right: operates, audit: unaudited },
+  backup: { ...READ, right: seesEverything },
+  log: { ...READ, right: seesEverything },
+  hash: { ...READ, right: seesEverything },
+  inspect: { ...READ, right: seesTotals },
+
+  // Accounts
+  signIn: { ...READ, right: null },
+  ownAccount: { ...READ, right: anyAccount },
+  accounts: { ...READ, right: administers },
+  access: { ...accountChange("replace accounts"), ...COMMAND, isAllowedOnFullDisk: never },
+  enableAuth: {
+    ...WRITE,
+    right: administers,
+    audit: (_, response) => ({
+      action: "enable accounts",
+      of: response?.administrator ? [response.administrator.account.name] : [],
+      revision: response?.revision,
+    }),
+  },
+  disableAuth: accountChange("disable accounts"),
+  addAccount: accountChange("add account"),
+  setRights: accountChange("change account"),
+  setPassword: accountChange("change account"),
+  removeAccount: accountChange("remove account"),
+};
+
+/** No client can request these commands. They enable the commands that free space. */
+const LEADER_COMMAND = { isRetryable: never, isAllowedOnFullDisk: always };
+
+const COMMANDS: { readonly [Op in Command["op"]]: CommandRules<Op> } = {
+  ...REQUEST_KINDS,
+  raiseLevel: LEADER_COMMAND,
+  finishRestore: LEADER_COMMAND,
+  set: { ...COMMAND, isAllowedOnFullDisk: never },
+  delete: { ...COMMAND, isAllowedOnFullDisk: always },
+};
+const REQUESTS: { readonly [Kind in ServiceKind]: RequestRules<Kind> } = REQUEST_KINDS;
+
+export const rulesOf = <Kind extends ServiceKind>(kind: Kind): RequestRules<Kind> => REQUESTS[kind];
+
+export const commandRulesOf = <Op extends Command["op"]>(
+  command: CommandOf<Op>,
+): CommandRules<Op> => COMMANDS[command.op];
+
+function auditTxn(command: TxnCommand, result?: TxnResult): AuditLine | null {
+  const { isReadOnly, writes } = summarize(command);
+  if (isReadOnly) return null;
+  const single = singleWriteOf(command);
+  const revision = result?.revision;
+  if (single === null) return { action: "txn", of: writes.map(auditSpan), revision };
+  const line = { action: single.op === "put" ? "set" : "delete", of: [auditKey(single.key)] };
+  return result?.succeeded === false ? { ...line, outcome: "not_applied" } : { ...line, revision };
+}
+
+const auditKey = (key: Key): string => textOfKey(key) ?? `base64:${btoa(key)}`;
+
+const auditSpan = ({ end, key }: KeySpan) =>
+  end === null ? auditKey(key) : [auditKey(key), auditKey(end)];

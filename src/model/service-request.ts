@@ -1,0 +1,178 @@
+/**
+ * Every request that a client can make, and the response to each: those of the node
+ * (`request.ts`), and those that the service builds from several of them.
+ */
+import type { Proof, Rights } from "./account";
+import type { MemberStatus } from "./cluster-status";
+import type { CommandResult, TxnResult } from "./command";
+import type { LeaseStatus } from "./lease";
+import type { NodeRequest, ReadContext, Responses } from "./request";
+import type { Key, KeyValue, LeaseId, NodeId, Revision, Value } from "./types";
+import type { Watch, WatchMessage, WatchRequest, WatchSink } from "./watch";
+
+/** A lease that was just granted or renewed. */
+export interface GrantedLease {
+  readonly id: LeaseId;
+  /** Counts from when the request was sent, because the response may have been delayed. */
+  readonly ttlMs: number;
+}
+
+/** Waits in the lock's queue. Gives up its position when the client disconnects. */
+export interface LockRequest {
+  readonly kind: "lock";
+  readonly name: Key;
+  /** A new lease, or an existing one, which keeps the lock if it already holds it. */
+  readonly lease: { readonly ttlMs: number } | { readonly id: LeaseId };
+  readonly value: Value;
+  /** 0 tries once. */
+  readonly waitMs: number;
+  /** A retry gets the same lease, and so the same position or lock. */
+  readonly idempotencyKey: string | null;
+}
+
+export interface HeldLock {
+  readonly key: Key;
+  readonly token: Revision;
+  readonly lease: GrantedLease;
+}
+
+/** The key of a lock's holder or of a waiter. In an election, its value is the candidate's. */
+export interface LockEntry extends KeyValue {
+  readonly token: Revision;
+}
+
+export type LeaderMessage =
+  | { readonly kind: "leader"; readonly leader: LockEntry | null }
+  | Exclude<WatchMessage, { kind: "changes" }>;
+
+export interface Login {
+  readonly name: string;
+  readonly password: string;
+}
+
+/** The authentication method of a new account. */
+export type NewProof =
+  | { readonly kind: "token"; readonly expiresMs: number | null }
+  | { readonly kind: "password"; readonly password: string }
+  | { readonly kind: "certificate" };
+
+/** An account without its secret. */
+export interface AccountInfo extends Rights {
+  readonly name: string;
+  readonly kind: Proof["kind"];
+  readonly expiresMs: number | null;
+}
+
+export interface NewAccount {
+  readonly account: AccountInfo;
+  /** Returned only once, because only its hash is stored. */
+  readonly token: string | null;
+}
+
+export type ServiceRequest =
+  | NodeRequest
+  /** Sends changes to `sink`, starting in a later turn of the event loop. */
+  | (WatchRequest & {
+      readonly kind: "watch";
+      readonly sink: WatchSink;
+      /** Whether `from` may be a revision that the cluster has not reached. */
+      readonly allowsFuture?: boolean;
+    })
+  | LockRequest
+  /** Releases a lock or leaves its queue. The lease stays, because it may hold other locks. */
+  | { readonly kind: "unlock"; readonly name: Key; readonly token: Revision }
+  /** Deletes `key` only if it is a lock entry. */
+  | { readonly kind: "unlockKey"; readonly key: Key }
+  /** Changes the value of a candidate. */
+  | {
+      readonly kind: "proclaim";
+      readonly name: Key;
+      readonly token: Revision;
+      readonly value: Value;
+    }
+  | { readonly kind: "lockQueue"; readonly name: Key }
+  /** Sends the leader of an election at once, and again whenever it or its value changes. */
+  | {
+      readonly kind: "observe";
+      readonly name: Key;
+      readonly sink: (message: LeaderMessage) => boolean;
+    }
+  | { readonly kind: "member"; readonly id: NodeId }
+  /** Adds a learner, which is promoted unless it `stays` one. `waits` until that has happened. */
+  | {
+      readonly kind: "addMember";
+      readonly id: NodeId;
+      readonly peerAddress: string;
+      readonly stays: boolean;
+      readonly waits: boolean;
+    }
+  /** Moves or promotes a member, but not both. */
+  | {
+      readonly kind: "updateMember";
+      readonly id: NodeId;
+      readonly peerAddress?: string | undefined;
+      readonly learner?: boolean | undefined;
+    }
+  /** Checks the right to see metrics and diagnostics, which the front end then reads itself. */
+  | { readonly kind: "inspect" }
+  | { readonly kind: "ownAccount" }
+  /** Exchanges a password for a session token. */
+  | (Login & { readonly kind: "signIn" })
+  /** Also creates the account `administrator`, unless a permanent administrator exists. */
+  | { readonly kind: "enableAuth"; readonly administrator: string }
+  | { readonly kind: "disableAuth" }
+  | {
+      readonly kind: "addAccount";
+      readonly name: string;
+      readonly rights: Rights;
+      readonly proof: NewProof;
+    }
+  | { readonly kind: "setRights"; readonly name: string; readonly rights: Rights }
+  /** Also revokes the account's session tokens and closes its streams. */
+  | (Login & { readonly kind: "setPassword" })
+  | { readonly kind: "removeAccount"; readonly name: string };
+
+type Applied<Kind extends CommandResult["kind"]> = Extract<CommandResult, { kind: Kind }>;
+type Changed<Members = unknown> = Members & { readonly revision: Revision };
+
+/** Unlike the node, the service reports a command that the log refused as an error. */
+interface OwnResponses {
+  txn: TxnResult & Pick<ReadContext, "release">;
+  compact: Applied<"compacted">;
+  grant: Changed<GrantedLease>;
+  revoke: Applied<"revoked">;
+  /** Omits the leases that do not exist. */
+  renew: readonly GrantedLease[];
+  access: Applied<"accessChanged">;
+  lease: LeaseStatus;
+  accounts: { readonly isEnabled: boolean; readonly accounts: readonly AccountInfo[] };
+  watch: Watch;
+  lock: HeldLock;
+  unlock: Revision;
+  /** null if no lock entry can have this key. */
+  unlockKey: Revision | null;
+  proclaim: Revision;
+  /** The holder, then the waiters in order. */
+  lockQueue: readonly LockEntry[];
+  observe: Watch;
+  member: MemberStatus;
+  addMember: { readonly member: MemberStatus; readonly isSettled: boolean };
+  updateMember: MemberStatus;
+  inspect: null;
+  /** null if the caller has no account and needs none. */
+  ownAccount: AccountInfo | null;
+  /** null while authentication is off. */
+  signIn: string | null;
+  enableAuth: Changed<{ readonly administrator: NewAccount | null }>;
+  disableAuth: Changed;
+  addAccount: Changed<NewAccount>;
+  setRights: Changed<{ readonly account: AccountInfo }>;
+  setPassword: Changed<{ readonly account: AccountInfo }>;
+  removeAccount: Changed;
+}
+
+export type ServiceKind = ServiceRequest["kind"];
+type Requests = { [Request in ServiceRequest as Request["kind"]]: Request };
+export type ServiceRequestOf<Kind extends ServiceKind> = Requests[Kind] & { readonly kind: Kind };
+export type ServiceResponseOf<Kind extends ServiceKind> = (OwnResponses &
+  Omit<Responses, keyof OwnResponses>)[Kind];

@@ -1,0 +1,221 @@
+/** Finds the account that a request's credentials belong to. */
+import type { Clock } from "../../actors/clock";
+import type { ExecutingNode } from "../../actors/node-handle";
+import type { Cryptography } from "../../base/cryptography";
+import { isExpired } from "../../model/access";
+import type { Account } from "../../model/account";
+import { unauthenticated } from "../../model/errors";
+import { ACCOUNTS_MAX } from "../../model/limits";
+import type { Login } from "../../model/service-request";
+import { type AccountId, NOBODY } from "../../model/types";
+import { catchUp } from "./catch-up";
+import { PasswordChecker } from "./password-checker";
+import { hashOfToken, isSecretToken, loginOf, readLogin } from "./secrets";
+import {
+  ActiveSessions,
+  isSessionToken,
+  issueSession,
+  readSession,
+  SESSION_TTL_MS,
+  type Session,
+} from "./sessions";
+import { type ReportFailedSignIns, SignInLog } from "./sign-in-log";
+
+/** What identifies a caller. The first member that is present counts. */
+export interface Credentials {
+  /** The result of an earlier authentication. Never set it from a client's input. */
+  readonly account?: AccountId;
+  /** A token, or a login as `loginOf` encodes it. */
+  readonly token?: string | null | undefined;
+  /** The common name of the connection's verified client certificate. */
+  readonly certificate?: string | null | undefined;
+  /** Whether the request has credentials in an unsupported form. */
+  readonly isUnreadable?: boolean;
+}
+
+export interface AuthenticatorOptions {
+  readonly clock: Clock;
+  /** Its public key must be the one that the node announces to its peers. */
+  readonly cryptography: Cryptography;
+  /** Called at a limited rate. */
+  readonly onFailedSignIns?: ReportFailedSignIns;
+}
+
+/** Fits the secrets of all accounts, and as many of removed accounts. */
+const VERIFIED_MAX = 2 * ACCOUNTS_MAX;
+/** Longer than any valid name with its password. */
+const LOGIN_LENGTH_MAX = 4_096;
+const UNREADABLE = "Authorization must be Bearer with a token, or Basic with name and password";
+const NOT_VALID = "this token or password is not valid, or no more: sign in with another";
+
+export class Authenticator {
+  readonly #node: ExecutingNode;
+  readonly #clock: Clock;
+  readonly #cryptography: Cryptography;
+  /**
+   * Verified tokens and logins, so that none is hashed for each request. An entry cannot outlive
+   * its secret, because an account with another secret has another number.
+   */
+  readonly #verified = new Map<string, AccountId>();
+  readonly #sessions: ActiveSessions;
+  readonly #passwords: PasswordChecker;
+  readonly #failures: SignInLog;
+  readonly #signingIn = new Map<string, Promise<void>>();
+
+  constructor(node: ExecutingNode, options: AuthenticatorOptions) {
+    const { clock, cryptography, onFailedSignIns = () => {} } = options;
+    this.#node = node;
+    this.#clock = clock;
+    this.#cryptography = cryptography;
+    this.#sessions = new ActiveSessions(() => clock.wallMs());
+    this.#passwords = new PasswordChecker(clock, cryptography);
+    this.#failures = new SignInLog(clock, onFailedSignIns);
+  }
+
+  /**
+   * Returns the caller's account without waiting, or `NOBODY` if it has none and needs none.
+   * Returns null if only `authenticate` can decide.
+   */
+  identify(credentials: Credentials): AccountId | null {
+    if (credentials.account !== undefined) return credentials.account;
+    const { access } = this.#node;
+    if (access.index === 0) return NOBODY;
+    const account = this.#accountOf(credentials);
+    if (account !== undefined && !isExpired(account, this.#clock)) return account.id;
+    // Accounts can be handed out before authentication is turned on.
+    return access.isEnabled || this.#isEarlyLogin(credentials.token) ? null : NOBODY;
+  }
+
+  /**
+   * Like `identify`, but checks a password, and catches up in case the account is newer than this
+   * node's state. Throws `unauthenticated`, `overloaded`, or the error of a node that is cut off.
+   */
+  async authenticate(credentials: Credentials): Promise<AccountId> {
+    if (this.#isEarlyLogin(credentials.token)) await this.#signIn(credentials.token);
+    const account = this.identify(credentials);
+    if (account !== null) return account;
+    if (!credentials.token && !credentials.certificate) throw refusalOf(credentials);
+    return this.authenticateAfterCatchUp(credentials);
+  }
+
+  /** Like `authenticate`, but catches up even if this node believes that no account is needed. */
+  async authenticateAfterCatchUp(credentials: Credentials): Promise<AccountId> {
+    // A node that is cut off still serves the accounts that it knows.
+    const failure = await catchUp(this.#node);
+    await this.#signIn(credentials.token).catch((error) => Promise.reject(failure ?? error));
+    const account = this.identify(credentials);
+    // That an outdated state lacks an account proves nothing.
+    if (failure !== null && (account === null || account === NOBODY)) throw failure;
+    if (account !== null) return account;
+    this.#recordRefusal(credentials);
+    throw refusalOf(credentials);
+  }
+
+  /** Exchanges a password for an expiring token. Returns null while authentication is off. */
+  async startSession(login: Login): Promise<string | null> {
+    // A client that gets null sends no token from then on, so an outdated state must not decide.
+    const failure = this.#node.access.isEnabled ? null : await catchUp(this.#node);
+    if (failure !== null) throw failure;
+    if (!this.#node.access.isEnabled) return null;
+    // A login stays in memory while it waits to be checked.
+    if (login.name.length + login.password.length > LOGIN_LENGTH_MAX)
+      throw unauthenticated(NOT_VALID);
+    const id = await this.authenticate({ token: loginOf(login) });
+    const account = this.#node.access.get(id);
+    if (account?.proof.kind !== "password" || account.name !== login.name) {
+      throw unauthenticated(NOT_VALID);
+    }
+    // During a rolling upgrade the client may take its token to a node that reads only logins.
+    if (this.#node.peerSessionKeys.includes(null)) return loginOf(login);
+    const expiresMs = this.#clock.wallMs() + SESSION_TTL_MS;
+    return issueSession(this.#cryptography, { id, expiresMs });
+  }
+
+  /** Remembers `token` if it is a login with the right password. */
+  async #signIn(token: Credentials["token"]): Promise<void> {
+    const login = readLogin(token);
+    if (!token || login === null) return;
+    // A program that starts opens many connections at once.
+    const signingIn = this.#signingIn.get(token) ?? this.#verify(login, token);
+    this.#signingIn.set(token, signingIn);
+    await signingIn.finally(() => this.#signingIn.delete(token));
+  }
+
+  #readSession(token: string): Session | null {
+    return readSession(this.#cryptography, token, this.#node.peerSessionKeys);
+  }
+
+  /** The account of an unexpired session token. Its signature is checked on first use only. */
+  #useSession(token: string): AccountId | undefined {
+    const known = this.#sessions.use(token);
+    if (known !== undefined) return known;
+    const session = this.#readSession(token);
+    if (session === null || session.expiresMs <= this.#clock.wallMs()) return undefined;
+    this.#sessions.add(token, session.id);
+    return session.id;
+  }
+
+  async #verify(login: Login, token: string): Promise<void> {
+    const account = this.#node.access.named(login.name);
+    const isRight = await this.#passwords.check(login, account).catch((error) => {
+      this.#failures.record(account?.name ?? null, "too many attempts");
+      throw error;
+    });
+    if (account === undefined) this.#failures.record(null, "unknown account");
+    else if (!isRight) this.#failures.record(account.name, "wrong password");
+    else this.#remember(token, account);
+  }
+
+  /** Logs a refused token or certificate. `#verify` logs passwords. */
+  #recordRefusal({ certificate, token }: Credentials): void {
+    const { access } = this.#node;
+    if (!token) {
+      if (certificate) this.#failures.record(null, "unknown account");
+    } else if (isSessionToken(token)) {
+      // It is routine that a session expires: its client signs in again.
+      if (this.#readSession(token) === null)
+        this.#failures.record(null, "invalid or expired token");
+    } else if (readLogin(token) === null) {
+      const name = access.withToken(hashOfToken(token))?.name ?? null;
+      this.#failures.record(name, "invalid or expired token");
+    }
+  }
+
+  /**
+   * Whether `token` is an unchecked login while no account is needed yet. It is checked early,
+   * because enabling accounts refuses all requests under way that have none.
+   */
+  #isEarlyLogin(token: Credentials["token"]): boolean {
+    const { access } = this.#node;
+    const login = access.isEnabled ? null : readLogin(token);
+    const account = login && access.named(login.name);
+    if (!token || !login || account?.proof.kind !== "password") return false;
+    return (
+      this.#verified.get(token) !== account.id && !this.#passwords.isKnownWrong(login, account)
+    );
+  }
+
+  #accountOf({ certificate, token }: Credentials): Account | undefined {
+    const { access } = this.#node;
+    if (!token) {
+      const named = certificate ? access.named(certificate) : undefined;
+      return named?.proof.kind === "certificate" ? named : undefined;
+    }
+    const id = isSessionToken(token) ? this.#useSession(token) : this.#verified.get(token);
+    const known = id === undefined ? undefined : access.get(id);
+    if (known !== undefined) return known;
+    const account = isSecretToken(token) ? access.withToken(hashOfToken(token)) : undefined;
+    if (account !== undefined) this.#remember(token, account);
+    return account;
+  }
+
+  #remember(token: string, { id }: Account): void {
+    if (this.#verified.size >= VERIFIED_MAX) this.#verified.clear();
+    this.#verified.set(token, id);
+  }
+}
+
+function refusalOf({ isUnreadable, token }: Credentials) {
+  if (isUnreadable) return unauthenticated(UNREADABLE);
+  return unauthenticated(token ? NOT_VALID : undefined);
+}

@@ -1,0 +1,22 @@
+import { type ExecutingNode, readTimeoutMs } from "../../actors/node-handle";
+import { beforeWrite, RequestError } from "../../model/errors";
+import { NOBODY } from "../../model/types";
+
+/** How long a request that would otherwise be refused waits for newer accounts. */
+const CATCH_UP_MS = 1000;
+
+export const catchUpTimeoutMs = (node: ExecutingNode): number => readTimeoutMs(node, CATCH_UP_MS);
+
+/**
+ * Waits until this node knows every account and right that was committed before the call. Resolves
+ * to null, or to the reason why it could not catch up.
+ */
+export const catchUp = (
+  node: ExecutingNode,
+  timeoutMs = catchUpTimeoutMs(node),
+): Promise<RequestError | null> =>
+  new Promise((resolve) =>
+    node.execute({ kind: "catchUp" }, { account: NOBODY, timeoutMs }, (end) =>
+      resolve(end instanceof RequestError ? beforeWrite(end) : null),
+    ),
+  );

@@ -1,0 +1,28 @@
+/** The formats of tokens and logins. Only hashes of secrets are stored. */
+import { fromAnyBase64, readUtf8, toBase64, toBase64Url, utf8Bytes } from "../../base/bytes";
+import type { Cryptography } from "../../base/cryptography";
+import { sha256 } from "../../base/sha256";
+import type { Login } from "../../model/service-request";
+
+/** Distinguishes a token from a login, and makes a leaked one easy to recognize. */
+const TOKEN_PREFIX = "balsa_";
+
+export const makeToken = (cryptography: Cryptography): string =>
+  TOKEN_PREFIX + toBase64Url(cryptography.randomBytes(32));
+
+export const isSecretToken = (token: string): boolean => token.startsWith(TOKEN_PREFIX);
+
+/** A token has 256 random bits, so a fast hash is enough. */
+export const hashOfToken = (token: string): string => sha256(token);
+
+/** Encodes a name and password as in Basic authentication (RFC 7617). */
+export const loginOf = ({ name, password }: Login): string =>
+  toBase64(utf8Bytes(`${name}:${password}`));
+
+/** The inverse of `loginOf`. Returns null for any other token. */
+export function readLogin(token: string | null | undefined): Login | null {
+  const bytes = !token || isSecretToken(token) ? null : fromAnyBase64(token);
+  const text = bytes === null ? "" : readUtf8(bytes, 0, bytes.length);
+  const colon = text.indexOf(":");
+  return colon < 0 ? null : { name: text.slice(0, colon), password: text.slice(colon + 1) };
+}

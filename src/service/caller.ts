@@ -1,0 +1,205 @@
+/**
+ * Runs requests on behalf of one account, under the rules of `model/request-kinds.ts`.
+ *
+ * This node's accounts may be outdated, so a right is checked twice: here, and then where a write
+ * is applied, by the leader for changes of members and leadership, or with the response of a read.
+ * A right that was revoked before the request therefore allows nothing.
+ */
+import type { Clock } from "../actors/clock";
+import type { ExecutingNode } from "../actors/node-handle";
+import { toBase64Url } from "../base/bytes";
+import type { Cryptography } from "../base/cryptography";
+import { ANONYMOUS, isExpired } from "../model/access";
+import type { Account } from "../model/account";
+import {
+  forbidden,
+  type Outcome,
+  RequestError,
+  type RequestErrorCode,
+  unauthenticated,
+} from "../model/errors";
+import type { RequestKind, RequestOf, ResponseOf } from "../model/request";
+import { type AuditLine, rulesOf } from "../model/request-kinds";
+import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "../model/service-request";
+import type { AccountId } from "../model/types";
+import type { Authenticator } from "./auth/authenticator";
+import { catchUp, catchUpTimeoutMs } from "./auth/catch-up";
+import { validate } from "./validation";
+
+export interface AuditRecord extends AuditLine {
+  /** null for a caller without an account. */
+  readonly account: string | null;
+  readonly outcome: Outcome;
+  /** Why the request was refused, or why its outcome is unknown. */
+  readonly code?: RequestErrorCode;
+}
+export type Audit = (record: AuditRecord) => void;
+
+export interface CallOptions {
+  /** For a request that waits for a lock, this bounds each step rather than the whole. */
+  readonly timeoutMs: number;
+  /** The size of a write's body. A large write waits for memory first. */
+  readonly bodyBytes?: number;
+  /** Its signal aborts when the client disconnects. Only read by requests that wait. */
+  readonly connection?: { readonly signal: AbortSignal };
+  /** The default is `VALUE_BYTES_MAX`. */
+  readonly valueBytesMax?: number;
+}
+
+/** Carries out a valid, authorized request. */
+export type Handler<Kind extends ServiceKind> = (
+  caller: Caller,
+  request: ServiceRequestOf<Kind>,
+  timeoutMs: number,
+) => Promise<ServiceResponseOf<Kind>>;
+export type Handlers<Kinds extends ServiceKind = ServiceKind> = {
+  readonly [Kind in Kinds]: Handler<Kind>;
+};
+
+/** What all callers of one service share. */
+export interface Environment {
+  readonly node: ExecutingNode;
+  readonly clock: Clock;
+  readonly cryptography: Cryptography;
+  readonly authenticator: Authenticator;
+  readonly audit: Audit | null;
+  readonly handlers: Handlers;
+}
+
+/** How soon a stream ends after its token has expired. */
+const EXPIRY_POLL_MS = 500;
+
+/** A random idempotency key. With one, the node can retry a command after losing its leader. */
+export const uniqueId = (cryptography: Cryptography): string =>
+  toBase64Url(cryptography.randomBytes(16));
+
+export class Caller {
+  constructor(
+    readonly environment: Environment,
+    readonly accountId: AccountId,
+    readonly options: CallOptions,
+  ) {}
+
+  get account(): Account | undefined {
+    return this.environment.node.access.get(this.accountId);
+  }
+
+  uniqueId(): string {
+    return uniqueId(this.environment.cryptography);
+  }
+
+  /** Validates, authorizes, carries out and audits a request, or one step of a request. */
+  async run<Kind extends ServiceKind>(
+    request: ServiceRequestOf<Kind>,
+    timeoutMs = this.options.timeoutMs,
+  ): Promise<ServiceResponseOf<Kind>> {
+    const { audit, handlers, node } = this.environment;
+    const rules = rulesOf<Kind>(request.kind);
+    validate(request, this.options.valueBytesMax);
+    // The request may remove its own account.
+    const account = audit === null ? null : (this.account?.name ?? null);
+    let response: ServiceResponseOf<Kind>;
+    try {
+      // Leaders of earlier versions do not check the right, so this node must be up to date.
+      const isLastCheck = rules.isCheckedByLeader && !node.leaderJudgesOperators;
+      if (isLastCheck || this.refusal(request) !== null) await this.confirm(request, timeoutMs);
+      const handler: Handler<Kind> = handlers[request.kind as Kind];
+      response = await handler(this, request, timeoutMs);
+    } catch (error) {
+      const line = audit && rules.audit(request);
+      if (line) audit({ account, ...line, ...failureOf(error) });
+      throw error;
+    }
+    const refusal = node.access.isEnabled && rules.isRead(request) ? this.refusal(request) : null;
+    if (refusal !== null) {
+      discard(response);
+      throw refusal;
+    }
+    const line = audit && rules.audit(request, response);
+    if (line) audit({ account, ...line, outcome: line.outcome ?? "applied" });
+    return response;
+  }
+
+  /** Passes a request to the node without checking it. Only for the handler of a checked one. */
+  execute<Kind extends RequestKind>(
+    request: RequestOf<Kind>,
+    timeoutMs: number,
+    account = this.accountId,
+  ): Promise<ResponseOf<Kind>> {
+    return new Promise((resolve, reject) =>
+      this.environment.node.execute<Kind>(request, { account, timeoutMs }, (end) =>
+        end instanceof RequestError ? reject(end) : resolve(end),
+      ),
+    );
+  }
+
+  /** The account for a request that would pass as a node's own if it had none. */
+  get operatorId(): AccountId {
+    return this.accountId || ANONYMOUS;
+  }
+
+  /** Why the request is not allowed according to this node's present state, or null if it is. */
+  refusal<Kind extends ServiceKind>(request: ServiceRequestOf<Kind>): RequestError | null {
+    if (!this.environment.node.access.isEnabled) return null;
+    const { right } = rulesOf<Kind>(request.kind);
+    return right && this.refusalUnless((account) => right(account, request));
+  }
+
+  /** The same for a right that depends on the state, such as the keys of a lease. */
+  refusalUnless(isAllowed: (account: Account) => boolean): RequestError | null {
+    const { clock, node } = this.environment;
+    if (!node.access.isEnabled) return null;
+    const { account } = this;
+    if (account === undefined || isExpired(account, clock)) return unauthenticated();
+    return isAllowed(account) ? null : forbidden(`account ${account.name}`);
+  }
+
+  /** Catches up, because a right may be newer than this node's state, and then throws a refusal. */
+  async confirm<Kind extends ServiceKind>(
+    request: ServiceRequestOf<Kind>,
+    timeoutMs: number,
+  ): Promise<void> {
+    const { node } = this.environment;
+    const waitMs =
+      this.refusal(request) === null ? timeoutMs : Math.min(timeoutMs, catchUpTimeoutMs(node));
+    const error = (await catchUp(node, waitMs)) ?? this.refusal(request);
+    if (error !== null) throw error;
+  }
+
+  /** Calls `end` once, as soon as the request is no longer allowed. Returns how to cancel that. */
+  whileAllowed<Kind extends ServiceKind>(
+    request: ServiceRequestOf<Kind>,
+    end: () => void,
+  ): () => void {
+    const { clock, node } = this.environment;
+    const proof = this.account?.proof;
+    let timer: unknown;
+    const check = () => {
+      clock.clearTimeout(timer);
+      if (this.refusal(request) !== null) {
+        unsubscribe();
+        end();
+      } else if (proof?.kind === "token" && proof.expiresMs !== null) {
+        timer = clock.setTimeout(check, EXPIRY_POLL_MS);
+      }
+    };
+    const unsubscribe = node.onAccessChanged(check);
+    check();
+    return () => {
+      unsubscribe();
+      clock.clearTimeout(timer);
+    };
+  }
+}
+
+const failureOf = (error: unknown): Pick<AuditRecord, "outcome" | "code"> =>
+  error instanceof RequestError
+    ? { outcome: error.facts.outcome, code: error.code }
+    : { outcome: "unknown" };
+
+/** Frees the memory of a response that will not be sent. */
+function discard(response: unknown): void {
+  const isObject = typeof response === "object" && response !== null;
+  if (isObject && "release" in response && typeof response.release === "function")
+    response.release();
+}

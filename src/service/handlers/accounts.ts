@@ -1,0 +1,216 @@
+/** Accounts and their rights. Each change replaces all accounts with one compare-and-swap. */
+import { hasClusterRight, isExpired } from "../../model/access";
+import type { Access, Account, Proof, Rights } from "../../model/account";
+import { beforeWrite, invalidRequest, notFound, RequestError, refused } from "../../model/errors";
+import {
+  ACCOUNT_NAME_MAX,
+  ACCOUNT_PREFIX_BYTES_MAX,
+  ACCOUNT_PREFIXES_MAX,
+  ACCOUNTS_MAX,
+  PASSWORD_LENGTH_MAX,
+} from "../../model/limits";
+import type { AccountInfo, NewAccount, NewProof } from "../../model/service-request";
+import { accountId, type Key, type Revision } from "../../model/types";
+import { hashOfToken, makeToken } from "../auth/secrets";
+import type { Caller, Handlers } from "../caller";
+import { decidedAs } from "../decisions";
+import { assertPrefixSize } from "../sizes";
+
+/** How often a change is retried after a concurrent one. Scripts add many accounts at once. */
+const TRIES_MAX = 32;
+const ALL = "" as Key;
+const ALL_RIGHTS: Rights = { read: [ALL], write: [ALL], cluster: "administer" };
+const ACCOUNTS = { kind: "accounts" } as const;
+
+export const accountHandlers: Handlers<
+  | "signIn"
+  | "ownAccount"
+  | "accounts"
+  | "access"
+  | "enableAuth"
+  | "disableAuth"
+  | "addAccount"
+  | "setRights"
+  | "setPassword"
+  | "removeAccount"
+> = {
+  signIn: (caller, login) => caller.environment.authenticator.startSession(login),
+
+  ownAccount: async ({ account }) => (account === undefined ? null : infoOf(account)),
+
+  async accounts(caller, request, timeoutMs) {
+    const { accounts, isEnabled } = await caller.execute(request, timeoutMs);
+    return { isEnabled, accounts: accounts.map(infoOf) };
+  },
+
+  access: async (caller, request, timeoutMs) =>
+    decidedAs(["accessChanged"], await caller.execute(request, timeoutMs)),
+
+  enableAuth: (caller, { administrator: name }) =>
+    update<{ administrator: NewAccount | null }>(caller, async (access) => {
+      if (access.isEnabled) throw refused("access_conflict", "accounts are needed already");
+      if (access.accounts.some(isAdministrator)) {
+        return [{ ...access, isEnabled: true }, { administrator: null }];
+      }
+      const proof = { kind: "token", expiresMs: null } as const;
+      const [added, administrator] = await add(caller, access, { name, rights: ALL_RIGHTS, proof });
+      return [{ ...added, isEnabled: true }, { administrator }];
+    }),
+
+  disableAuth: (caller) => update(caller, async (access) => [{ ...access, isEnabled: false }, {}]),
+
+  addAccount: (caller, request) => update(caller, (access) => add(caller, access, request)),
+
+  setRights: (caller, { name, rights }) =>
+    update(caller, async (access) => {
+      const account = { ...find(access, name), ...checked(rights) };
+      const accounts = access.accounts.map((other) => (other.name === name ? account : other));
+      return [{ ...access, accounts }, { account: infoOf(account) }];
+    }),
+
+  /** The account gets a new number, which invalidates everything that the old password allowed. */
+  setPassword(caller, { name, password }) {
+    let proof: Proof | undefined;
+    return update(caller, async (access) => {
+      const old = find(access, name);
+      if (old.proof.kind !== "password") {
+        const detail = `account ${name} signs in with a ${old.proof.kind}, not with a password`;
+        throw refused("access_conflict", detail);
+      }
+      proof ??= await proofOf(caller, { kind: "password", password }, null);
+      const account = { ...old, id: accountId(access.lastId + 1), proof };
+      const accounts = [...access.accounts.filter((other) => other !== old), account];
+      return [{ ...access, accounts, lastId: account.id }, { account: infoOf(account) }];
+    });
+  },
+
+  removeAccount: (caller, { name }) =>
+    update(caller, async (access) => {
+      const removed = find(access, name);
+      return [{ ...access, accounts: access.accounts.filter((other) => other !== removed) }, {}];
+    }),
+};
+
+/** Applies `change` to the current accounts, and starts over after a concurrent change. */
+async function update<Response>(
+  caller: Caller,
+  change: (access: Access) => Promise<readonly [Access, Response]>,
+): Promise<Response & { readonly revision: Revision }> {
+  const { timeoutMs } = caller.options;
+  for (let tries = 1; ; tries++) {
+    const { basis, ...before } = await caller
+      .execute(ACCOUNTS, timeoutMs)
+      .catch((error) => Promise.reject(error instanceof RequestError ? beforeWrite(error) : error));
+    // The errors of `change` reveal which accounts exist.
+    const refusal = caller.refusal(ACCOUNTS);
+    if (refusal !== null) throw refusal;
+    const [access, response] = await change(before);
+    assertAcceptable(access, before);
+    const command = { op: "access", idempotencyKey: caller.uniqueId(), basis, access } as const;
+    const result = await caller.execute({ kind: "access", command }, timeoutMs);
+    const isOvertaken = result.kind === "refused" && result.reason === "accessChanged";
+    if (isOvertaken && tries < TRIES_MAX) continue;
+    return { ...response, revision: decidedAs(["accessChanged"], result).revision };
+  }
+}
+
+function assertAcceptable({ accounts, isEnabled }: Access, before: Access): void {
+  if (isEnabled && !accounts.some(isAdministrator)) {
+    throw refused("access_conflict", "nobody could administer the cluster any more");
+  }
+  const actual = prefixBytesOf(accounts);
+  const limit = Math.max(ACCOUNT_PREFIX_BYTES_MAX, prefixBytesOf(before.accounts));
+  if (actual <= limit) return;
+  throw refused("too_large", "the accounts have too many and long prefixes", { actual, limit });
+}
+
+export const PASSWORD_RULE = `a password has 1 to ${PASSWORD_LENGTH_MAX} characters`;
+/** No URL can name `.` and `..`: such accounts could never be removed. */
+export const ACCOUNT_NAME_PATTERN = `^(?!\\.{1,2}$)[A-Za-z0-9_.@-]{1,${ACCOUNT_NAME_MAX}}$`;
+export const ACCOUNT_NAME_RULE =
+  `an account's name has 1 to ${ACCOUNT_NAME_MAX} characters: ` +
+  "A to Z, a to z, 0 to 9 and any of _ . @ -, and is neither . nor ..";
+const nameForm = new RegExp(ACCOUNT_NAME_PATTERN);
+
+async function add(
+  caller: Caller,
+  access: Access,
+  wanted: { readonly name: string; readonly rights: Rights; readonly proof: NewProof },
+) {
+  const { clock, cryptography } = caller.environment;
+  const { name, rights } = wanted;
+  const { accounts, lastId } = access;
+  if (!nameForm.test(name)) throw invalidRequest(ACCOUNT_NAME_RULE);
+  if (accounts.some((account) => account.name === name)) {
+    throw refused("access_conflict", `there is an account ${name} already`);
+  }
+  if (accounts.length >= ACCOUNTS_MAX) {
+    throw refused("too_large", `a cluster has at most ${ACCOUNTS_MAX} accounts`);
+  }
+  const token = wanted.proof.kind === "token" ? makeToken(cryptography) : null;
+  const id = accountId(lastId + 1);
+  const account: Account = {
+    id,
+    name,
+    ...checked(rights),
+    proof: await proofOf(caller, wanted.proof, token),
+  };
+  if (isExpired(account, clock)) {
+    throw invalidRequest("the token would have expired already: compare the clocks");
+  }
+  const added = { ...access, accounts: [...accounts, account], lastId: id };
+  return [added, { account: infoOf(account), token }] as const;
+}
+
+async function proofOf(caller: Caller, wanted: NewProof, token: string | null): Promise<Proof> {
+  switch (wanted.kind) {
+    case "token":
+      return { kind: "token", hash: hashOfToken(token ?? ""), expiresMs: wanted.expiresMs };
+    case "password": {
+      const { length } = wanted.password;
+      if (length > 0 && length <= PASSWORD_LENGTH_MAX) {
+        return {
+          kind: "password",
+          hash: await caller.environment.cryptography.hashPassword(wanted.password),
+        };
+      }
+      throw invalidRequest(PASSWORD_RULE);
+    }
+    case "certificate":
+      return { kind: "certificate" };
+  }
+}
+
+/** Drops unknown members and duplicate prefixes. */
+function checked({ cluster, read, write }: Rights): Rights {
+  if (Math.max(read.length, write.length) > ACCOUNT_PREFIXES_MAX) {
+    throw invalidRequest(`an account has at most ${ACCOUNT_PREFIXES_MAX} prefixes of each kind`);
+  }
+  for (const { length } of [...read, ...write]) assertPrefixSize(length);
+  return { cluster, read: [...new Set(read)], write: [...new Set(write)] };
+}
+
+const prefixBytesOf = (accounts: readonly Account[]): number =>
+  accounts
+    .flatMap(({ read, write }) => [...read, ...write])
+    .reduce((bytes, { length }) => bytes + length, 0);
+
+function find({ accounts }: Access, name: string): Account {
+  const account = accounts.find((other) => other.name === name);
+  if (account !== undefined) return account;
+  throw notFound(`there is no account ${name}`);
+}
+
+const infoOf = ({ cluster, name, proof, read, write }: Account): AccountInfo => ({
+  name,
+  kind: proof.kind,
+  expiresMs: proof.kind === "token" ? proof.expiresMs : null,
+  read,
+  write,
+  cluster,
+});
+
+/** An administrator whose token expires does not count. */
+const isAdministrator = (account: Account): boolean =>
+  hasClusterRight(account, "administer") &&
+  (account.proof.kind !== "token" || account.proof.expiresMs === null);

@@ -1,0 +1,61 @@
+/** Transactions, compaction and watches. */
+import { invalidRevision, RequestError, refused } from "../../model/errors";
+import { LIST_BYTES_MAX } from "../../model/limits";
+import { summarize } from "../../model/txn-summary";
+import type { Watch, WatchSink } from "../../model/watch";
+import type { Handlers } from "../caller";
+import { decidedAs, errorOf } from "../decisions";
+
+export const keyHandlers: Handlers<"txn" | "compact" | "watch"> = {
+  async txn(caller, request, timeoutMs) {
+    const result = await caller.execute(request, timeoutMs);
+    const { command, resultsBytesMax = LIST_BYTES_MAX } = request;
+    if (result.kind === "txn" && (result.results !== null || !summarize(command).isReadOnly)) {
+      return result;
+    }
+    result.release?.();
+    if (result.kind !== "txn") throw errorOf(result);
+    throw refused("too_large", `the answer would have more than ${resultsBytesMax} bytes`);
+  },
+
+  compact: async (caller, request, timeoutMs) =>
+    decidedAs(["compacted"], await caller.execute(request, timeoutMs, caller.operatorId)),
+
+  async watch(caller, request, timeoutMs) {
+    const { node } = caller.environment;
+    const { allowsFuture, from, sink, spans, wantsPrevious } = request;
+    let stopChecking = () => {};
+    const checkedSink: WatchSink = (message) => {
+      if (message.kind === "end") stopChecking();
+      // The right may have been revoked in this very batch. `whileAllowed` then ends the watch.
+      else if (caller.refusal(request) !== null) return true;
+      return sink(message);
+    };
+    const watch = await new Promise<Watch>((resolve, reject) =>
+      node.openWatch({ spans, from, wantsPrevious }, timeoutMs, checkedSink, (end) =>
+        end instanceof RequestError ? reject(end) : resolve(end),
+      ),
+    );
+    const { revision } = node.vitals();
+    // A revision that the cluster has not reached must come from another cluster.
+    const isForeign = !allowsFuture && from !== null && from > revision + 1;
+    // Opening the watch may have caught up with a change of the accounts.
+    const refusal = caller.refusal(request) ?? (isForeign ? invalidRevision(from, revision) : null);
+    if (refusal !== null) {
+      watch.cancel();
+      throw refusal;
+    }
+    stopChecking = caller.whileAllowed(request, () => {
+      watch.cancel();
+      sink({ kind: "end", reason: "forbidden" });
+    });
+    return {
+      resume: () => watch.resume(),
+      tellProgress: () => watch.tellProgress(),
+      cancel: () => {
+        stopChecking();
+        watch.cancel();
+      },
+    };
+  },
+};

@@ -1,0 +1,88 @@
+/** Grants, renews, revokes and reads leases. */
+import { ANONYMOUS, mayRead, mayUseLease } from "../../model/access";
+import { refused } from "../../model/errors";
+import type { LeaseStatus } from "../../model/lease";
+import { LEASE_KEYS_SHOWN, LEASE_TTL_MS_MIN } from "../../model/limits";
+import type { RequestOf } from "../../model/request";
+import { spanOfPrefix } from "../../model/txn";
+import type { Key, LeaseId } from "../../model/types";
+import type { Caller, Handlers } from "../caller";
+import { decidedAs } from "../decisions";
+
+const ALL_KEYS = Number.POSITIVE_INFINITY;
+
+export const leaseHandlers: Handlers<"grant" | "revoke" | "renew" | "lease" | "leases"> = {
+  /** A retry with the same idempotency key gets the same lease, which may have expired since. */
+  async grant(caller, { command }, timeoutMs) {
+    const ttlMs = Math.max(LEASE_TTL_MS_MIN, Math.ceil(command.ttlMs));
+    const request = { kind: "grant", command: { ...command, ttlMs } } as const;
+    const { lease, revision } = decidedAs(["granted"], await caller.execute(request, timeoutMs));
+    return { id: lease, ttlMs, revision };
+  },
+
+  revoke: async (caller, request, timeoutMs) =>
+    decidedAs(["revoked"], await caller.execute(request, timeoutMs)),
+
+  async renew(caller, request, timeoutMs) {
+    const ttlsMs = await renew(caller, request, timeoutMs);
+    return request.command.leases
+      .map((id, index) => ({ id, ttlMs: ttlsMs[index] ?? 0 }))
+      .filter(({ ttlMs }) => ttlMs > 0);
+  },
+
+  async lease(caller, request, timeoutMs) {
+    // To count the keys that the account may read, all of them are needed.
+    const keysMax = readsAll(caller) ? request.keysMax : ALL_KEYS;
+    const { lease } = await caller.execute({ ...request, keysMax }, timeoutMs);
+    const refusal = caller.refusal(request);
+    if (refusal !== null) throw refusal;
+    if (lease === null) throw leaseNotFound(request.lease);
+    return withVisibleKeys(caller, lease, request.keysMax);
+  },
+
+  async leases(caller, request, timeoutMs) {
+    const page = await caller.execute(request, timeoutMs);
+    const leases = page.leases.map((lease) => withVisibleKeys(caller, lease, LEASE_KEYS_SHOWN));
+    return { ...page, leases };
+  },
+};
+
+export const leaseNotFound = (id: LeaseId) =>
+  refused("lease_not_found", `there is no lease ${id}; it may have ended`);
+
+/** Renewals of many accounts share an entry, so the log cannot check their rights. */
+async function renew(
+  caller: Caller,
+  request: RequestOf<"renew">,
+  timeoutMs: number,
+): Promise<readonly number[]> {
+  const { leases } = request.command;
+  if (!caller.environment.node.access.isEnabled) {
+    // This node may not know yet that authentication is on. The log then refuses the entry.
+    const ttlsMs = await caller.execute(request, timeoutMs, ANONYMOUS);
+    if (ttlsMs.length === leases.length) return ttlsMs;
+  }
+  const read = { kind: "lease", consistency: "linearizable", keysMax: ALL_KEYS } as const;
+  const found = await Promise.all(
+    leases.map((lease) => caller.execute({ ...read, lease }, timeoutMs)),
+  );
+  const { access } = caller.environment.node;
+  const refusal = caller.refusalUnless((account) =>
+    found.every(({ lease }) => lease === null || mayUseLease(access, account, lease)),
+  );
+  if (refusal !== null) throw refusal;
+  return caller.execute(request, timeoutMs);
+}
+
+const readsAll = (caller: Caller): boolean =>
+  caller.refusalUnless((account) => mayRead(account, spanOfPrefix("" as Key))) === null;
+
+/** Lists and counts only the keys that the account may read. */
+function withVisibleKeys(caller: Caller, lease: LeaseStatus, keysMax: number): LeaseStatus {
+  if (readsAll(caller)) return lease;
+  const { account } = caller;
+  const keys = lease.keys.filter(
+    (key) => account !== undefined && mayRead(account, { key, end: null }),
+  );
+  return { ...lease, keys: keys.slice(0, keysMax), keyCount: keys.length };
+}

@@ -1,0 +1,69 @@
+/** The keys under a lock's name: which of them are lock entries, and in which order they queue. */
+import type { LockEntry } from "../../model/service-request";
+import { type KeySpan, type Operation, spanOfPrefix, type Txn } from "../../model/txn";
+import type { Key, KeyValue, Revision } from "../../model/types";
+import type { Caller } from "../caller";
+
+export interface LockQueue {
+  readonly revision: Revision;
+  /** The holder, then the waiters, in order. */
+  readonly entries: readonly LockEntry[];
+  /** The keys under the name that are not lock entries, oldest first. */
+  readonly others: readonly LockEntry[];
+}
+
+export const entryOf = (item: KeyValue): LockEntry => ({ ...item, token: item.createRevision });
+
+/** The range that holds the entries of a lock. */
+export const spanOfLock = (name: Key) => spanOfPrefix(`${name}/` as Key);
+
+/**
+ * A lock entry is named after its own lease. Balsa writes the ID in hex; clients of etcd treat it
+ * as signed, and some write it in decimal.
+ */
+export function isLockEntry({ key, lease }: KeyValue): boolean {
+  if (lease === undefined) return false;
+  const suffix = key.slice(key.lastIndexOf("/") + 1);
+  const signed = BigInt.asIntN(64, BigInt(lease));
+  return [lease.toString(16), signed.toString(16), signed.toString()].includes(suffix);
+}
+
+/** Reads the queue without values, which may be larger than a response. */
+export async function queueOf(caller: Caller, name: Key): Promise<LockQueue> {
+  const { items, revision } = await read(caller, [spanOfLock(name)], { keysOnly: true });
+  const others = items.filter((item) => !isLockEntry(item));
+  return { revision, entries: items.filter(isLockEntry), others };
+}
+
+/** Reads the entries with their values, but not the values of any data under the name. */
+export async function entriesOf(caller: Caller, name: Key): Promise<Omit<LockQueue, "others">> {
+  const queue = await queueOf(caller, name);
+  if (queue.entries.length === 0) return queue;
+  const hasData = queue.others.length > 0;
+  const spans = hasData ? queue.entries.map(({ key }) => ({ key, end: null })) : [spanOfLock(name)];
+  const { items, revision } = await read(caller, spans, { keysOnly: false });
+  // Reading key by key misses newer entries, so a watch must continue from the first read.
+  return { revision: hasData ? queue.revision : revision, entries: items.filter(isLockEntry) };
+}
+
+async function read(
+  caller: Caller,
+  spans: readonly KeySpan[],
+  { keysOnly }: { readonly keysOnly: boolean },
+): Promise<{ readonly revision: Revision; readonly items: readonly LockEntry[] }> {
+  const options = { limit: 0, revision: 0, keysOnly, countOnly: false };
+  const success = spans.map((span): Operation => ({ op: "range", ...span, options }));
+  const command = { op: "txn", idempotencyKey: null, compares: [], success, failure: [] } as const;
+  const { release, results, revision } = await caller.run({ kind: "txn", command });
+  release?.();
+  const items = (results ?? []).flatMap((one) =>
+    one.op === "range" ? one.items.map(entryOf) : [],
+  );
+  return { revision, items: items.sort((one, other) => one.token - other.token) };
+}
+
+/** Changes the queue. The idempotency key lets the node retry after losing its leader. */
+export function writeEntry(caller: Caller, txn: Txn, sharedKey: string | null = null) {
+  const command = { op: "txn", idempotencyKey: sharedKey ?? caller.uniqueId(), ...txn } as const;
+  return caller.run({ kind: "txn", command });
+}

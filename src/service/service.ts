@@ -1,0 +1,203 @@
+/** The one entrance for all front ends. They only translate requests and responses. */
+import type { Clock } from "../actors/clock";
+import type { ExecutingNode } from "../actors/node-handle";
+import { endIfAssertionFailed } from "../base/assert";
+import { invalidRequest, RequestError, type RequestErrorCode, timedOut } from "../model/errors";
+import { SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../model/limits";
+import { rulesOf } from "../model/request-kinds";
+import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "../model/service-request";
+import { type AccountId, NOBODY } from "../model/types";
+import { Authenticator, type AuthenticatorOptions, type Credentials } from "./auth/authenticator";
+import { type Audit, Caller, type CallOptions, type Environment, uniqueId } from "./caller";
+import { HANDLERS } from "./handlers/index";
+
+export type { Audit, AuditRecord, CallOptions } from "./caller";
+export type { Credentials };
+
+/** A write whose body is read only after authentication and admission. */
+export interface UnreadRequest<Kind extends ServiceKind> {
+  readonly kind: Kind;
+  readonly read: () => Promise<ServiceRequestOf<Kind>>;
+}
+
+/** Receives every completed call. `rate` is null unless it read or wrote keys. */
+export interface CallCounter {
+  count(
+    kind: ServiceKind,
+    code: RequestErrorCode | "ok",
+    seconds: number,
+    rate: "reads" | "writes" | null,
+  ): void;
+  /** The lines for `/metrics`. */
+  render(): readonly string[];
+}
+
+export interface ServiceOptions extends AuthenticatorOptions {
+  readonly requests: CallCounter;
+  readonly audit?: Audit | null;
+  /** Called with every unexpected error. A failed assertion also ends the process. */
+  readonly onInternalError: (error: unknown) => void;
+}
+
+/** What a front end may know about the node without any right. */
+export type NodeFacts = Omit<ExecutingNode, "execute" | "watch" | "openWatch">;
+
+export class Service {
+  readonly node: NodeFacts;
+  readonly clock: Clock;
+  readonly requests: CallCounter;
+  readonly #environment: Environment;
+  readonly #onInternalError: ServiceOptions["onInternalError"];
+
+  constructor(node: ExecutingNode, options: ServiceOptions) {
+    const { audit = null, clock, cryptography } = options;
+    const authenticator = new Authenticator(node, options);
+    this.node = node;
+    this.clock = clock;
+    this.requests = options.requests;
+    this.#environment = { node, clock, cryptography, authenticator, audit, handlers: HANDLERS };
+    this.#onInternalError = options.onInternalError;
+  }
+
+  /**
+   * Authenticates the caller, admits a write, runs the request (see `Caller.run`) and counts it.
+   * Rejects only with a `RequestError`. If the response has a `release` function, call it after
+   * the response has been sent.
+   */
+  async call<Kind extends ServiceKind>(
+    credentials: Credentials,
+    pending: ServiceRequestOf<Kind> | UnreadRequest<Kind>,
+    options: CallOptions,
+  ): Promise<ServiceResponseOf<Kind>> {
+    const { authenticator } = this.#environment;
+    const startMs = this.clock.nowMs();
+    const kind: Kind = pending.kind;
+    const isOpen = rulesOf(kind).right === null;
+    let request = isUnread(pending) ? null : pending;
+    let code: RequestErrorCode | "ok" = "ok";
+    let release: (() => void) | undefined;
+    try {
+      const account = isOpen
+        ? NOBODY
+        : (authenticator.identify(credentials) ?? (await authenticator.authenticate(credentials)));
+      const isWrite = kind === "txn";
+      if (isWrite && this.#mustWait(options)) release = await this.#admit(options, startMs);
+      request = isUnread(pending) ? await pending.read() : pending;
+      const timeoutMs = isWrite ? this.#timeLeftMs(options, startMs) : options.timeoutMs;
+      try {
+        return await this.#callerOf(account, options).run<Kind>(request, timeoutMs);
+      } catch (error) {
+        if (isOpen || account !== NOBODY || !isDenial(error)) throw error;
+        // This node had not yet learned that authentication is on, as happens after a start.
+        const known = await authenticator.authenticateAfterCatchUp(credentials);
+        return await this.#callerOf(known, options).run<Kind>(request, timeoutMs);
+      }
+    } catch (error) {
+      const failure = this.hide(error);
+      code = failure.code;
+      throw failure;
+    } finally {
+      release?.();
+      const { accessesKeys, isRead } = rulesOf(kind);
+      const rate = request !== null && isRead(request) ? "reads" : "writes";
+      const seconds = (this.clock.nowMs() - startMs) / 1_000;
+      this.requests.count(kind, code, seconds, accessesKeys ? rate : null);
+    }
+  }
+
+  /**
+   * Lets a front end refuse a caller before it reads the request. It returns a promise only if it
+   * has to wait. The result stays valid for the life of a stream, even if a session expires.
+   */
+  authenticate(credentials: Credentials): Credentials | Promise<Credentials> {
+    const { authenticator } = this.#environment;
+    const resultFor = (account: AccountId) => (account === NOBODY ? credentials : { account });
+    const account = authenticator.identify(credentials);
+    if (account !== null) return resultFor(account);
+    return authenticator
+      .authenticate(credentials)
+      .then(resultFor, (error) => Promise.reject(this.hide(error)));
+  }
+
+  /** Checks the right to make a request without running it. */
+  async authorize<Kind extends ServiceKind>(
+    credentials: Credentials,
+    request: ServiceRequestOf<Kind>,
+    options: CallOptions,
+  ): Promise<void> {
+    const { account = NOBODY } = await this.authenticate(credentials);
+    const caller = this.#callerOf(account, options);
+    if (caller.refusal(request) !== null) await caller.confirm(request, options.timeoutMs);
+  }
+
+  /** Calls `end` once, as soon as the request is no longer allowed. Returns how to cancel that. */
+  whileAllowed<Kind extends ServiceKind>(
+    credentials: Credentials,
+    request: ServiceRequestOf<Kind>,
+    end: () => void,
+  ): () => void {
+    const account = this.#environment.authenticator.identify(credentials) ?? NOBODY;
+    return this.#callerOf(account, { timeoutMs: TIMEOUT_MS_DEFAULT }).whileAllowed(request, end);
+  }
+
+  /** Returns the error for the client. An unexpected one may contain secrets, so it is logged. */
+  hide(error: unknown): RequestError {
+    if (error instanceof RequestError) return error;
+    endIfAssertionFailed(error);
+    this.#onInternalError(error);
+    return new RequestError("internal", {
+      detail: "this node met an error of its own; its log says more",
+      outcome: "unknown",
+      retryable: false,
+    });
+  }
+
+  /** A random idempotency key. */
+  uniqueId(): string {
+    return uniqueId(this.#environment.cryptography);
+  }
+
+  #callerOf(account: AccountId, options: CallOptions): Caller {
+    return new Caller(this.#environment, account, options);
+  }
+
+  #mustWait({ bodyBytes = 0 }: CallOptions): boolean {
+    return bodyBytes > SMALL_BODY_BYTES_MAX || !this.node.admitsWrites;
+  }
+
+  /** Waits until the node has capacity for the write. Returns how to give it back. */
+  async #admit(options: CallOptions, startMs: number): Promise<() => void> {
+    const { node } = this.#environment;
+    const { bodyBytes = 0, connection } = options;
+    const leftMs = this.#timeLeftMs(options, startMs);
+    // A large write that starts after half of its timeout could hardly be committed in time.
+    const release =
+      bodyBytes > SMALL_BODY_BYTES_MAX ? await node.awaitMemory(bodyBytes, leftMs / 2) : () => {};
+    try {
+      if (!node.admitsWrites) await node.awaitAdmission(this.#timeLeftMs(options, startMs));
+      if (connection?.signal.aborted)
+        throw invalidRequest("the connection broke while the write waited");
+    } catch (error) {
+      release();
+      throw error;
+    }
+    return release;
+  }
+
+  /** Throws if no time is left, because a write proposed then would have an unknown outcome. */
+  #timeLeftMs({ timeoutMs }: CallOptions, startMs: number): number {
+    const leftMs = startMs + timeoutMs - this.clock.nowMs();
+    if (leftMs > 0) return leftMs;
+    throw timedOut("the write was not there within the timeout", "not_applied");
+  }
+}
+
+const isUnread = <Kind extends ServiceKind>(
+  request: ServiceRequestOf<Kind> | UnreadRequest<Kind>,
+): request is UnreadRequest<Kind> => "read" in request;
+
+/** Whether a request did nothing for lack of an account or a right. */
+const isDenial = (error: unknown): boolean =>
+  error instanceof RequestError &&
+  error.facts.outcome !== "unknown" &&
+  (error.code === "unauthenticated" || error.code === "forbidden");
