@@ -1,8 +1,9 @@
 /** How many writes a second a cluster commits, in a closed loop. */
+
 import type { NodeActor } from "../../src/actors/node.actor";
-import type { KeyCommand } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
 import { keyOfText } from "../../src/model/key";
+import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 
 /** Writes under way at a time. */
 const WRITERS = 256;
@@ -41,7 +42,7 @@ export async function measureWrites(nodes: readonly NodeActor[], ms: number): Pr
 }
 
 function write(leader: NodeActor, key: string): Promise<void> {
-  const command: KeyCommand = {
+  const command: WriteCall = {
     op: "set",
     key: keyOfText(key),
     value: { kind: "text", text: VALUE },
@@ -49,7 +50,7 @@ function write(leader: NodeActor, key: string): Promise<void> {
     idempotencyKey: null,
   };
   return new Promise((resolve, reject) =>
-    leader.handle.submit(command, TIMEOUT_MS, (end) =>
+    leader.handle.submit(toCommand(command), TIMEOUT_MS, (end) =>
       end instanceof RequestError ? reject(end) : resolve(),
     ),
   );

@@ -2,7 +2,8 @@
  * Commands as bytes. A command is encoded once, by the node that the client asked, and decoded by
  * every node that applies it; wire and log carry the bytes as they are.
  *
- * One plain msgpack array, the fields by position:
+ * A set or delete of one key that works at level 0 has a short form, version 1. It is one msgpack
+ * array, and decodes to the same transaction again:
  *
  *     [version, op, key, condition, idempotencyKey]                        op 1: delete
  *     [version, op, key, condition, idempotencyKey, valueKind, payload]    op 0: set
@@ -15,8 +16,18 @@
  * own, behind the account's number: `[3, account, command]`.
  */
 
-import type { Command, Condition, DeleteCommand, KeyCommand, SetCommand } from "../model/command";
-import { type BaseCondition, baseConditionOf, singleWriteOf } from "../model/single-key";
+import type { Command, KeyCommand } from "../model/command";
+import {
+  ALWAYS,
+  type BaseCondition,
+  baseConditionOf,
+  deleteTxn,
+  IF_ABSENT,
+  ifRevision,
+  type Precondition,
+  setTxn,
+  singleWriteOf,
+} from "../model/single-key";
 import {
   type AccountId,
   accountId,
@@ -29,7 +40,7 @@ import {
 import { ByteReader, readUtf8 } from "./byte-reader";
 import { ByteWriter, type Extent, MARK } from "./byte-writer";
 import { decodeCommandV2, encodeCommandV2, VERSION_2 } from "./commands-v2";
-import { toLongForm } from "./single-key";
+import { fromLongForm, toLongForm } from "./single-key";
 
 const VERSION = 1;
 const OF_ACCOUNT_VERSION = 3;
@@ -57,10 +68,15 @@ export function valueInPlace(value: Value): ValueInPlace {
   return { kind: value.kind, bytes, start: 0, end: bytes.length };
 }
 
-/** Commands whose value has been left where it stands. */
-export type SetInPlace = Omit<SetCommand, "value"> & { readonly value: ValueInPlace };
-export type KeyCommandInPlace = SetInPlace | DeleteCommand;
-export type CommandInPlace = KeyCommandInPlace | Exclude<Command, KeyCommand>;
+interface ShortFields {
+  readonly key: Key;
+  readonly condition: BaseCondition;
+  readonly idempotencyKey: string | null;
+}
+export type ShortSet = ShortFields & { readonly op: "set"; readonly value: ValueInPlace };
+export type ShortCommand = ShortSet | (ShortFields & { readonly op: "delete" });
+/** A command in its stored form, which only the store sees. It applies a short one directly. */
+export type StoredCommand = ShortCommand | Exclude<Command, KeyCommand>;
 
 /** Used again for each command, because nothing else runs meanwhile. */
 const writer = new ByteWriter();
@@ -123,13 +139,25 @@ export function accountIn(bytes: Uint8Array, start = 0): AccountId {
  *
  * Errors: `MalformedError` for anything that `encodeCommand` could not have written.
  */
-export function decodeCommand(bytes: Uint8Array, start = 0): Command {
-  const command = decodeCommandInPlace(bytes, start);
-  return command.op === "set" ? { ...command, value: copyOf(command.value) } : command;
+export function decodeCommand(bytes: Uint8Array, start = 0): Exclude<Command, KeyCommand> {
+  const stored = decodeStored(bytes, start);
+  if (stored.op === "txn") {
+    return { op: "txn", idempotencyKey: stored.idempotencyKey, ...fromLongForm(stored) };
+  }
+  if (stored.op !== "set" && stored.op !== "delete") return stored;
+  const { condition, idempotencyKey, key } = stored;
+  const when = preconditionOf(condition);
+  const txn = stored.op === "set" ? setTxn(key, copyOf(stored.value), when) : deleteTxn(key, when);
+  return { op: "txn", idempotencyKey, ...txn };
 }
 
-/** The same with a value that is left in `bytes`, for a caller that copies it. */
-export function decodeCommandInPlace(bytes: Uint8Array, start = 0): CommandInPlace {
+function preconditionOf(condition: BaseCondition): Precondition {
+  if (condition === null) return ALWAYS;
+  return condition === "absent" ? IF_ABSENT : ifRevision(condition);
+}
+
+/** Decodes the stored form. The value of a short set stays in `bytes`. */
+export function decodeStored(bytes: Uint8Array, start = 0): StoredCommand {
   reader.open(bytes, start);
   let fields = reader.list();
   let version = reader.integer();
@@ -146,7 +174,7 @@ export function decodeCommandInPlace(bytes: Uint8Array, start = 0): CommandInPla
   const key = reader.textAsKey();
   const condition = readCondition();
   const idempotencyKey = reader.nil() ? null : reader.text();
-  const command: KeyCommandInPlace =
+  const command: ShortCommand =
     op === SET
       ? { op: "set", key, value: readValue(), condition, idempotencyKey }
       : { op: "delete", key, condition, idempotencyKey };
@@ -154,10 +182,9 @@ export function decodeCommandInPlace(bytes: Uint8Array, start = 0): CommandInPla
   return command;
 }
 
-function readCondition(): Condition | null {
+function readCondition(): BaseCondition {
   if (reader.nil()) return null;
-  if (reader.passes(MARK.true)) return { kind: "keyIsAbsent" };
-  return { kind: "revisionIs", revision: revision(reader.integer()) };
+  return reader.passes(MARK.true) ? "absent" : revision(reader.integer());
 }
 
 function writeValue(value: Value): void {
@@ -177,3 +204,5 @@ function copyOf({ bytes, end, kind, start }: ValueInPlace): Value {
   const text = readUtf8(bytes, start, end);
   return kind === "text" ? { kind, text } : { kind, json: text };
 }
+
+export { decodeStored as decodeCommandInPlace };

@@ -7,7 +7,6 @@
  * begins at the same place in each record.
  */
 
-import type { Command } from "../model/command";
 import {
   type AccountId,
   type Configuration,
@@ -21,7 +20,7 @@ import {
 } from "../model/types";
 import { asInteger, ByteReader } from "./byte-reader";
 import { ByteWriter, RECORD_HEADER_BYTES } from "./byte-writer";
-import { accountIn, type CommandInPlace, decodeCommand, decodeCommandInPlace } from "./commands";
+import { accountIn, decodeCommand, decodeStored, type StoredCommand } from "./commands";
 import { configurationField, readConfiguration } from "./configurations";
 
 const ENTRY_VERSION = 1;
@@ -63,12 +62,12 @@ export function encodeEntry(draft: EntryDraft, { index, term, timeMs }: EntryPla
 }
 
 /** The command of an entry of that kind. Errors: `MalformedError`. */
-export const decodeCommandIn = ({ record }: LogEntry): Command =>
+export const decodeCommandIn = ({ record }: LogEntry): ReturnType<typeof decodeCommand> =>
   decodeCommand(record, COMMAND_OVERHEAD_BYTES);
 
-/** The same, its value left in the record. Errors: `MalformedError`. */
-export const openCommandIn = ({ record }: LogEntry): CommandInPlace =>
-  decodeCommandInPlace(record, COMMAND_OVERHEAD_BYTES);
+/** Its stored form, for the store alone. Errors: `MalformedError`. */
+export const openCommandIn = ({ record }: LogEntry): StoredCommand =>
+  decodeStored(record, COMMAND_OVERHEAD_BYTES);
 
 /** Whose command it is; `NOBODY` for one of no account. Errors: `MalformedError`. */
 export const accountOf = ({ record }: LogEntry): AccountId =>

@@ -87,6 +87,8 @@ export const hasClusterRight = ({ cluster }: Rights, wanted: ClusterRight): bool
 
 export const mayRead = ({ read }: Rights, span: KeySpan): boolean => covers(read, span);
 
+export const mayWrite = ({ write }: Rights, span: KeySpan): boolean => covers(write, span);
+
 /** Reading and writing: most writes tell something of what was there before. */
 export const mayChange = ({ read, write }: Rights, span: KeySpan): boolean =>
   covers(write, span) && covers(read, span);
@@ -127,7 +129,7 @@ export function mayUseLease(
   let isEmpty = true;
   for (const key of keys) {
     const span = { key, end: null };
-    if (owner === null ? mayChange(account, span) : covers(account.write, span)) return true;
+    if (owner === null ? mayChange(account, span) : mayWrite(account, span)) return true;
     isEmpty = false;
   }
   return isEmpty;

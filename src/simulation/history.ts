@@ -1,8 +1,8 @@
+import type { Condition } from "./write-call";
 /**
  * What clients asked of a key-value store and what they were told: the record that the
  * linearizability checker judges.
  */
-import type { Condition } from "../model/command";
 
 /** What a client asked. Values are told apart by name: give each write its own. */
 export type Call =

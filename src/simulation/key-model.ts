@@ -2,8 +2,9 @@
  * What one key must do, as a sequence of operations one after the other: the specification that a
  * history is held against.
  */
-import type { Condition } from "../model/command";
+
 import type { Answer, Call, Operation } from "./history";
+import type { Condition } from "./write-call";
 
 /** One key between two operations. */
 export interface KeyState {

@@ -2,8 +2,9 @@
  * The test kit: a whole cluster in one process, on virtual time. Nothing happens between two calls;
  * every call either does something at once or lets time pass.
  */
+
 import type { ChangeAnswer } from "../actors/node-handle";
-import type { CommandResult, Condition, DeleteCommand, SetCommand } from "../model/command";
+import type { CommandResult } from "../model/command";
 import type { RequestError } from "../model/errors";
 import { keyOfText } from "../model/key";
 import {
@@ -17,6 +18,7 @@ import {
 import { Asked, NobodyAnswersError } from "./asked";
 import { type ClusterOptions, SimulatedCluster, simulatedCompaction } from "./cluster";
 import type { SimulatedNode } from "./node";
+import { type Condition, toCommand, type WriteCall } from "./write-call";
 
 /** How long a request waits by default. Units: ms of virtual time. */
 const REQUEST_TIMEOUT_MS = 2000;
@@ -110,7 +112,7 @@ export class Simulation {
 
   submit(written: WrittenCommand, options: RequestOptions = {}): Asked<CommandResult> {
     const { timeoutMs = REQUEST_TIMEOUT_MS } = options;
-    const command = { ...written, key: keyOfText(written.key) };
+    const command = toCommand({ ...written, key: keyOfText(written.key) });
     return this.#ask<CommandResult>(options, (node, settle) =>
       node.ask<CommandResult | RequestError>(settle, (actor, answer) =>
         actor.handle.submit(command, timeoutMs, answer),
@@ -279,9 +281,7 @@ const stateOf = ({ projection }: { readonly projection: { readonly stateHash: st
   projection.stateHash;
 
 /** Commands and items as tests write and read them: keys are text. */
-type WrittenCommand = (Omit<SetCommand, "key"> | Omit<DeleteCommand, "key">) & {
-  readonly key: string;
-};
+type WrittenCommand = WriteCall<string>;
 type FoundItem = Omit<KeyValue, "key"> & { readonly key: string };
 
 const written = (key: string, { condition, idempotencyKey }: WriteOptions) => ({

@@ -6,14 +6,9 @@ import { encodeEntry } from "../../src/codec/entries";
 import { indexPlus, type LogIndex, logIndex, term } from "../../src/model/types";
 import { KvProjection } from "../../src/store/kv/kv-projection";
 import { StillClock } from "../still-clock";
+import { setCommand } from "../store/kv/applied-log";
 
-const command = encodeCommand({
-  op: "set",
-  key: "key",
-  value: { kind: "text", text: "value" },
-  condition: null,
-  idempotencyKey: null,
-});
+const command = encodeCommand(setCommand("key", "value"));
 
 const entryAt = (index: LogIndex, brokenIndex: number) => {
   const bytes = index === brokenIndex ? command.subarray(1) : command;

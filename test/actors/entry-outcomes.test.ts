@@ -2,8 +2,8 @@ import { describe, expect, test } from "bun:test";
 import { EntryOutcomes, OUTCOMES_KEPT } from "../../src/actors/applier";
 import { encodeCommand } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
-import type { Condition, KeyCommand } from "../../src/model/command";
 import { logIndex, revision, term } from "../../src/model/types";
+import { type Condition, toCommand, type WriteCall } from "../../src/simulation/write-call";
 import { KvProjection } from "../../src/store/kv/kv-projection";
 
 interface Write {
@@ -13,7 +13,7 @@ interface Write {
   readonly idempotencyKey?: string;
 }
 
-function commandOf({ condition, idempotencyKey, key = "a", op = "set" }: Write): KeyCommand {
+function commandOf({ condition, idempotencyKey, key = "a", op = "set" }: Write): WriteCall {
   const write = { key, condition: condition ?? null, idempotencyKey: idempotencyKey ?? null };
   if (op === "delete") return { ...write, op };
   return { ...write, op, value: { kind: "text", text: "x" } };
@@ -35,7 +35,7 @@ function outcomesOf(writes: readonly Write[]) {
   const projection = new KvProjection();
   return writes.map((write, place) => {
     const at = { index: logIndex(place + 1), term: term(1), timeMs: 0 };
-    const draft = { kind: "command", command: encodeCommand(commandOf(write)) } as const;
+    const draft = { kind: "command", command: encodeCommand(toCommand(commandOf(write))) } as const;
     outcomes.note(at.index, projection.apply(encodeEntry(draft, at)));
     return outcomes.at(at.index);
   });

@@ -1,9 +1,11 @@
 /** The leader forgets what exceeds the bounds of the history, by itself. */
+
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
 import type { HistorySettings } from "../../src/actors/upkeep";
 import { keyOfText } from "../../src/model/key";
 import { SimulatedCluster } from "../../src/simulation/cluster";
+import { toCommand } from "../../src/simulation/write-call";
 
 const MINUTE_MS = 60_000;
 
@@ -18,7 +20,8 @@ function clusterWith(history: HistorySettings) {
     cluster.act(() =>
       cluster.first.ask(
         () => {},
-        (actor, answer) => actor.handle.submit({ ...command, idempotencyKey: null }, 2_000, answer),
+        (actor, answer) =>
+          actor.handle.submit(toCommand({ ...command, idempotencyKey: null }), 2_000, answer),
       ),
     );
     cluster.run(10);

@@ -1,8 +1,10 @@
 /** Writes whose answer is lost, with the link that it would come on or with the leader. */
+
 import { expect, test } from "bun:test";
 import type { CommandResult } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
 import { simulate } from "../../src/simulation";
+import { setCommand } from "../store/kv/applied-log";
 import { ledWithMuteDisks } from "./mute-disks";
 
 const TIMEOUT_MS = 5000;
@@ -15,18 +17,7 @@ test("a write whose answer is lost with its link is unknown at once, not at its 
   cluster.act(() =>
     follower.ask<CommandResult | RequestError>(
       (end) => ends.push(end),
-      (actor, answer) =>
-        actor.handle.submit(
-          {
-            op: "set",
-            key: "key",
-            value: { kind: "text", text: "value" },
-            condition: null,
-            idempotencyKey: null,
-          },
-          TIMEOUT_MS,
-          answer,
-        ),
+      (actor, answer) => actor.handle.submit(setCommand("key", "value"), TIMEOUT_MS, answer),
     ),
   );
   cluster.run(50);

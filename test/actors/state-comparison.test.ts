@@ -9,6 +9,7 @@ import { keyOfText } from "../../src/model/key";
 import { type LogEntry, logIndex, type NodeId, nodeId } from "../../src/model/types";
 import { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
+import { toCommand } from "../../src/simulation/write-call";
 import { memoryOf } from "../store/kv/memory-of";
 
 /** Members by id, each with a hash for some entries: `{ 1: "aab" }` is two and one of the first. */
@@ -54,13 +55,14 @@ describe("states are compared", () => {
   });
 });
 
-const setTo = (text: string): Command => ({
-  op: "set",
-  key: keyOfText("key"),
-  value: { kind: "text", text },
-  condition: null,
-  idempotencyKey: null,
-});
+const setTo = (text: string): Command =>
+  toCommand({
+    op: "set",
+    key: keyOfText("key"),
+    value: { kind: "text", text },
+    condition: null,
+    idempotencyKey: null,
+  });
 
 /** The same entry, but as if its value had changed before it was applied. */
 const wrong = (entry: LogEntry): LogEntry =>

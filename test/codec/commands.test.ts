@@ -4,27 +4,23 @@ import { MalformedError } from "../../src/codec/byte-reader";
 import {
   accountIn,
   decodeCommand,
-  decodeCommandInPlace,
+  decodeStored,
   encodeCommand,
   encodeCommandOf,
 } from "../../src/codec/commands";
-import type { KeyCommand } from "../../src/model/command";
 import { keyOfText } from "../../src/model/key";
 import { accountId, NOBODY, revision, type Value } from "../../src/model/types";
+import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 import { seededRandom } from "../seeded-random";
 
 const text = (value: string): Value => ({ kind: "text", text: value });
-const set = (key: string, value: Value, rest: Partial<KeyCommand> = {}): KeyCommand =>
-  ({
-    op: "set",
-    key: keyOfText(key),
-    value,
-    condition: null,
-    idempotencyKey: null,
-    ...rest,
-  }) as KeyCommand;
+const call = (key: string, rest: Partial<WriteCall>) =>
+  toCommand({ key: keyOfText(key), condition: null, idempotencyKey: null, ...rest });
+const set = (key: string, value: Value, rest: Partial<WriteCall> = {}) =>
+  call(key, { op: "set", value, ...rest });
+const remove = (key: string, rest: Partial<WriteCall> = {}) => call(key, { op: "delete", ...rest });
 
-const commands: readonly KeyCommand[] = [
+const commands = [
   set("name", text("Ada")),
   set("", text("")),
   set("__proto__", text("constructor")),
@@ -36,33 +32,27 @@ const commands: readonly KeyCommand[] = [
   set("absent", text("x"), { condition: { kind: "keyIsAbsent" }, idempotencyKey: "retry-1" }),
   set("at", text("x"), { condition: { kind: "revisionIs", revision: revision(0) } }),
   set("far", text("x"), { condition: { kind: "revisionIs", revision: revision(2 ** 53 - 1) } }),
-  { op: "delete", key: "name", condition: null, idempotencyKey: null },
-  {
-    op: "delete",
-    key: "name",
-    condition: { kind: "revisionIs", revision: revision(7) },
-    idempotencyKey: "é",
-  },
+  remove("name"),
+  remove("name", { condition: { kind: "revisionIs", revision: revision(7) }, idempotencyKey: "é" }),
 ];
 
 describe("commands as bytes", () => {
-  test.each(commands.map((command) => [command.key, command] as const))(
+  test.each(commands.map((command) => [command.success[0].key, command] as const))(
     "%p comes back as it went",
     (_key, command) => {
       expect(decodeCommand(encodeCommand(command))).toEqual(command);
     },
   );
 
-  test.each(commands.map((command) => [command.key, command] as const))(
+  test.each(commands.map((command) => [command.success[0].key, command] as const))(
     "%p is the same with its value in place",
     (_key, command) => {
       // Behind other bytes, as in an entry's record.
       const bytes = new Uint8Array([1, 2, 3, ...encodeCommand(command)]);
-      const opened = decodeCommandInPlace(bytes, 3);
-      if (opened.op === "delete" || command.op === "delete") {
-        expect(opened as unknown).toEqual(command);
-        return;
-      }
+      const opened = decodeStored(bytes, 3);
+      const [write] = command.success;
+      expect(opened.key).toBe(write.key);
+      if (write.op === "delete") return expect(opened.op).toBe("delete");
       const { end, kind, start } = opened.value;
       const content = Buffer.from(bytes.subarray(start, end));
       const values = {
@@ -70,21 +60,21 @@ describe("commands as bytes", () => {
         json: () => ({ kind: "json", json: content.toString() }),
         bytes: () => ({ kind: "bytes", bytes: new Uint8Array(content) }),
       };
-      expect({ ...opened, value: values[kind]() } as unknown).toEqual(command);
+      expect(values[kind]()).toEqual(write.value);
       expect(opened.value.bytes).toBe(bytes);
     },
   );
 
   test("the bytes of version 1 never change", () => {
-    const hex = (command: KeyCommand) => Buffer.from(encodeCommand(command)).toString("hex");
+    const hex = (command) => Buffer.from(encodeCommand(command)).toString("hex");
     expect(hex(set("k", text("v")))).toBe("970100a16bc0c000a176");
     expect(hex(set("k", { kind: "json", json: "1" }))).toBe("970100a16bc0c001a131");
     expect(hex(set("k", { kind: "bytes", bytes: new Uint8Array([9]) }))).toBe(
       "970100a16bc0c002c40109",
     );
-    expect(
-      hex({ op: "delete", key: "k", condition: { kind: "keyIsAbsent" }, idempotencyKey: "i" }),
-    ).toBe("950101a16bc3a169");
+    expect(hex(remove("k", { condition: { kind: "keyIsAbsent" }, idempotencyKey: "i" }))).toBe(
+      "950101a16bc3a169",
+    );
   });
 
   test("an encoding is an array of its own, and a decoded value is a copy", () => {
@@ -99,8 +89,7 @@ describe("commands as bytes", () => {
     const decoded = decodeCommand(frame.subarray(100, 100 + first.length));
     frame.fill(0);
     expect(decoded).toEqual(set("k", { kind: "bytes", bytes: new Uint8Array([1, 2, 3]) }));
-    const value = decoded.op === "set" && decoded.value.kind === "bytes" && decoded.value.bytes;
-    expect(value ? value.buffer.byteLength : null).toBe(3);
+    expect(decoded.success[0].value.bytes.buffer.byteLength).toBe(3);
   });
 
   test("reading a command leaves the bytes without extra properties", () => {

@@ -1,4 +1,5 @@
-import type { Command, KeyCommand } from "../../src/model/command";
+import type { Command } from "../../src/model/command";
+import type { WriteCall } from "../../src/simulation/write-call";
 import type { IdempotencyLimits } from "../../src/store/kv/idempotency";
 import { textOf } from "./txn-model";
 
@@ -41,11 +42,11 @@ export class AnswerModel {
   }
 }
 
-export const valueText = (command: KeyCommand): string =>
+export const valueText = (command: WriteCall): string =>
   command.op === "set" ? textOf(command.value) : "";
 
 /** What a client asked for, whatever its retry key. */
-export const askedOf = (command: Command): string =>
+export const askedOf = (command: Command | WriteCall): string =>
   command.op === "set" || command.op === "delete"
     ? JSON.stringify([command.op, command.key, command.condition, valueText(command)])
     : JSON.stringify({ ...command, idempotencyKey: null }, sorted);

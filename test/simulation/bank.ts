@@ -11,6 +11,7 @@ import type { Key, KeyValue, Revision } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { Seeded } from "../../src/simulation/seeded";
 import type { KvProjection } from "../../src/store/kv/kv-projection";
+import { pageOf } from "../store/kv/pages";
 import type { Run } from "./run";
 
 const ACCOUNTS = 100;
@@ -97,7 +98,7 @@ export class Bank {
     const range = { prefix: keyOfText(PREFIX), after, limit: PAGE, bytesMax: 1e6, revision };
     this.#whenReadable((projection) => {
       if (revision < projection.compactedRevision) return again();
-      const { items, more } = projection.list(range);
+      const { items, more } = pageOf(projection, range);
       const last = items.at(-1)?.key ?? null;
       const total = items.reduce((all, item) => all + balanceOf(item), sum);
       if (more) return this.#addUp({ revision, after: last, sum: total }, again);

@@ -4,8 +4,8 @@
  * told may be any number in between.
  */
 
-import type { Condition } from "../../src/model/command";
 import type { Answer, Call, Operation } from "../../src/simulation/history";
+import type { Condition } from "../../src/simulation/write-call";
 
 interface Present {
   readonly value: string;

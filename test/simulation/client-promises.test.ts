@@ -1,20 +1,22 @@
 /** What is held against the answers of clients is itself on trial: each promise, broken once. */
+
 import { describe, expect, test } from "bun:test";
 import { encodeCommand } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
-import type { KeyCommand } from "../../src/model/command";
 import { keyOfText, textOfKey } from "../../src/model/key";
 import { logIndex, nodeId, term, type Value } from "../../src/model/types";
 import { SimulatedCluster } from "../../src/simulation/cluster";
+import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 import { IDEMPOTENCY_LIMITS, type IdempotencyLimits } from "../../src/store/kv/idempotency";
 import { KvProjection } from "../../src/store/kv/kv-projection";
+import { pageOf } from "../store/kv/pages";
 import { demandAnswer } from "./answered-in-time";
 import { Freshness } from "./freshness";
 import { Ghost } from "./ghost";
 import { LogOrder } from "./log-order";
 
 const text = (of: string): Value => ({ kind: "text", text: of });
-const set = (key: string, value: Value, idempotencyKey: string | null = null): KeyCommand => ({
+const set = (key: string, value: Value, idempotencyKey: string | null = null): WriteCall => ({
   op: "set",
   key,
   value,
@@ -23,7 +25,7 @@ const set = (key: string, value: Value, idempotencyKey: string | null = null): K
 });
 
 /** A projection, and an order that has seen the same commands; one a second. */
-function applied(commands: readonly KeyCommand[], limits: IdempotencyLimits = IDEMPOTENCY_LIMITS) {
+function applied(commands: readonly WriteCall[], limits: IdempotencyLimits = IDEMPOTENCY_LIMITS) {
   const cluster = new SimulatedCluster({ seed: 1, nodes: 1 });
   const projection = new KvProjection(limits);
   const order = new LogOrder(limits, (detail) => {
@@ -31,7 +33,7 @@ function applied(commands: readonly KeyCommand[], limits: IdempotencyLimits = ID
   });
   const index = logIndex(commands.length);
   const results = commands.map((wish, place) => {
-    const command = encodeCommand(wish);
+    const command = encodeCommand(toCommand(wish));
     const at = { index: logIndex(place + 1), term: term(1), timeMs: place * 1000 };
     const entry = encodeEntry({ kind: "command", command }, at);
     const result = projection.apply(entry);
@@ -46,7 +48,7 @@ describe("lists", () => {
   const range = { prefix: "key", after: null, limit: 10, bytesMax: 1000 } as const;
   const { index, order, projection } = applied(keys.map((key) => set(key, text(key))));
   const floor = { told: logIndex(0), committed: index };
-  const page = projection.list(range);
+  const page = pageOf(projection, range);
 
   test("hold what the model holds, in the order of bytes", () => {
     expect(page.items.map(({ key }) => textOfKey(key))).toEqual([
@@ -72,7 +74,7 @@ describe("lists", () => {
       for (const bytesMax of [1, 12, 30, 1000]) {
         for (const after of [null, "key", "key-"]) {
           const asked = { prefix: "", after, limit, bytesMax };
-          order.onListed(asked, projection.list(asked), index, floor);
+          order.onListed(asked, pageOf(projection, asked), index, floor);
         }
       }
     }

@@ -1,7 +1,7 @@
 /** Clients: they ask, remember what they were told, and hold it against the order of the log. */
 
 import { votersOf } from "../../src/machines/raft/context";
-import type { Command, CommandResult, KeyCommand, TxnCommand } from "../../src/model/command";
+import type { Command, CommandResult, TxnCommand } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
 import { keyOfText } from "../../src/model/key";
 import type { OperationResult } from "../../src/model/txn";
@@ -10,7 +10,8 @@ import { logIndex, revision } from "../../src/model/types";
 import { HistoryRecorder, type PendingOperation } from "../../src/simulation/history";
 import { checkLinearizability, type Verdict } from "../../src/simulation/linearizability";
 import type { SimulatedNode } from "../../src/simulation/node";
-import type { KeyRange } from "../../src/store/kv/key-pages";
+import { toCommand, type WriteCall } from "../../src/simulation/write-call";
+import { type KeyRange, pageOf } from "../store/kv/pages";
 import { contextOf } from "./invariant";
 import { type Floor, type LogOrder, wishOf } from "./log-order";
 import { type Copy, Questions } from "./questions";
@@ -49,14 +50,14 @@ export class Clients extends Questions {
     return this.#lastRevisions.get(keyOfText(name)) ?? revision(Number.MAX_SAFE_INTEGER);
   }
 
-  write(id: number, node: SimulatedNode, command: Command, timeoutMs: number): void {
+  write(id: number, node: SimulatedNode, command: Command | WriteCall, timeoutMs: number): void {
     this.#attempt(this.#wish(id, command), node, timeoutMs);
   }
 
   /** A write that no other client sends again; `onDecided` hears what came of it. */
   submit(
     node: SimulatedNode,
-    command: Command,
+    command: Command | WriteCall,
     timeoutMs: number,
     onDecided: (result: CommandResult) => void = () => {},
   ): void {
@@ -65,12 +66,12 @@ export class Clients extends Questions {
   }
 
   /** Whether somebody has asked for just this before, under the same retry key. */
-  hasAsked(command: Command): boolean {
+  hasAsked(command: Command | WriteCall): boolean {
     return this.#asked.has(wishOf(command) ?? "");
   }
 
   /** An earlier write of one key, if it carried a retry key. */
-  keyedWrite(id: number): KeyCommand | null {
+  keyedWrite(id: number): WriteCall | null {
     const { command } = this.#wishes.get(id) ?? {};
     if (command?.op !== "set" && command?.op !== "delete") return null;
     return command.idempotencyKey === null ? null : command;
@@ -106,7 +107,7 @@ export class Clients extends Questions {
   list(node: SimulatedNode, range: KeyRange, timeoutMs: number): void {
     const floor = this.#floor();
     this.whenReadable(node, timeoutMs, ({ projection, appliedIndex }) =>
-      this.#order.onListed(range, projection.list(range), appliedIndex, floor),
+      this.#order.onListed(range, pageOf(projection, range), appliedIndex, floor),
     );
   }
 
@@ -137,7 +138,7 @@ export class Clients extends Questions {
     }
   }
 
-  #wish(id: number, command: Command): Wish {
+  #wish(id: number, command: Command | WriteCall): Wish {
     const wish: Wish = {
       command,
       floor: this.#floor(),
@@ -164,7 +165,7 @@ export class Clients extends Questions {
         wish.underWay--;
         this.#onWritten(wish, { node, timeoutMs }, end);
       },
-      question: (actor, answer) => actor.handle.submit(wish.command, timeoutMs, answer),
+      question: (actor, answer) => actor.handle.submit(toCommand(wish.command), timeoutMs, answer),
     });
   }
 
@@ -213,7 +214,7 @@ export class Clients extends Questions {
     } else settle(null);
   }
 
-  #remember(command: Command, result: CommandResult): void {
+  #remember(command: Command | WriteCall, result: CommandResult): void {
     if (command.op !== "set" && command.op !== "delete") return;
     if (result.kind === "set") this.#lastRevisions.set(command.key, result.revision);
     if (result.kind !== "preconditionFailed") return;

@@ -1,10 +1,12 @@
 /** The kit itself: what can be done to a simulated cluster, and what the nodes make of it. */
+
 import { describe, expect, test } from "bun:test";
-import type { CommandResult, KeyCommand } from "../../src/model/command";
+import type { CommandResult } from "../../src/model/command";
 import { StartupError } from "../../src/model/errors";
 import { nodeId } from "../../src/model/types";
 import { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
+import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 
 function started(nodes = 3, seed = "kit"): SimulatedCluster {
   const cluster = new SimulatedCluster({ seed, nodes });
@@ -20,7 +22,7 @@ const leaderOf = (cluster: SimulatedCluster): SimulatedNode => {
   return leader;
 };
 
-const setTo = (key: string, text: string): KeyCommand => ({
+const setTo = (key: string, text: string): WriteCall => ({
   op: "set",
   key,
   value: { kind: "text", text },
@@ -34,7 +36,7 @@ function set(cluster: SimulatedCluster, node: SimulatedNode, key: string, text: 
   cluster.act(() =>
     node.ask<CommandResult | Error>(
       (end) => ends.push(end),
-      (actor, answer) => actor.handle.submit(setTo(key, text), 2000, answer),
+      (actor, answer) => actor.handle.submit(toCommand(setTo(key, text)), 2000, answer),
     ),
   );
   cluster.runUntil(() => ends.length > 0, 5000);

@@ -4,7 +4,8 @@
  */
 
 import { accountOf, decodeCommandIn } from "../../src/codec/entries";
-import type { Command, CommandResult, KeyCommand, RevokeCommand } from "../../src/model/command";
+import { toLongForm } from "../../src/codec/single-key";
+import type { Command, CommandResult, RevokeCommand } from "../../src/model/command";
 import { OWNER_LEVEL } from "../../src/model/levels";
 import type { Txn } from "../../src/model/txn";
 import {
@@ -14,8 +15,9 @@ import {
   logIndex,
   NO_LEASE,
 } from "../../src/model/types";
+import { fromCommand, type WriteCall } from "../../src/simulation/write-call";
 import type { IdempotencyLimits } from "../../src/store/kv/idempotency";
-import type { KeyRange } from "../../src/store/kv/key-pages";
+import type { KeyRange } from "../store/kv/pages";
 import { AnswerModel, askedOf, type Kept, valueText } from "./answer-model";
 import { ChangeModel } from "./change-model";
 import { LeaseModel } from "./lease-model";
@@ -32,7 +34,7 @@ export interface ExpectedPage {
 
 /** What the model expects of one entry. */
 export interface Expected {
-  readonly command: Command | null;
+  readonly command: Command | WriteCall | null;
   readonly answer: string;
   /** False for a command that changed nothing. */
   readonly tookEffect: boolean;
@@ -103,7 +105,7 @@ export class KvModel {
     return this.#plan(txn, index, { compacted, at: revision + 1 });
   }
 
-  /** A page of the keys as of the entry at `index`, as `KvProjection.list` must give it. */
+  /** A page of the keys as of the entry at `index`, as `KvProjection.range` must give it. */
   list({ prefix, after, limit, bytesMax }: KeyRange, index: LogIndex): ExpectedPage {
     const items: string[] = [];
     let bytes = 0;
@@ -125,7 +127,7 @@ export class KvModel {
     if (entry.timeMs < this.#timeMs) throw new Error(`the time of entry ${entry.index} goes back`);
     this.#timeMs = entry.timeMs;
     this.#answers.letGo(entry.timeMs);
-    const command = entry.kind === "command" ? decodeCommandIn(entry) : null;
+    const command = entry.kind === "command" ? modelCommandIn(entry) : null;
     const before = this.#revision;
     this.#txn = null;
     this.#expired = [];
@@ -141,7 +143,7 @@ export class KvModel {
     this.#expected.push({ command, answer, tookEffect, isForbidden, ...after, ...done });
   }
 
-  #executeOnce(command: Command, entry: LogEntry): string {
+  #executeOnce(command: Command | WriteCall, entry: LogEntry): string {
     const { idempotencyKey } = command;
     const account = accountOf(entry);
     const leases = {
@@ -173,7 +175,7 @@ export class KvModel {
     return answer;
   }
 
-  #decide(command: Command, entry: LogEntry, owner: string | null): string {
+  #decide(command: Command | WriteCall, entry: LogEntry, owner: string | null): string {
     if (this.#level === 0 && (command.op === "txn" || command.op === "compact")) {
       throw new Error(`entry ${entry.index} holds a ${command.op}, which not all members know`);
     }
@@ -253,7 +255,7 @@ export class KvModel {
     return planOf(txn, { look, keys: () => [...this.#versions.keys()], hasLease, ...marks });
   }
 
-  #execute(command: KeyCommand, entry: LogEntry): string {
+  #execute(command: WriteCall, entry: LogEntry): string {
     const { condition, key } = command;
     const present = this.versionAt(key, entry.index);
     const isMet =
@@ -306,3 +308,10 @@ export const canonical = (result: object): string =>
   JSON.stringify(Object.entries(result).sort(([a], [b]) => (a < b ? -1 : 1)));
 
 export const canonicalResult = (result: CommandResult): string => canonical(result);
+
+/** The result of a command depends on its stored form, so the model follows that form. */
+function modelCommandIn(entry: LogEntry): Command | WriteCall {
+  const command = fromCommand(decodeCommandIn(entry));
+  if (command.op !== "txn") return command;
+  return { op: "txn", idempotencyKey: command.idempotencyKey, ...toLongForm(command) };
+}

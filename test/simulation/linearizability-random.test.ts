@@ -1,6 +1,6 @@
 /** The checker against the definition, and against a correct store with and without one fault. */
+
 import { describe, expect, test } from "bun:test";
-import type { Condition } from "../../src/model/command";
 import { revision } from "../../src/model/types";
 import {
   type Answer,
@@ -10,6 +10,7 @@ import {
   type Operation,
 } from "../../src/simulation/history";
 import { checkLinearizability } from "../../src/simulation/linearizability";
+import type { Condition } from "../../src/simulation/write-call";
 import { type SeededRandom, seededRandom } from "../seeded-random";
 import { isLinearizable } from "./brute-force";
 import { type RegisterWorkload, registerHistory } from "./register-history";

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "bun:test";
-import type { Condition } from "../../src/model/command";
 import { revision } from "../../src/model/types";
 import type { Answer, Call, Operation, OperationOutcome } from "../../src/simulation/history";
 import { HistoryRecorder } from "../../src/simulation/history";
 import { checkLinearizability } from "../../src/simulation/linearizability";
+import type { Condition } from "../../src/simulation/write-call";
 
 /** One line of a history: when it was asked and answered, what, and the answer. */
 type Line = readonly [

@@ -4,14 +4,16 @@
  * and no operation lies before one that had ended when it began. O(1) for each operation, on every
  * seed.
  */
+
 import type { EntryOutcome } from "../../src/actors/node-handle";
 import type { Command, CommandResult } from "../../src/model/command";
 import type { OperationResult, Txn } from "../../src/model/txn";
 import type { KeyValue, LogEntry, LogIndex } from "../../src/model/types";
 import { logIndex } from "../../src/model/types";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
+import type { WriteCall } from "../../src/simulation/write-call";
 import type { IdempotencyLimits } from "../../src/store/kv/idempotency";
-import type { KeyPage, KeyRange } from "../../src/store/kv/key-pages";
+import type { KeyPage, KeyRange } from "../store/kv/pages";
 import { askedOf, valueText } from "./answer-model";
 import { canonicalResult, KvModel } from "./kv-model";
 import { canonicalItem, itemText, resultsText } from "./txn-model";
@@ -28,7 +30,7 @@ export interface Floor {
  * Tells one client's wish from all others: what is asked under its retry key, or the value that
  * only it writes.
  */
-export function wishOf(command: Command): string | null {
+export function wishOf(command: Command | WriteCall): string | null {
   const { idempotencyKey } = command;
   if (idempotencyKey !== null) return `${idempotencyKey} ${askedOf(command)}`;
   if (command.op === "txn") return askedOf(command);
@@ -56,7 +58,7 @@ export class LogOrder {
   }
 
   /** A client is told that its write was decided. */
-  onDecided(command: Command, result: CommandResult, floor: Floor): void {
+  onDecided(command: Command | WriteCall, result: CommandResult, floor: Floor): void {
     const { index } = result;
     const expected = this.model.expected(index);
     if (expected?.command === undefined || expected.command === null) {
@@ -75,7 +77,7 @@ export class LogOrder {
   }
 
   /** A client is told that its write certainly never took effect, nor will. */
-  onDenied(command: Command): void {
+  onDenied(command: Command | WriteCall): void {
     const wish = wishOf(command);
     if (wish === null) return;
     const index = this.#applied.get(wish);
@@ -84,7 +86,7 @@ export class LogOrder {
   }
 
   /** The client tries again, so that its wish may take effect after all. */
-  onRetried(command: Command): void {
+  onRetried(command: Command | WriteCall): void {
     const wish = wishOf(command);
     if (wish !== null) this.#denied.delete(wish);
   }

@@ -1,4 +1,5 @@
 /** Clients that read the past: a revision that is kept never changes what it answers. */
+
 import { keyOfText } from "../../src/model/key";
 import type { OperationResult, Txn } from "../../src/model/txn";
 import {
@@ -9,9 +10,9 @@ import {
   revision,
 } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
-import type { KeyRange } from "../../src/store/kv/key-pages";
 import type { KvProjection } from "../../src/store/kv/kv-projection";
 import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
+import { type KeyRange, pageOf } from "../store/kv/pages";
 import type { Run } from "./run";
 import { changeText, textOf } from "./txn-model";
 
@@ -96,7 +97,7 @@ export class Past {
     const { order } = this.#run;
     const index = order.model.indexOf(at);
     order.onStaleRead(key, projection.get(key, at) ?? null, index, index);
-    order.onPage(range, projection.list({ ...range, revision: at }), index);
+    order.onPage(range, pageOf(projection, { ...range, revision: at }), index);
     this.#demandChanges(id, projection, key, index);
   }
 
@@ -120,7 +121,7 @@ export class Past {
   /** What has become of a key is told from its newest change on. */
   #demandChanges(id: number, projection: KvProjection, key: Key, index: LogIndex): void {
     const before = revision((this.#run.order.model.expected(index)?.revision ?? 0) + 1);
-    const { changes } = projection.changesOf(key, { before, bytesMax: 1e9, limit: 1 });
+    const changes = projection.history(key, { before, bytesMax: 1e9, limit: 1 }).changes();
     const told = changes[0]?.item ?? null;
     const { value } = this.#run.order.model.versionAt(key, index);
     if (value === (told && textOf(told.value))) return;

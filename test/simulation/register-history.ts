@@ -1,9 +1,9 @@
 /** Histories of a correct store, run by random clients with random delays. */
 
-import type { Condition } from "../../src/model/command";
 import { revision } from "../../src/model/types";
 import type { Answer, Call, Operation } from "../../src/simulation/history";
 import { HistoryRecorder } from "../../src/simulation/history";
+import type { Condition } from "../../src/simulation/write-call";
 import type { SeededRandom } from "../seeded-random";
 
 export interface RegisterWorkload {

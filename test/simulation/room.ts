@@ -1,9 +1,9 @@
 /** What the liveness phase demands where one disk is full, and it is the leader's. */
 
 import { majority } from "../../src/machines/raft/context";
-import type { KeyCommand } from "../../src/model/command";
 import { keyOfText } from "../../src/model/key";
 import type { SimulatedNode } from "../../src/simulation/node";
+import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 import type { Run } from "./run";
 
 /** The invariant that a leader with a full disk hands over. */
@@ -42,7 +42,7 @@ export function demandSuccessor(run: Run, core: readonly SimulatedNode[]): void 
         told = end;
         if (isRefused(end)) cluster.clock.schedule(ATTEMPT_MS, insist);
       },
-      (actor, answer) => actor.handle.submit(hugeWrite, ATTEMPT_MS, answer),
+      (actor, answer) => actor.handle.submit(toCommand(hugeWrite), ATTEMPT_MS, answer),
     );
   cluster.act(insist);
   let hasNoticed = false;
@@ -67,7 +67,7 @@ export function demandSuccessor(run: Run, core: readonly SimulatedNode[]): void 
 
 const isRefused = (end: unknown): boolean => end instanceof Error || typeof end === "string";
 
-const hugeWrite: KeyCommand = {
+const hugeWrite: WriteCall = {
   op: "set",
   key: keyOfText("huge"),
   value: { kind: "text", text: "x".repeat(HUGE_CHARS) },

@@ -2,9 +2,11 @@
  * A leader that steps down cannot say what becomes of the writes that it has appended and not
  * committed. Those who wait for them are told so at once: they could ask again elsewhere.
  */
+
 import { decodeCommandIn } from "../../src/codec/entries";
 import type { LogEntry } from "../../src/model/types";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
+import { fromCommand } from "../../src/simulation/write-call";
 import type { Clients } from "./clients";
 import { contextOf } from "./invariant";
 
@@ -31,7 +33,7 @@ export function watchSteppedDown(
       if (node.life.isOver) return;
       for (const entry of commands) {
         const { index } = entry;
-        const command = decodeCommandIn(entry);
+        const command = fromCommand(decodeCommandIn(entry));
         // A leader proposes compactions of its own, which look like those of clients.
         if (command.op === "compact") continue;
         if (index <= after.commitIndex || !clients.awaits(node, command)) continue;

@@ -1,6 +1,6 @@
 /** A write that a client wants, over all of its attempts. */
 
-import type { Command, CommandResult, KeyCommand } from "../../src/model/command";
+import type { Command, CommandResult } from "../../src/model/command";
 import {
   isWithin,
   type OperationResult,
@@ -9,12 +9,13 @@ import {
 } from "../../src/model/txn";
 import type { Key } from "../../src/model/types";
 import type { HistoryRecorder, Operation, PendingOperation } from "../../src/simulation/history";
+import type { WriteCall } from "../../src/simulation/write-call";
 import { valueText } from "./answer-model";
 import type { Floor } from "./log-order";
 import { textOf } from "./txn-model";
 
 export interface Wish {
-  readonly command: Command;
+  readonly command: Command | WriteCall;
   readonly floor: Floor;
   readonly record: WriteRecord;
   readonly onDecided?: (result: CommandResult) => void;
@@ -47,7 +48,11 @@ export interface Asked extends Pick<Operation, "client" | "invokedAt"> {
   readonly keys: readonly Key[];
 }
 
-export function recordWrite(history: HistoryRecorder, command: Command, asked: Asked): WriteRecord {
+export function recordWrite(
+  history: HistoryRecorder,
+  command: Command | WriteCall,
+  asked: Asked,
+): WriteRecord {
   if (command.op === "txn") return new TxnRecord(history, command, asked);
   if (command.op === "set" || command.op === "delete") return recordOne(history, command, asked);
   return { succeed: () => {}, fail: () => {} };
@@ -55,7 +60,7 @@ export function recordWrite(history: HistoryRecorder, command: Command, asked: A
 
 function recordOne(
   history: HistoryRecorder,
-  command: KeyCommand,
+  command: WriteCall,
   { client, invokedAt }: Asked,
 ): WriteRecord {
   const { condition, key, op } = command;

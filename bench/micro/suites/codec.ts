@@ -1,8 +1,10 @@
 /** Commands, entries and messages into bytes and back. */
+
 import { decodeCommand, encodeCommand } from "../../../src/codec/commands";
 import { decodeEntries, encodeEntry } from "../../../src/codec/entries";
 import { decodePeerMessage, encodePeerMessage } from "../../../src/codec/messages";
 import { logIndex, term } from "../../../src/model/types";
+import { toCommand } from "../../../src/simulation/write-call";
 import { keep, type MicroBenchmark } from "../micro-benchmark";
 import { entriesFrom, setCommand } from "../sample-data";
 
@@ -17,7 +19,7 @@ const repeated = (name: string, work: (at: number) => unknown, each = 1): MicroB
   },
 });
 
-const command = encodeCommand(setCommand(1));
+const command = encodeCommand(toCommand(setCommand(1)));
 const place = { index: logIndex(1), term: term(1), timeMs: 1_700_000_000_000 };
 const entries = entriesFrom(1, BATCH);
 const records = Buffer.concat(entries.map(({ record }) => record));
@@ -38,7 +40,7 @@ const appendEntries = {
 const message = encodePeerMessage(appendEntries);
 
 export default [
-  repeated("codec: encode a command", (at) => encodeCommand(setCommand(at))),
+  repeated("codec: encode a command", (at) => encodeCommand(toCommand(setCommand(at)))),
   repeated("codec: decode a command", () => decodeCommand(command)),
   repeated("codec: encode an entry", () => encodeEntry({ kind: "command", command }, place)),
   repeated("codec: decode an entry of 64", () => decodeEntries(records), BATCH),

@@ -1,7 +1,9 @@
 /** Steps of the Raft machine, as the data path takes them. */
+
 import { encodeCommand } from "../../../src/codec/commands";
 import type { AppendEntries } from "../../../src/model/messages";
 import { logIndex, term } from "../../../src/model/types";
+import { toCommand } from "../../../src/simulation/write-call";
 import type { MicroBenchmark } from "../micro-benchmark";
 import { RaftNode } from "../raft-node";
 import { entriesFrom, setCommand } from "../sample-data";
@@ -11,7 +13,7 @@ const STEPS = 200;
 const IN_FLIGHT = 50;
 const BATCH = 64;
 
-const command = encodeCommand(setCommand(1));
+const command = encodeCommand(toCommand(setCommand(1)));
 
 /** A leader whose own disk has everything; the peers have acknowledged its first entry only. */
 function leaderWith(proposals: number): RaftNode {

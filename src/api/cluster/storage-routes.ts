@@ -1,9 +1,10 @@
 /** A node's committed log, its snapshots, and backups. */
+
 import { Elysia } from "elysia";
 import type { EntryOutcome, LogPage } from "../../actors/node-handle";
 import { decodeCommandIn } from "../../codec/entries";
-import type { Command } from "../../model/command";
 import { LOG_BYTES_MAX, LOG_ITEMS_DEFAULT } from "../../model/limits";
+import { singleWriteOf } from "../../model/single-key";
 import { type LogEntry, logIndex } from "../../model/types";
 import type { AccessService } from "../../service/access";
 import type { Replies } from "../http/replies";
@@ -125,16 +126,16 @@ function outcomeMembers(outcome: EntryOutcome | null): string {
   return `"took_effect":false,"reason":"${outcome}"`;
 }
 
-function commandMembers(command: Command): string {
-  if (command.op !== "set" && command.op !== "delete") {
-    return `"command":"${laterNames[command.op]}","key":null,"value":null`;
-  }
-  const name = JSON.stringify(`${command.op.toUpperCase()} ${shownKey(command.key)}`);
-  const value = command.op === "set" ? valueMembers(command.value) : '"value":null';
-  return `"command":${name},${keyMember(command.key)},${value}`;
+function commandMembers(command: ReturnType<typeof decodeCommandIn>): string {
+  const write = command.op === "txn" ? singleWriteOf(command) : null;
+  if (write === null) return `"command":"${COMMAND_NAMES[command.op]}","key":null,"value":null`;
+  const value = write.op === "put" ? write.value : null;
+  const name = JSON.stringify(`${value === null ? "DELETE" : "SET"} ${shownKey(write.key)}`);
+  const members = value === null ? '"value":null' : valueMembers(value);
+  return `"command":${name},${keyMember(write.key)},${members}`;
 }
 
-const laterNames = {
+const COMMAND_NAMES = {
   txn: "TXN",
   compact: "COMPACT",
   raiseLevel: "LEVEL",

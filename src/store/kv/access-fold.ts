@@ -3,7 +3,7 @@
  * in the log: every node refuses the commands after it, whichever node received them.
  */
 
-import type { CommandInPlace } from "../../codec/commands";
+import type { StoredCommand } from "../../codec/commands";
 import { fromLongForm } from "../../codec/single-key";
 import {
   mayChange,
@@ -11,6 +11,7 @@ import {
   mayShareLease,
   mayTransact,
   mayUseLease,
+  mayWrite,
   OPERATOR,
 } from "../../model/access";
 import type { Account } from "../../model/account";
@@ -19,12 +20,19 @@ import { summarize } from "../../model/txn-summary";
 import { type AccountId, type Key, type LeaseId, NOBODY } from "../../model/types";
 import type { KvState } from "./kv-state";
 
-export function isAllowed(state: KvState, id: AccountId, command: CommandInPlace): boolean {
+export function isAllowed(state: KvState, id: AccountId, command: StoredCommand): boolean {
   if (id === NOBODY) return isOfNode(command);
   if (id === OPERATOR) return command.op === "access";
   const account = state.access.get(id);
   if (account === undefined) return false;
   switch (command.op) {
+    case "set":
+    case "delete": {
+      // The same rights as for the transaction that a short command stands for.
+      const span = { key: command.key, end: null };
+      const isBlind = command.op === "set" && command.condition === null;
+      return isBlind ? mayWrite(account, span) : mayChange(account, span);
+    }
     case "txn": {
       // Level 4 takes the long form literally, so a set with a lease needs the right to read there.
       const summary = summarize(state.level >= OWNER_LEVEL ? fromLongForm(command) : command);
@@ -41,7 +49,7 @@ export function isAllowed(state: KvState, id: AccountId, command: CommandInPlace
 }
 
 /** Commands that nodes propose by themselves, and batches of renewals that they have authorized. */
-const isOfNode = (command: CommandInPlace): boolean =>
+const isOfNode = (command: StoredCommand): boolean =>
   command.op === "raiseLevel" ||
   command.op === "finishRestore" ||
   command.op === "compact" ||

@@ -5,7 +5,7 @@
 
 import type { ByteReader } from "../../codec/byte-reader";
 import type { ByteWriter } from "../../codec/byte-writer";
-import { type CommandInPlace, encodeCommand, type KeyCommandInPlace } from "../../codec/commands";
+import { encodeCommand, type ShortCommand, type StoredCommand } from "../../codec/commands";
 import { type AccessTable, areRelated } from "../../model/access";
 import type { Account } from "../../model/account";
 import type { CommandResult } from "../../model/command";
@@ -108,7 +108,7 @@ export class IdempotencyTable {
 }
 
 /** Hashes everything in a command but its idempotency key. */
-export function fingerprintOf(command: CommandInPlace): Fingerprint {
+export function fingerprintOf(command: StoredCommand): Fingerprint {
   const hash = new Hash128().text(command.op);
   if (command.op === "set" || command.op === "delete") hashWrite(hash, command);
   else hash.bytes(encodeCommand({ ...command, idempotencyKey: null }));
@@ -116,12 +116,12 @@ export function fingerprintOf(command: CommandInPlace): Fingerprint {
   return { a, b, c, d };
 }
 
-function hashWrite(hash: Hash128, command: KeyCommandInPlace): void {
+function hashWrite(hash: Hash128, command: ShortCommand): void {
   const { condition } = command;
   hash.key(command.key);
   if (condition === null) hash.numbers(0, 0);
-  else if (condition.kind === "keyIsAbsent") hash.numbers(1, 0);
-  else hash.numbers(2, condition.revision);
+  else if (condition === "absent") hash.numbers(1, 0);
+  else hash.numbers(2, condition);
   if (command.op === "set") hash.value(command.value);
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { assert } from "../../base/assert";
-import type { CommandInPlace, KeyCommandInPlace, SetInPlace } from "../../codec/commands";
+import type { ShortCommand, ShortSet, StoredCommand } from "../../codec/commands";
 import { accountOf, openCommandIn } from "../../codec/entries";
 import { AccessTable } from "../../model/access";
 import type { Account, Owner } from "../../model/account";
@@ -21,15 +21,8 @@ import type {
 } from "../../model/command";
 import { HISTORY_LEVEL, OWNER_LEVEL } from "../../model/levels";
 import { LIST_BYTES_MAX } from "../../model/limits";
-import type {
-  HistoryQuery,
-  KeySpan,
-  OperationResult,
-  RangeQuery,
-  SpanPart,
-  Txn,
-  TxnRefusal,
-} from "../../model/txn";
+import type { BaseCondition } from "../../model/single-key";
+import type { HistoryQuery, OperationResult, RangeQuery, Txn, TxnRefusal } from "../../model/txn";
 import {
   type ClusterId,
   type Key,
@@ -54,21 +47,11 @@ import {
 } from "./idempotency";
 import type { ItemFields } from "./item-bytes";
 import type { KeyId } from "./key-index";
-import {
-  type ChangeRange,
-  changesOf,
-  type KeyPage,
-  type KeyRange,
-  type RangeResult,
-  type ScanOptions,
-  scanRange,
-  spanOfPage,
-  versionAt,
-} from "./key-pages";
-import { holds, KvState } from "./kv-state";
+import { spanOfPage } from "./key-pages";
+import { KvState } from "./kv-state";
 import { grant, renew, revoke } from "./lease-fold";
 import type { LeaseTable } from "./leases";
-import { type KeyHistory, type KeyRange as Range, readHistory, readRange } from "./reads";
+import { type KeyHistory, type KeyRange, readHistory, readRange } from "./reads";
 import type { RememberedAnswer } from "./remembered-answer";
 import { StateCut } from "./state-cut";
 import { digestOf } from "./state-hash";
@@ -164,7 +147,7 @@ export class KvProjection {
   }
 
   /** Finds the keys of a span, at the current revision or at one from `compactedRevision` on. */
-  range(query: RangeQuery): Range {
+  range(query: RangeQuery): KeyRange {
     return readRange(this.state, query);
   }
 
@@ -186,30 +169,14 @@ export class KvProjection {
     return this.state.lastIndex < stored.index && needsState(txn, stored);
   }
 
-  /** The key as of the last applied entry, or at a revision from `compactedRevision` on. */
+  /** A range of one key, for tests and tools. */
   get(key: Key, at: Revision | null = null): KeyValue | undefined {
-    return this.#versionAt(key, at)?.toKeyValue(key);
-  }
-
-  /** Of the key and its value; 0 where it is absent. Units: bytes. */
-  byteLengthOf(key: Key, at: Revision | null = null): number {
-    return this.#versionAt(key, at)?.byteLength ?? 0;
+    return this.range({ key, end: null, revision: at }).items()[0];
   }
 
   /** The revision from which on the changes begin that are left once so many bytes are freed. */
   revisionThatFrees(bytes: number, eventsMax: number): Revision {
     return this.state.revisionThatFrees(bytes, eventsMax);
-  }
-
-  /** What has become of a key, from the newest change on, as far as it is kept. */
-  changesOf(key: Key, range: ChangeRange): ReturnType<typeof changesOf<KeyValue>> {
-    return changesOf(this.state, key, range, (item) => item.toKeyValue(key));
-  }
-
-  /** Of the versions that `changesOf` would read. Units: bytes. */
-  byteLengthOfChanges(key: Key, range: ChangeRange): number {
-    const { changes } = changesOf(this.state, key, range, (item) => item.byteLength);
-    return changes.reduce((sum, { item }) => sum + (item ?? 0), 0);
   }
 
   /**
@@ -231,24 +198,18 @@ export class KvProjection {
     return [...ids.map((keyId) => versions.open(versions.newest(keyId)).key())];
   }
 
-  /** Some of the keys as of the last applied entry, in the order of their bytes. */
-  list(range: KeyRange): KeyPage {
-    const { count, items } = this.#read(spanOfPage(range), range, range.limit + 1, false);
-    return { items, more: count > items.length };
+  // TEMPORARY: until the fake node of the API tests is gone.
+  list(page: Parameters<typeof spanOfPage>[0]) {
+    const range = this.range({ ...page, ...spanOfPage(page) });
+    return { items: range.items(), more: range.more };
   }
-
-  /** The first keys of a span, without their values if only keys are wanted, and its size. */
-  within(span: KeySpan, options: ScanOptions & SpanPart): RangeResult {
-    return this.#read(span, options, Number.POSITIVE_INFINITY, options.keysOnly);
+  within(span: RangeQuery, options: Omit<RangeQuery, "key" | "end">) {
+    const range = this.range({ ...span, ...options, countsAll: true });
+    return { items: range.items(), count: range.count };
   }
-
-  /** Size of the keys and values that `list` or `within` would return. Units: bytes. */
-  byteLengthOfRange(span: KeySpan, options: ScanOptions): number {
-    let bytes = 0;
-    scanRange(this.state, span, options, options.limit, (item) => {
-      bytes += item.byteLength;
-    });
-    return bytes;
+  changesOf(key: Key, query: HistoryQuery) {
+    const { changes, more } = this.history(key, query);
+    return { changes: changes(), more };
   }
 
   /** Keeps the present state readable until it is released, while entries are applied. */
@@ -326,19 +287,7 @@ export class KvProjection {
     while (state.isCollecting) state.collectBehind(0, true);
   }
 
-  #read(span: KeySpan, options: ScanOptions, countMax: number, keysOnly: boolean): RangeResult {
-    const items: KeyValue[] = [];
-    const count = scanRange(this.state, span, options, countMax, (item, key) => {
-      items.push(keysOnly ? item.toKeyOnly(key) : item.toKeyValue(key));
-    });
-    return { items, count };
-  }
-
-  #versionAt(key: Key, at: Revision | null): ItemFields | null {
-    return versionAt(this.state, this.state.versions.idOf(key), at);
-  }
-
-  #decide(command: CommandInPlace, entry: LogEntry): CommandResult {
+  #decide(command: StoredCommand, entry: LogEntry): CommandResult {
     const { access, level } = this.state;
     let account: Account | undefined;
     if (access.isEnabled) {
@@ -352,7 +301,7 @@ export class KvProjection {
   }
 
   /** Exactly once: a retry gets the first answer, a failed condition included. */
-  #executeOnce(command: CommandInPlace, key: string, account?: Account): CommandResult {
+  #executeOnce(command: StoredCommand, key: string, account?: Account): CommandResult {
     const { access, answers, lastTimeMs: timeMs } = this.state;
     const fingerprint = fingerprintOf(command);
     const request = { fingerprint, isGrant: command.op === "grant" };
@@ -365,7 +314,7 @@ export class KvProjection {
     return result;
   }
 
-  #execute(command: CommandInPlace, owner: Owner): CommandResult {
+  #execute(command: StoredCommand, owner: Owner): CommandResult {
     if (command.op === "set" || command.op === "delete") return this.#write(command);
     switch (command.op) {
       case "txn":
@@ -436,7 +385,8 @@ export class KvProjection {
     return { kind: "refused", reason, ...this.#decision() };
   }
 
-  #write(command: KeyCommandInPlace): CommandResult {
+  /** Applies a short command as `TxnFold` would apply its transaction, in half the time. */
+  #write(command: ShortCommand): CommandResult {
     const id = this.state.versions.idOf(command.key);
     const present = this.state.present(id);
     if (!holds(command.condition, present)) {
@@ -448,7 +398,7 @@ export class KvProjection {
   }
 
   /** Without a lease; a set with one is a transaction, which `TxnFold` carries out. */
-  #set({ key, value }: SetInPlace, id: KeyId, present: ItemFields | null): CommandResult {
+  #set({ key, value }: ShortSet, id: KeyId, present: ItemFields | null): CommandResult {
     const state = this.state;
     const modRevision = this.#nextRevision();
     const createRevision = present?.createRevision ?? modRevision;
@@ -479,4 +429,10 @@ export class KvProjection {
   readonly #forget = (answer: RememberedAnswer): void => {
     this.state.hash.removeAnswer(answer);
   };
+}
+
+/** An absent key has no revision, not even 0. */
+function holds(condition: BaseCondition, present: ItemFields | null): boolean {
+  if (condition === null) return true;
+  return condition === "absent" ? present === null : present?.modRevision === condition;
 }

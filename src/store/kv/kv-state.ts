@@ -4,7 +4,6 @@
  */
 import { assert } from "../../base/assert";
 import { type AccessTable, NO_ACCESS } from "../../model/access";
-import type { Condition } from "../../model/command";
 import { HISTORY_LEVEL, OWNER_LEVEL } from "../../model/levels";
 import {
   type ClusterId,
@@ -255,11 +254,4 @@ export class KvState {
     this.historyBytes -= item.byteLength + VERSION_BYTES;
     this.versions.free(slot);
   }
-}
-
-/** A revision is never that of an absent key, not even 0. */
-export function holds(condition: Condition | null, present: ItemFields | null): boolean {
-  if (condition === null) return true;
-  if (condition.kind === "keyIsAbsent") return present === null;
-  return present !== null && present.modRevision === condition.revision;
 }

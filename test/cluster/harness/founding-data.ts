@@ -1,8 +1,10 @@
 /** A backup full of keys, made without a cluster, so that a story may begin with a million. */
+
 import { closeSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { encodeCommand } from "../../../src/codec/commands";
 import { encodeEntry } from "../../../src/codec/entries";
+import { setTxn } from "../../../src/model/single-key";
 import { clusterId, foundedBy, logIndex, term } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { encodeSnapshot } from "../../../src/store/snapshots/snapshot-format";
@@ -30,7 +32,7 @@ function stateOf({ keys, valueBytes }: FoundingData): KvProjection {
     const bytes = pool.slice(from, from + valueBytes);
     const value = { kind: "bytes", bytes } as const;
     const key = bulkKey(at);
-    const command = encodeCommand({ op: "set", key, value, condition: null, idempotencyKey: null });
+    const command = encodeCommand({ op: "txn", idempotencyKey: null, ...setTxn(key, value) });
     const place = { index: logIndex(at + 1), term: term(1), timeMs: TIME_MS };
     projection.apply(encodeEntry({ kind: "command", command }, place));
   }

@@ -1,6 +1,6 @@
-import type { Condition, KeyCommand } from "../../../src/model/command";
 import { keyOfText } from "../../../src/model/key";
 import { revision } from "../../../src/model/types";
+import type { Condition, WriteCall } from "../../../src/simulation/write-call";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 import { CLIENT_TIMEOUTS_MS } from "./write";
 
@@ -38,10 +38,10 @@ export const misuse: ActionKind<Params> = {
 };
 
 function differing(
-  earlier: KeyCommand,
+  earlier: WriteCall,
   other: Params["other"],
   { key, text }: { readonly key: string; readonly text: string },
-): KeyCommand {
+): WriteCall {
   const value = { kind: "text", text } as const;
   const { condition, idempotencyKey } = earlier;
   switch (other) {

@@ -1,5 +1,6 @@
 import { keyOfText } from "../../../src/model/key";
 import { memoryOf } from "../../store/kv/memory-of";
+import { pageOf } from "../../store/kv/pages";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params {
@@ -28,7 +29,7 @@ export const spoilMemory: ActionKind<Params> = {
     if (!victim.running) return;
     const { projection } = victim.running;
     const all = { prefix: keyOfText(""), after: null, limit: 1000, bytesMax: 1e9 };
-    const { items } = projection.list(all);
+    const { items } = pageOf(projection, all);
     const key = items[Math.floor(place * items.length)]?.key;
     const memory = key === undefined ? null : memoryOf(projection, key);
     if (memory === null || memory.end - memory.start < LENGTH_MIN) return;

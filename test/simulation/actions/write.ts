@@ -1,6 +1,6 @@
-import type { Condition, KeyCommand } from "../../../src/model/command";
 import { keyOfText } from "../../../src/model/key";
 import type { Value } from "../../../src/model/types";
+import type { Condition, WriteCall } from "../../../src/simulation/write-call";
 import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
@@ -44,7 +44,7 @@ export const write: ActionKind<Params> = {
   },
 };
 
-function commandOf(run: Run, params: Params, id: number): KeyCommand {
+function commandOf(run: Run, params: Params, id: number): WriteCall {
   const { op, key, onlyIf, isKeyed, length, valueKind = "text" } = params;
   const idempotencyKey = isKeyed ? `retry-${id}` : null;
   const condition: Condition | null =

@@ -1,4 +1,4 @@
-import { decodeCommandIn } from "../../../src/codec/entries";
+import { openCommandIn } from "../../../src/codec/entries";
 import type { InstallSnapshot, PeerMessage, RaftMessage } from "../../../src/model/messages";
 import { encodePreamble } from "../../../src/store/directory/data-files";
 import { formatOf } from "../../../src/store/snapshots/snapshot-format";
@@ -29,7 +29,7 @@ function foreignPartOfRaft(message: RaftMessage): string | null {
   if (message.type === "InstallSnapshot") return isLater(message) ? "a later snapshot" : null;
   if (message.type !== "AppendEntries") return null;
   if (message.timeMs !== undefined) return "the time";
-  const commands = message.entries.filter(({ kind }) => kind === "command").map(decodeCommandIn);
+  const commands = message.entries.filter(({ kind }) => kind === "command").map(openCommandIn);
   return commands.find(({ op }) => !COMMANDS.includes(op))?.op ?? null;
 }
 

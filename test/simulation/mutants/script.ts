@@ -1,11 +1,11 @@
 /** A story told to a calm cluster, with every invariant looking on. */
 
-import type { KeyCommand } from "../../../src/model/command";
 import { keyOfText } from "../../../src/model/key";
 import { nodeId } from "../../../src/model/types";
 import { calmNetwork } from "../../../src/simulation/network";
 import type { NodeRecipe, SimulatedNode } from "../../../src/simulation/node";
 import { Simulation } from "../../../src/simulation/simulation";
+import type { WriteCall } from "../../../src/simulation/write-call";
 import { Run } from "../run";
 import type { Scenario, Setup, SnapshotSetup } from "../scenario";
 
@@ -63,7 +63,7 @@ export function playScript(script: Script, seed: string, recipe: Partial<NodeRec
   let clients = 0;
   const write = (node: SimulatedNode, text: string) => {
     const value = { kind: "text", text } as const;
-    const command: KeyCommand = {
+    const command: WriteCall = {
       op: "set",
       key: keyOfText("key"),
       value,

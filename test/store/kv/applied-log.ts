@@ -1,7 +1,8 @@
 /** Writes committed entries for projection tests, one after the other. */
+
 import { encodeCommandOf } from "../../../src/codec/commands";
 import { encodeEntry } from "../../../src/codec/entries";
-import type { Command, CommandResult, Condition, KeyCommand } from "../../../src/model/command";
+import type { Command, CommandResult } from "../../../src/model/command";
 import { keyOfText } from "../../../src/model/key";
 import {
   type AccountId,
@@ -15,6 +16,7 @@ import {
   term,
   type Value,
 } from "../../../src/model/types";
+import { type Condition, toCommand } from "../../../src/simulation/write-call";
 
 interface WriteOptions {
   readonly condition?: Condition;
@@ -29,21 +31,21 @@ export const revisionIs = (value: number): Condition => ({
 });
 
 export const setCommand = (key: string, value: string | Value, options: WriteOptions = {}) =>
-  ({
+  toCommand({
     op: "set",
     key: keyOfText(key),
     value: typeof value === "string" ? text(value) : value,
     condition: options.condition ?? null,
     idempotencyKey: options.idempotencyKey ?? null,
-  }) satisfies KeyCommand;
+  });
 
 export const deleteCommand = (key: string, options: WriteOptions = {}) =>
-  ({
+  toCommand({
     op: "delete",
     key: keyOfText(key),
     condition: options.condition ?? null,
     idempotencyKey: options.idempotencyKey ?? null,
-  }) satisfies KeyCommand;
+  });
 
 /** Anything that entries can be folded into. */
 export interface Fold {

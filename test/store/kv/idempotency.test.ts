@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { decodeCommandInPlace, encodeCommand } from "../../../src/codec/commands";
-import type { KeyCommand } from "../../../src/model/command";
+import { decodeStored, encodeCommand } from "../../../src/codec/commands";
+import type { Command } from "../../../src/model/command";
 import { logIndex, revision, term } from "../../../src/model/types";
 import {
   fingerprintOf as fingerprintInPlace,
@@ -20,8 +20,8 @@ const answer = (key: string, timeMs: number): RememberedAnswer => ({
   result: { kind: "set", revision: revision(1), term: term(1), index: logIndex(1) },
 });
 const none = () => {};
-const fingerprintOf = (command: KeyCommand) =>
-  fingerprintInPlace(decodeCommandInPlace(encodeCommand(command)));
+const fingerprintOf = (command: Command) =>
+  fingerprintInPlace(decodeStored(encodeCommand(command)));
 
 /** A table of `count` answers, the first at time 0 and the others as long after as may be. */
 function tableOf(count: number, limits = IDEMPOTENCY_LIMITS): IdempotencyTable {

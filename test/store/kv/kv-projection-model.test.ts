@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { decodeCommandIn } from "../../../src/codec/entries";
-import type { CommandResult, KeyCommand } from "../../../src/model/command";
+import type { CommandResult } from "../../../src/model/command";
 import { keyOfText, textOfKey } from "../../../src/model/key";
 import {
   type KeyValue,
@@ -9,6 +9,7 @@ import {
   revision,
   term,
 } from "../../../src/model/types";
+import { fromCommand, type WriteCall } from "../../../src/simulation/write-call";
 import type { IdempotencyLimits } from "../../../src/store/kv/idempotency";
 import { NO_KEY } from "../../../src/store/kv/key-index";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
@@ -16,6 +17,7 @@ import { KvState } from "../../../src/store/kv/kv-state";
 import { type SeededRandom, seededRandom } from "../../seeded-random";
 import { AppliedLog, deleteCommand, type Fold, keyIsAbsent, setCommand, text } from "./applied-log";
 import { newItem } from "./new-item";
+import { pageOf } from "./pages";
 
 /** The rules of architecture.md once more, as slow and as plain as can be. */
 class Model implements Fold {
@@ -32,7 +34,7 @@ class Model implements Fold {
       this.answers.shift();
     }
     if (entry.kind !== "command") return null;
-    const command = decodeCommandIn(entry);
+    const command = fromCommand(decodeCommandIn(entry));
     const key = command.idempotencyKey;
     if (key === null) return this.execute(command, entry);
     const request = JSON.stringify({ ...command, idempotencyKey: "" });
@@ -53,7 +55,7 @@ class Model implements Fold {
     return this.items.toSorted((x, y) => Buffer.compare(Buffer.from(x.key), Buffer.from(y.key)));
   }
 
-  private execute(command: KeyCommand, entry: LogEntry): CommandResult {
+  private execute(command: WriteCall, entry: LogEntry): CommandResult {
     const present = this.get(command.key);
     const { condition } = command;
     const modRevision = present?.modRevision ?? revision(0);
@@ -88,7 +90,7 @@ class Model implements Fold {
 
 const KEYS = ["a", "a/b", "a/\uFFFD", "a/😀", "é", "__proto__", "constructor", ""].map(keyOfText);
 
-function randomCommand({ below, pick }: SeededRandom, kv: KvProjection): KeyCommand {
+function randomCommand({ below, pick }: SeededRandom, kv: KvProjection): WriteCall {
   const key = pick(KEYS);
   const near = {
     kind: "revisionIs" as const,
@@ -109,7 +111,7 @@ function randomCommand({ below, pick }: SeededRandom, kv: KvProjection): KeyComm
 }
 
 /** Appends one random entry: a new command, an earlier one again, a no-op or a configuration. */
-function randomEntry(random: SeededRandom, log: AppliedLog, kv: KvProjection, sent: KeyCommand[]) {
+function randomEntry(random: SeededRandom, log: AppliedLog, kv: KvProjection, sent: WriteCall[]) {
   log.timeMs += random.below(40);
   if (random.below(50) === 0) log.currentTerm = term(log.currentTerm + 1);
   const kind = random.below(20);
@@ -140,9 +142,9 @@ test("every answer and every state is the naive model's", () => {
       },
     };
     const log = new AppliedLog(compare);
-    const sent: KeyCommand[] = [];
+    const sent: WriteCall[] = [];
     for (let count = 0; count < ENTRIES; count++) randomEntry(random, log, kv, sent);
-    expect(kv.list(everything)).toEqual({ items: model.sorted(), more: false });
+    expect(pageOf(kv, everything)).toEqual({ items: model.sorted(), more: false });
     for (const key of KEYS) expect(kv.get(key)).toEqual(model.get(key));
     expect(kv.size).toBe(model.items.length);
     expect(kv.revision).toBe(revision(model.revision));
@@ -154,7 +156,7 @@ test("two projections of one log agree after every entry, and no hash comes twic
   const kv = new KvProjection(SMALL);
   const other = new KvProjection(SMALL);
   const log = new AppliedLog(kv, other);
-  const sent: KeyCommand[] = [];
+  const sent: WriteCall[] = [];
   const seen = new Set([kv.stateHash]);
   for (let count = 0; count < ENTRIES; count++) {
     randomEntry(random, log, kv, sent);

@@ -5,9 +5,9 @@ import { encodeEntry } from "../../../src/codec/entries";
 import { keyOfText, textOfKey } from "../../../src/model/key";
 import { spanOfPrefix } from "../../../src/model/txn";
 import { type LogEntry, logIndex, type Revision, term } from "../../../src/model/types";
-import type { KeyRange } from "../../../src/store/kv/key-pages";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { AppliedLog, keyIsAbsent, revisionIs, text } from "./applied-log";
+import { type KeyRange, pageOf } from "./pages";
 
 function fresh() {
   const kv = new KvProjection();
@@ -16,14 +16,12 @@ function fresh() {
 
 const everything: KeyRange = { prefix: "", after: null, limit: 1_000_000, bytesMax: 2 ** 30 };
 const keysOf = (kv: KvProjection, range: Partial<KeyRange> = {}) =>
-  kv
-    .list({
-      ...everything,
-      ...range,
-      prefix: keyOfText(range.prefix ?? ""),
-      after: range.after ? keyOfText(range.after) : (range.after ?? null),
-    })
-    .items.map((item) => textOfKey(item.key));
+  pageOf(kv, {
+    ...everything,
+    ...range,
+    prefix: keyOfText(range.prefix ?? ""),
+    after: range.after ? keyOfText(range.after) : (range.after ?? null),
+  }).items.map((item) => textOfKey(item.key));
 
 describe("revisions", () => {
   test("the revision grows with every effective set, the same value included, and delete", () => {
@@ -169,22 +167,23 @@ describe("listing", () => {
 
   test("limit ends a page, and more says whether there is another", () => {
     const kv = listed();
-    expect(kv.list({ ...everything, prefix: "a", limit: 4 })).toMatchObject({ more: true });
-    expect(kv.list({ ...everything, prefix: "a", limit: 5 })).toMatchObject({ more: false });
+    expect(pageOf(kv, { ...everything, prefix: "a", limit: 4 })).toMatchObject({ more: true });
+    expect(pageOf(kv, { ...everything, prefix: "a", limit: 5 })).toMatchObject({ more: false });
     expect(keysOf(kv, { prefix: "a", limit: 2 })).toEqual(["a", "a/1"]);
   });
 
   test("its size is known without reading it", () => {
     const kv = listed();
-    expect(kv.byteLengthOfRange(spanOfPrefix(""), { ...everything, bytesMax: 24 })).toBe(24);
-    expect(kv.byteLengthOfRange(spanOfPrefix("c"), everything)).toBe(0);
-    expect(["a/1", "é", "c"].map((name) => kv.byteLengthOf(keyOfText(name)))).toEqual([13, 12, 0]);
+    expect(kv.range({ ...spanOfPrefix(""), bytesMax: 24 }).byteLength).toBe(24);
+    expect(kv.range(spanOfPrefix("c")).byteLength).toBe(0);
+    const sizeOf = (name: string) => kv.range({ key: keyOfText(name), end: null }).byteLength;
+    expect(["a/1", "é", "c"].map(sizeOf)).toEqual([13, 12, 0]);
   });
 
   test("bytesMax ends a page before the item that would pass it, but the first", () => {
     const kv = listed();
     // "a" and "a/1" take 11 and 13 bytes, "é" takes 12.
-    expect(kv.list({ ...everything, bytesMax: 24 })).toMatchObject({ more: true });
+    expect(pageOf(kv, { ...everything, bytesMax: 24 })).toMatchObject({ more: true });
     expect(keysOf(kv, { bytesMax: 23 })).toEqual(["a"]);
     expect(keysOf(kv, { bytesMax: 24 })).toEqual(["a", "a/1"]);
     expect(keysOf(kv, { bytesMax: 0 })).toEqual(["a"]);

@@ -6,6 +6,7 @@ import { randomFrom, seededRandom } from "../../seeded-random";
 import { canonical, KvModel } from "../../simulation/kv-model";
 import { snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
 import { AppliedLog, text } from "./applied-log";
+import { pageOf } from "./pages";
 
 const grantOf = (ttlMs, lease = 0) => ({ op: "grant", idempotencyKey: null, lease, ttlMs });
 const renewOf = (...leases) => ({ op: "renew", idempotencyKey: null, leases });
@@ -35,7 +36,7 @@ function leasing() {
   const log = new AppliedLog(kv);
   log.command({ op: "raiseLevel", idempotencyKey: null, level: 4 });
   const keys = () =>
-    kv.list({ prefix: "", after: null, limit: 99, bytesMax: 1e9 }).items.map(({ key }) => key);
+    pageOf(kv, { prefix: "", after: null, limit: 99, bytesMax: 1e9 }).items.map(({ key }) => key);
   return { keys, kv, log };
 }
 

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { spanOfPage } from "../../../src/store/kv/key-pages";
+import { setTxn } from "../../../src/model/single-key";
+import { spanAfter } from "../../../src/model/txn";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { AppliedLog } from "./applied-log";
 
@@ -7,31 +8,25 @@ const KEYS = ["a", "a\0", "a/1", "a\xff", "a\xff\xff", "b", "\xff", "\xff\xff"];
 const BOUNDS = ["", "a/", "a/0", "c", ...KEYS];
 const LIMITS = [0, 1, 3, 100];
 
-const setCommand = {
-  op: "set",
-  value: { kind: "bytes", bytes: new Uint8Array([1]) },
-  condition: null,
-  idempotencyKey: null,
-};
+const value = { kind: "bytes", bytes: new Uint8Array([1]) };
 const kv = new KvProjection();
 const log = new AppliedLog(kv);
 log.command({ op: "raiseLevel", idempotencyKey: null, level: 4 });
 for (const key of [...KEYS, "a/0"]) {
-  log.command({ ...setCommand, key });
+  log.command({ op: "txn", idempotencyKey: null, ...setTxn(key, value) });
 }
 log.delete("a/0");
 
-const keysOf = ({ items }) => items.map(({ key }) => key);
-const sizeOf = (keys) => keys.reduce((sum, key) => sum + kv.byteLengthOf(key), 0);
+const keysOf = (range) => range.items().map(({ key }) => key);
+const sizeOf = (keys) => keys.join("").length + keys.length;
 
 test.each(LIMITS)("lists and measures up to %d keys for every prefix and cursor", (limit) => {
   for (const prefix of BOUNDS) {
     for (const after of [null, ...BOUNDS]) {
-      const range = { prefix, after, limit, bytesMax: 1000 };
       const all = KEYS.filter((key) => key.startsWith(prefix) && (after === null || key > after));
-      const page = kv.list(range);
+      const page = kv.range({ ...spanAfter(prefix, after), limit, bytesMax: 1000 });
       expect([keysOf(page), page.more]).toEqual([all.slice(0, limit), all.length > limit]);
-      expect(kv.byteLengthOfRange(spanOfPage(range), range)).toBe(sizeOf(keysOf(page)));
+      expect(page.byteLength).toBe(sizeOf(keysOf(page)));
     }
   }
 });
@@ -42,9 +37,20 @@ test.each(LIMITS)("reads and measures up to %d keys of a span, and counts all", 
       const all = KEYS.filter((found) =>
         end === null ? found === key : found >= key && (end === "" || found < end),
       );
-      const result = kv.within({ key, end }, { limit, keysOnly: false });
-      expect([keysOf(result), result.count]).toEqual([all.slice(0, limit), all.length]);
-      expect(kv.byteLengthOfRange({ key, end }, { limit })).toBe(sizeOf(keysOf(result)));
+      const range = kv.range({ key, end, limit, countsAll: true });
+      expect([keysOf(range), range.count]).toEqual([all.slice(0, limit), all.length]);
+      expect(range.byteLength).toBe(sizeOf(keysOf(range)));
     }
   }
+});
+
+test("measures only keys when it returns no values, also at an earlier revision", () => {
+  const range = kv.range({ key: "a/", end: "a0", keysOnly: true, revision: kv.revision - 1 });
+  expect([keysOf(range), range.byteLength]).toEqual([["a/0", "a/1"], 6]);
+});
+
+test("measures the history of a key without reading it", () => {
+  const history = kv.history("a/0", { before: null, limit: 9, bytesMax: 1000 });
+  expect(history.changes().map(({ item }) => item?.version ?? null)).toEqual([null, 1]);
+  expect(history.byteLength).toBe(7);
 });

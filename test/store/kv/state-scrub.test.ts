@@ -76,7 +76,7 @@ describe("a scrub", () => {
     expect(slots).not.toContain(NO_SLOT);
     const told = () =>
       ["a", "b"].map((key) =>
-        kv.changesOf(keyOfText(key), { before: null, limit: 9, bytesMax: 999 }),
+        kv.history(keyOfText(key), { before: null, limit: 9, bytesMax: 999 }).changes(),
       );
     const before = told();
     let damaged = 0;

@@ -1,7 +1,8 @@
 /** A node's store and state on a simulated disk: a log of commands, and snapshots of their fold. */
+
 import { encodeCommand } from "../../../src/codec/commands";
 import { encodeEntry } from "../../../src/codec/entries";
-import type { KeyCommand } from "../../../src/model/command";
+import type { Command } from "../../../src/model/command";
 import type { FatalError } from "../../../src/model/errors";
 import { keyOfText } from "../../../src/model/key";
 import {
@@ -23,6 +24,7 @@ import { KvProjection } from "../../../src/store/kv/kv-projection";
 import type { SnapshotWriting } from "../../../src/store/snapshots/snapshot-files";
 import { encodeSnapshot, type SnapshotAbout } from "../../../src/store/snapshots/snapshot-format";
 import { deleteCommand, setCommand, text } from "../kv/applied-log";
+import { pageOf } from "../kv/pages";
 import { MortalRig } from "../mortal-rig";
 import { founders, ManualClock, tinyLimits } from "../store-rig";
 
@@ -61,10 +63,10 @@ export const sourceOf = (bytes: Uint8Array) => ({
 
 /** All that a projection holds, in the order of keys. */
 export const itemsOf = (kv: KvProjection) =>
-  kv.list({ prefix: keyOfText(""), after: null, limit: 1e9, bytesMax: 1e12 }).items;
+  pageOf(kv, { prefix: keyOfText(""), after: null, limit: 1e9, bytesMax: 1e12 }).items;
 
 /** The command of entry `index`: sets, deletes and retries, all different, over few keys. */
-export function commandAt(index: number): KeyCommand {
+export function commandAt(index: number): Command {
   const key = `key ${(index * 7) % 13}${index % 5 === 0 ? " ä" : ""}`;
   if (index % 6 === 0) return deleteCommand(key);
   const value =

@@ -1,0 +1,22 @@
+/** Reads pages of keys from a projection, as `GET /v1/kv` does. */
+import { spanAfter } from "../../../src/model/txn";
+import type { Key, KeyValue, Revision } from "../../../src/model/types";
+import type { KvProjection } from "../../../src/store/kv/kv-projection";
+
+export interface KeyRange {
+  readonly prefix: Key;
+  readonly after: Key | null;
+  readonly limit: number;
+  readonly bytesMax: number;
+  readonly revision?: Revision | null;
+}
+
+export interface KeyPage {
+  readonly items: readonly KeyValue[];
+  readonly more: boolean;
+}
+
+export function pageOf(kv: KvProjection, { after, prefix, ...options }: KeyRange): KeyPage {
+  const range = kv.range({ ...spanAfter(prefix, after), ...options });
+  return { items: range.items(), more: range.more };
+}

@@ -1,0 +1,80 @@
+/** What the caller of a transaction gets, and what a summary says before it runs. */
+import { expect, test } from "bun:test";
+import {
+  ALWAYS,
+  deleteTxn,
+  IF_ABSENT,
+  IF_PRESENT,
+  ifRevision,
+  setTxn,
+} from "../../../src/model/single-key";
+import { summarize } from "../../../src/model/txn-summary";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { AppliedLog, text } from "./applied-log";
+
+const value = text("é😀");
+const put = (key, lease = 0) => ({ op: "put", key, value, lease, wantsPrevious: false });
+const exists = (key) => ({ key, end: null, target: "version", relation: "greater", operand: 0 });
+const txn = (compares, success, failure = []) => ({ op: "txn", compares, success, failure });
+
+function store() {
+  const kv = new KvProjection();
+  const log = new AppliedLog(kv);
+  log.command({ op: "raiseLevel", idempotencyKey: null, level: 4 });
+  log.command({ op: "grant", idempotencyKey: null, lease: 9, ttlMs: 5000 });
+  log.set("a", "1");
+  const apply = (one) => log.command({ op: "txn", idempotencyKey: null, ...one });
+  return { apply, kv, run: (one) => kv.resultOf(one, apply(one)) };
+}
+
+test.each([
+  ["a set", setTxn("a", value), true, 1, undefined],
+  ["a set with a lease", setTxn("a", value, ALWAYS, 9), true, 1, undefined],
+  ["a failed short set", setTxn("a", value, IF_ABSENT), false, 0, 1],
+  ["a failed set with a lease", setTxn("a", value, IF_ABSENT, 9), false, 0, 1],
+  ["a delete of an absent key", deleteTxn("b"), true, 0, undefined],
+  ["a delete that needs the key", deleteTxn("b", IF_PRESENT), false, 0, 0],
+  ["a delete by its second alternative", deleteTxn("a", ifRevision(5, 1)), true, 1, undefined],
+  ["a delete without a true alternative", deleteTxn("a", ifRevision(5, 6)), false, 0, 1],
+])(
+  "%s has the same result type in either stored form",
+  (_, one, succeeded, changes, modRevision) => {
+    expect(store().run(one)).toMatchObject({ kind: "txn", succeeded, changes, modRevision });
+  },
+);
+
+test("reports nested branches also on a node that has not applied the entry", () => {
+  const one = txn([], [txn([exists("b")], [], [txn([], [put("b")])]), txn([exists("a")], [])]);
+  const stored = store().apply(one);
+  const lagging = store().kv;
+  const held = { succeeded: true, nested: [] };
+  expect(lagging.mustApplyFirst(one, stored)).toBe(true);
+  expect(lagging.resultOf(one, stored)).toMatchObject({
+    succeeded: true,
+    nested: [{ succeeded: false, nested: [held] }, held],
+    results: null,
+  });
+});
+
+test("does not wait for the local apply after a successful set with a lease", () => {
+  const one = setTxn("a", value, ALWAYS, 9);
+  expect(store().kv.mustApplyFirst(one, store().apply(one))).toBe(false);
+});
+
+test("a summary covers all branches at any depth", () => {
+  const remove = { op: "delete", key: "d/", end: "d0", wantsPrevious: false };
+  const summary = summarize(txn([exists("a")], [remove], [txn([exists("b")], [], [put("c", 9)])]));
+  expect(summary.reads.map(({ key }) => key)).toEqual(["a", "d/", "b", "c"]);
+  expect(summary.writes.map(({ key }) => key)).toEqual(["d/", "c"]);
+  expect(summary).toMatchObject({ leases: [9], bytes: 13, largestValueBytes: 6, depth: 2 });
+  expect(summary).toMatchObject({ compareCount: 2, operationCount: 2, onlyDeletes: false });
+  expect(summarize(txn([], [remove]))).toMatchObject({ onlyDeletes: true, isReadOnly: false });
+  expect(summarize(txn([exists("a")], [])).isReadOnly).toBe(true);
+});
+
+test("only an unconditional set of one key reads nothing", () => {
+  expect(summarize(setTxn("a", value, ALWAYS, 9)).reads).toEqual([]);
+  for (const one of [setTxn("a", value, IF_ABSENT), deleteTxn("a"), txn([], [put("a")])]) {
+    expect(summarize(one).reads).toMatchObject([{ key: "a", end: null }]);
+  }
+});
