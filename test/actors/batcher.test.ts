@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { Batcher, GROUP_CALLERS_MIN } from "../../src/actors/requests/batcher";
+import { Batcher } from "../../src/actors/requests/batcher";
 import { StillClock } from "../still-clock";
 
 function batching() {
@@ -10,15 +10,29 @@ function batching() {
 }
 
 describe("a batch", () => {
-  test("never waits for the callers of a small group", () => {
+  test("does not wait while the number of callers holds or grows", () => {
     const { batcher, clock } = batching();
-    for (const callers of [1, 2, 1, GROUP_CALLERS_MIN - 1, 1]) {
-      expect(batcher.isDue(callers, false)).toBe(true);
-    }
+    for (const callers of [1, 1, 2, 5]) expect(batcher.isDue(callers, false)).toBe(true);
     expect(clock.pending).toBe(0);
   });
 
-  test("waits until most callers of a large group have returned", () => {
+  test("rarely waits for callers that never return, and waits again once they do", () => {
+    const { batcher, clock, timeouts } = batching();
+    for (let burst = 0; burst < 1000; burst++) {
+      batcher.isDue(3, false);
+      if (batcher.isDue(1, false)) continue;
+      clock.advance(4);
+      expect(batcher.isDue(1, false)).toBe(true);
+    }
+    expect(timeouts.length).toBeLessThan(10);
+    const waits = Array.from({ length: 300 }, () => {
+      batcher.isDue(3, false);
+      return !batcher.isDue(1, false);
+    });
+    expect(waits.slice(-40)).not.toContain(false);
+  });
+
+  test("waits until most callers have returned", () => {
     const { batcher, clock } = batching();
     expect([20, 1, 15, 16].map((n) => batcher.isDue(n, false))).toEqual([true, false, false, true]);
     expect(clock.pending).toBe(0);

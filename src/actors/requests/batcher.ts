@@ -3,16 +3,18 @@
  * so it is held back, for `batchDelayMsMax` at most, while more requests are likely to join it:
  *
  * - while the previous batch is in flight, and
- * - while most of a large group of callers has not returned yet. Busy clients send their next
+ * - while the callers of recent batches have not returned yet. Busy clients send their next
  *   request as soon as they have a response, and leaving without them splits the group for good
  *   (Iyer and Druschel, "Anticipatory scheduling", SOSP 2001).
+ *
+ * Callers that arrive independently do not return, so waits for callers back off when they fail.
  */
 import type { Clock } from "../clock";
 
 /** The share of the expected callers that completes a batch. */
 const CALLERS_SHARE = 0.8;
-/** Smaller groups mostly form by chance and do not return together, so no batch waits for them. */
-export const GROUP_CALLERS_MIN = 8;
+/** How many waits for callers are skipped at most after one has failed. */
+const BACKOFF_MAX = 255;
 
 export interface BatcherOptions {
   readonly clock: Clock;
@@ -25,6 +27,10 @@ export class Batcher {
   readonly #options: BatcherOptions;
   /** The largest number of concurrent callers since the last timeout. */
   #expectedCallers = 0;
+  /** How many waits to skip after the next failure. Failures raise it, and successes lower it. */
+  #backoff = 0;
+  #waitsToSkip = 0;
+  #isAwaitingCallers = false;
   #timer: unknown = null;
   #isTimedOut = false;
 
@@ -34,13 +40,12 @@ export class Batcher {
 
   /** Whether the batch leaves now. If not, the delay starts, unless it is already running. */
   isDue(callers: number, isPreviousInFlight: boolean): boolean {
-    const expected = this.#expectedCallers;
-    const awaitsCallers = expected >= GROUP_CALLERS_MIN && callers < expected * CALLERS_SHARE;
-    if (!this.#isTimedOut && (isPreviousInFlight || awaitsCallers)) {
+    if (!this.#isTimedOut && (isPreviousInFlight || this.#awaitsCallers(callers))) {
       this.#timer ??= this.#startTimer();
       return false;
     }
-    this.#expectedCallers = this.#isTimedOut ? callers : Math.max(expected, callers);
+    if (this.#isAwaitingCallers) this.#adjustBackoff();
+    this.#expectedCallers = this.#isTimedOut ? callers : Math.max(this.#expectedCallers, callers);
     this.reset();
     return true;
   }
@@ -48,9 +53,24 @@ export class Batcher {
   /** Cancels the delay. After a batch completes, this gives its callers a full delay to return. */
   reset(): void {
     this.#isTimedOut = false;
+    this.#isAwaitingCallers = false;
     if (this.#timer === null) return;
     this.#options.clock.clearTimeout(this.#timer);
     this.#timer = null;
+  }
+
+  #awaitsCallers(callers: number): boolean {
+    if (callers >= this.#expectedCallers * CALLERS_SHARE) return false;
+    if (this.#waitsToSkip > 0) this.#waitsToSkip -= 1;
+    else this.#isAwaitingCallers = true;
+    return this.#isAwaitingCallers;
+  }
+
+  #adjustBackoff(): void {
+    if (this.#isTimedOut) {
+      this.#waitsToSkip = this.#backoff;
+      this.#backoff = Math.min(4 * this.#backoff + 3, BACKOFF_MAX);
+    } else this.#backoff >>= 1;
   }
 
   #startTimer(): unknown {

@@ -7,8 +7,13 @@ import type { RaftContext } from "../../machines/raft/types";
 import type { LogIndex, NodeId } from "../../model/types";
 import type { Clock } from "../clock";
 
-/** While each batch follows the previous commit this quickly, a notification waits this long. */
-export const BUSY_GAP_MS = 2;
+/**
+ * The leader is busy if a batch follows the previous commit within a short window. It then delays a
+ * notification by that window, because the next batch will probably make it unnecessary. The window
+ * is as long as the last commit took, within these bounds, so it widens on an overloaded machine.
+ */
+const WINDOW_MS_MIN = 2;
+const WINDOW_MS_MAX = 10;
 
 export interface CommitNotifierOptions {
   readonly clock: Clock;
@@ -23,8 +28,9 @@ export class CommitNotifier {
   readonly #options: CommitNotifierOptions;
   /** The commit index last sent to each peer in this term. A heartbeat makes up for a loss. */
   readonly #sentCommit = new Map<NodeId, LogIndex>();
+  #appendedAtMs = 0;
   #committedAtMs = Number.NEGATIVE_INFINITY;
-  /** Whether the last batch was appended within `BUSY_GAP_MS` of the commit before it. */
+  #windowMs = WINDOW_MS_MIN;
   #isBusy = false;
   #timer: unknown = null;
 
@@ -37,13 +43,16 @@ export class CommitNotifier {
   }
 
   onAppended(): void {
-    this.#isBusy = this.#options.clock.nowMs() - this.#committedAtMs < BUSY_GAP_MS;
+    this.#appendedAtMs = this.#options.clock.nowMs();
+    this.#isBusy = this.#appendedAtMs - this.#committedAtMs < this.#windowMs;
     // The new entries carry the commit index.
     this.#cancelTimer();
   }
 
   onCommitted(): void {
     this.#committedAtMs = this.#options.clock.nowMs();
+    const commitMs = this.#committedAtMs - this.#appendedAtMs;
+    this.#windowMs = Math.min(Math.max(commitMs, WINDOW_MS_MIN), WINDOW_MS_MAX);
     if (this.#isBusy) this.#notifyLater();
     else this.#notifyAll();
   }
@@ -75,7 +84,7 @@ export class CommitNotifier {
     this.#timer ??= this.#options.clock.setTimeout(() => {
       this.#timer = null;
       this.#notifyAll();
-    }, BUSY_GAP_MS);
+    }, this.#windowMs);
   }
 
   #cancelTimer(): void {
