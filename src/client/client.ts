@@ -43,6 +43,7 @@ import type {
   KeyValue,
   Leader,
   ListedKey,
+  LockQueue,
   LogPage,
   SetAnswer,
   SnapshotAnswer,
@@ -55,6 +56,7 @@ import {
   isDeleteAnswer,
   isHistoryPage,
   isKeyValue,
+  isLockQueue,
   isLogPage,
   isSetAnswer,
   isSnapshotAnswer,
@@ -311,6 +313,23 @@ export class Client {
   ): Promise<Result> {
     this.checkLock("elect", work, options);
     return this.hold(pathWith("/v1/elections/", name), work, options);
+  }
+
+  /** The holder of the lock `name` and its waiters. It does not acquire the lock. */
+  async lockQueue<Value = StoredValue>(
+    name: string,
+    options: CallOptions & SchemaOption<Value> = {},
+  ): Promise<LockQueue<Value>> {
+    this.calls.checkOptions("lockQueue", options);
+    const send = ask({ path: pathWith("/v1/locks/", name) });
+    const { data } = await this.calls.run(
+      { repetition: "read", shape: isLockQueue, send },
+      options,
+    );
+    const { schema } = options;
+    const holder = data.holder && (await validatedItem(decodedItem(data.holder), schema));
+    const waiting = await validatedItems(data.waiting.map(decodedItem), schema);
+    return { ...data, holder, waiting } as LockQueue<Value>;
   }
 
   /**

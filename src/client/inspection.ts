@@ -2,6 +2,7 @@
 import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
 import type { Shape } from "./checks";
+import { type EventStream, type HearOptions, hearOn } from "./event-stream";
 import { type Followed, type FollowOptions, follow } from "./follow";
 import { leavable } from "./leavable";
 import { type ApiRequest, ask } from "./requests";
@@ -70,6 +71,17 @@ export class Inspection {
     return this.read("live", isLiveAnswer, { path: "/v1/inspect/live" }, options);
   }
 
+  /**
+   * Yields what `live` returns, twice a second, until the signal is aborted. If the connection is
+   * lost it continues on the next endpoint, so check `node` in each sample.
+   */
+  followLive(options: HearOptions = {}): AsyncGenerator<LiveAnswer, void, undefined> {
+    const requestOf = () => ({ path: "/v1/inspect/live" });
+    return leavable(this.calls, "inspection.followLive", options, (calls, bounded) =>
+      hearOn(calls, bounded, { hear: readSamples, requestOf }),
+    );
+  }
+
   /** Why there is no leader, why writes wait, what keeps a follower behind: in sentences. */
   why(options: CallOptions = {}): Promise<WhyAnswer> {
     return this.read("why", isWhyAnswer, { path: "/v1/why" }, options);
@@ -86,4 +98,16 @@ export class Inspection {
     const send = ask({ ...request, isUntimed: true });
     return (await this.calls.run({ repetition: "read", shape, send }, options)).data;
   }
+}
+
+/** Yields the samples of a stream, and returns why it ended. */
+async function* readSamples(stream: EventStream): AsyncGenerator<LiveAnswer, string, undefined> {
+  for await (const { data, event } of stream.events()) {
+    if (event === "end") return String(JSON.parse(data).says);
+    if (event !== "live") continue;
+    const sample: unknown = JSON.parse(data);
+    if (!isLiveAnswer(sample)) return "the stream has an event of an unexpected shape";
+    yield sample;
+  }
+  return stream.reason;
 }

@@ -65,6 +65,7 @@ const RULES = {
   "registration.set": { rejected: [...CONDITIONS, "lease"] },
   lock: LOCK,
   elect: LOCK,
+  lockQueue: { own: ["schema"], rejected: POSITIONS },
   leaders: { own: ["onLost", "schema"], rejected: POSITIONS },
   "leases.renew": { rejected: ["ttlMs"] },
   "leases.list": { own: ["after"], rejected: [...SELECTORS, ...POSITIONS] },
@@ -72,6 +73,7 @@ const RULES = {
   "members.add": { own: ["learner", "wait"], rejected: ["waitMs"] },
   "members.remove": { own: ["force"] },
   "inspection.transitions": { own: ["machine", "from", "limit"], rejected: POSITIONS },
+  "inspection.followLive": { own: ["onLost"], rejected: POSITIONS },
   "inspection.follow": { own: ["machine", "from"], rejected: POSITIONS },
 } satisfies Record<string, Rule>;
 

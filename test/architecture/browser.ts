@@ -1,6 +1,6 @@
 /**
  * The dashboard's page is the one part of `src` that runs in a browser: nothing of it is imported
- * by the node, and it knows of the node only what the API's schemas say, as types. Within it,
+ * by the node, and it reaches the nodes only through the client's public interface. Within it,
  * `view` is pure, `live` listens and asks, `panels` draw.
  */
 import { type ImportArrow, importsOf } from "./imports";
@@ -24,15 +24,7 @@ const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   panels: ["view", "live"],
   page: ["live", "panels"],
 };
-/** The one file that knows how the API words its answers. */
-const ANSWERS = `${PAGE}answers`;
-const SCHEMAS = new Set([
-  "src/api/accounts/schemas",
-  "src/api/schemas",
-  "src/api/coordination/schemas",
-  "src/api/keys/history-schemas",
-  "src/api/monitoring/schemas",
-]);
+const CLIENT = "src/client/index";
 
 const NODE_NAMES = new Set(["Bun", "process", "Buffer", "require"]);
 /** What must run in a browser, too: the core, the cluster simulated in it, and what they import. */
@@ -72,9 +64,14 @@ function whyForbidden(source: Source, arrow: ImportArrow): string | null {
     if (!PACKAGES.has(specifier)) return `${specifier} is not among the packages of the page`;
     return folder === "view" ? "view is pure: it imports types of packages alone" : null;
   }
-  if (target === JSON_PARTS || (target === ANSWERS && isType(arrow))) return null;
-  if (`${ANSWERS}.ts` === source.path && SCHEMAS.has(target) && isType(arrow)) return null;
-  if (!target.startsWith(PAGE)) return "the page knows the API by the types in answers.ts alone";
+  if (target === JSON_PARTS) return null;
+  if (isType(arrow) && [`${target}.ts`, source.path].includes(`${PAGE}answers.ts`)) return null;
+  if (target === CLIENT) {
+    return folder !== "view" || isType(arrow)
+      ? null
+      : "view is pure: it imports the client's types";
+  }
+  if (!target.startsWith(PAGE)) return "the page reaches the API through the client alone";
   const to = folderOf(target);
   const mayLook = to === folder || FOLDERS[folder]?.includes(to) === true;
   return mayLook ? null : `${folder} must not see ${to}`;

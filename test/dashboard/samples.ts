@@ -1,8 +1,8 @@
 /** Answers of the API as the page's view models take them. */
-import type { Live, StatusNode, Transition } from "../../src/dashboard/answers";
+import type { LiveAnswer, NodeStatus, Transition } from "../../src/client";
 
 /** A follower's own word; `change` says what is not as usual. */
-export const liveOf = (node: number, change: Partial<Live> = {}): Live => ({
+export const liveOf = (node: number, change: Partial<LiveAnswer> = {}): LiveAnswer => ({
   node,
   monotonic_ms: 1_000,
   wall_ms: 1_700_000_000_000,
@@ -34,7 +34,7 @@ export const liveOf = (node: number, change: Partial<Live> = {}): Live => ({
   ...change,
 });
 
-export const requests = (change: Partial<Live["writes"]> = {}): Live["writes"] => ({
+export const requests = (change: Partial<LiveAnswer["writes"]> = {}): LiveAnswer["writes"] => ({
   under_way: 0,
   total: 0,
   failed: 0,
@@ -48,7 +48,7 @@ export const requests = (change: Partial<Live["writes"]> = {}): Live["writes"] =
 export const peerOf = (
   id: number,
   sent: Readonly<Record<string, number>>,
-): Live["peers"][number] => ({
+): LiveAnswer["peers"][number] => ({
   id,
   voter: true,
   healthy: true,
@@ -65,7 +65,7 @@ export const peerOf = (
 });
 
 /** A node as another tells of it. */
-export const toldOf = (id: number, change: Partial<StatusNode> = {}): StatusNode => ({
+export const toldOf = (id: number, change: Partial<NodeStatus> = {}): NodeStatus => ({
   id,
   address: `127.0.0.1:808${id}`,
   peer_address: `127.0.0.1:908${id}`,

@@ -2,16 +2,17 @@
  * The state of the whole cluster: a feed from each node, and the status that one of them, the
  * gateway, reports of all. The page reconnects to a lost node only once another node reaches it.
  */
-import { batch, computed, effect, signal } from "@preact/signals";
-import type { OwnAccess, Status, Why } from "../answers";
+import { batch, computed, effect, signal, untracked } from "@preact/signals";
+import type { Client, ClientError, OwnAccess, StatusAnswer, WhyAnswer } from "../../client/index";
+import { isClientError } from "../../client/index";
 import { betterHost, chooseGateway } from "../view/gateway";
 import { type NodeView, nodeView } from "../view/node-view";
 import { ALL_RIGHTS, type Rights, rightsOf } from "../view/rights";
 import { mergeTransitions } from "../view/transitions";
+import { attempt, clientOf, isUnanswered } from "./clients";
 import { nowMs } from "./clock";
 import type { SharedStreams } from "./live-streams";
 import { NodeFeed } from "./node-feed";
-import { type Answer, ask, newIdempotencyKey, type RequestOptions } from "./requests";
 import { keepToken, token } from "./session";
 
 /**
@@ -27,7 +28,7 @@ const RETRY_MS = 3_000;
 const RETRY_UNHEARD_MS = 20_000;
 
 /** Loads the page from the address that its node announces, if that is another. */
-function redirected({ nodes }: Status, id: number | null): boolean {
+function redirected({ nodes }: StatusAnswer, id: number | null): boolean {
   const own = nodes.find((node) => node.id === id);
   const better = betterHost(location.host, own?.address ?? null);
   if (better === null) return false;
@@ -37,8 +38,8 @@ function redirected({ nodes }: Status, id: number | null): boolean {
 
 export class ClusterFeed {
   readonly feeds = signal<readonly NodeFeed[]>([]);
-  readonly status = signal<Status | null>(null);
-  readonly why = signal<Why | null>(null);
+  readonly status = signal<StatusAnswer | null>(null);
+  readonly why = signal<WhyAnswer | null>(null);
   /** The node that served this page; null before its first answer. */
   readonly homeId = signal<number | null>(null);
   /** The origin that requests go to; empty for the page's own. */
@@ -145,20 +146,11 @@ export class ClusterFeed {
     return feed.connection.value !== "lost" && age < FRESH_MS_MAX;
   }
 
-  /** Sends a request to the gateway, and once more to another node if there is no answer. */
-  async ask<Body>(path: string, asked: RequestOptions = {}): Promise<Answer<Body>> {
-    const origin = this.gateway.peek();
-    const answer = await ask<Body>(origin, path, asked);
-    if (answer.kind !== "unanswered") return answer;
-    this.selectGateway(true);
-    const next = this.gateway.peek();
-    return next === origin ? answer : ask<Body>(next, path, asked);
-  }
-
-  /** Sends a write; the idempotency key makes it safe to send again. */
-  write<Body>(path: string, asked: RequestOptions): Promise<Answer<Body>> {
-    const headers = { ...asked.headers, "Idempotency-Key": newIdempotencyKey() };
-    return this.ask<Body>(path, { ...asked, headers });
+  /** A client that tries the gateway first, then the other nodes that are connected. */
+  client(): Client {
+    const fresh = untracked(() => this.feeds.value.filter((feed) => this.isFresh(feed)));
+    const origins = new Set([this.gateway.peek(), ...fresh.map(({ origin }) => origin)]);
+    return clientOf([...origins], { token: token.peek() });
   }
 
   private mayAsk(address: string): boolean {
@@ -166,27 +158,31 @@ export class ClusterFeed {
   }
 
   private async askRound(): Promise<void> {
-    const timeoutMs = POLL_TIMEOUT_MS;
     const origin = this.gateway.peek();
-    const asker = token.peek();
+    const polledAs = token.peek();
+    let nodeId: number | null = null;
+    const onNode = (id: number) => {
+      nodeId = id;
+    };
+    const client = clientOf([origin], { token: polledAs, timeoutMs: POLL_TIMEOUT_MS, onNode });
     const [status, why, access] = await Promise.all([
-      ask<Status>(origin, "/cluster/status", { timeoutMs }),
-      ask<Why>(origin, "/v1/why", { timeoutMs }),
-      ask<OwnAccess>(origin, "/v1/auth", { timeoutMs }),
+      attempt(client.status()),
+      attempt(client.inspection.why()),
+      attempt(client.accounts.own()),
     ]);
-    if (!this.isRunning || token.peek() !== asker) return;
-    this.isSignedOut.value = status.kind === "problem" && status.problem.code === "unauthenticated";
+    if (!this.isRunning || token.peek() !== polledAs) return;
+    this.isSignedOut.value = isClientError(status, "unauthenticated");
     // Until the visitor signs in.
     if (this.isSignedOut.peek()) return this.stop();
-    if (status.kind === "ok") {
-      if (this.homeId.peek() === null && redirected(status.body, status.node)) return;
+    if (!isClientError(status)) {
+      if (this.homeId.peek() === null && redirected(status, nodeId)) return;
       batch(() => {
-        if (origin === "") this.homeId.value = status.node ?? this.homeId.peek();
-        this.status.value = status.body;
+        if (origin === "") this.homeId.value = nodeId ?? this.homeId.peek();
+        this.status.value = status;
         this.updateDiagnosis(why);
         this.updateRights(access);
         this.isUnanswered.value = false;
-        this.updateFeeds(status.body);
+        this.updateFeeds(status);
       });
     } else this.retryAll();
     // A page that was hidden for a moment has two polls under way.
@@ -194,22 +190,21 @@ export class ClusterFeed {
     this.poll = setTimeout(() => void this.askRound(), POLL_MS);
   }
 
-  private updateDiagnosis(why: Answer<Why>): void {
-    if (why.kind === "unanswered") return;
-    this.mayInspect.value = why.kind === "ok" || why.problem.code !== "forbidden";
-    this.why.value = why.kind === "ok" ? why.body : null;
+  private updateDiagnosis(why: WhyAnswer | ClientError): void {
+    if (isClientError(why) && isUnanswered(why)) return;
+    this.mayInspect.value = !isClientError(why, "forbidden");
+    this.why.value = isClientError(why) ? null : why;
   }
 
-  private updateRights(access: Answer<OwnAccess>): void {
+  private updateRights(access: OwnAccess | ClientError): void {
     // A release without accounts does not have the route.
-    const isOld = access.kind === "problem" && access.problem.status === 404;
-    if (access.kind !== "ok" && !isOld) return;
-    const rights = access.kind === "ok" ? rightsOf(access.body) : ALL_RIGHTS;
+    if (isClientError(access) && access.facts.status !== 404) return;
+    const rights = isClientError(access) ? ALL_RIGHTS : rightsOf(access);
     if (JSON.stringify(rights) !== JSON.stringify(this.rights.peek())) this.rights.value = rights;
   }
 
   /** Connects to new members, and drops the feeds of removed ones. */
-  private updateFeeds({ nodes }: Status): void {
+  private updateFeeds({ nodes }: StatusAnswer): void {
     const known = this.feeds.peek();
     const kept = known.filter(({ id }) => nodes.some((node) => node.id === id));
     for (const feed of known) if (!kept.includes(feed)) feed.close();

@@ -1,8 +1,5 @@
 /** Reads lists that span several pages, up to a limit. */
-import type { HistoryPage, KeyChange, KeyPage, Lease, LeasePage } from "../answers";
-import type { KeyItem } from "../view/key-tree";
-import type { ClusterFeed } from "./cluster-feed";
-import type { Result } from "./requests";
+import type { Client, KeyChange, LeaseStatus, ListedKey } from "../../client/index";
 
 /** How many keys, and how many leases, the page holds. */
 export const LISTED_MAX = 10_000;
@@ -16,61 +13,45 @@ export interface Listing<Item> {
 
 /** The keys under `prefixes`, without their values. */
 export async function listKeys(
-  cluster: ClusterFeed,
+  client: Client,
   prefixes: readonly string[],
-): Promise<Result<Listing<KeyItem>>> {
-  const items: KeyItem[] = [];
+): Promise<Listing<ListedKey>> {
+  const items: ListedKey[] = [];
   for (const prefix of prefixes) {
-    const listed = await listPages<KeyPage>(cluster, {
-      path: `/v1/kv?keys_only=true&prefix=${encodeURIComponent(prefix)}`,
-      next: ({ next_cursor: cursor }) => (cursor === null ? null : `&cursor=${cursor}`),
-      itemsMax: LISTED_MAX - items.length,
-    });
-    if (listed.kind !== "ok") return listed;
-    items.push(...listed.body.items);
-    if (listed.body.isCut) return { kind: "ok", body: { items, isCut: true } };
+    for await (const item of client.list({ prefix, keysOnly: true })) {
+      if (items.length === LISTED_MAX) return { items, isCut: true };
+      items.push(item);
+    }
   }
-  return { kind: "ok", body: { items, isCut: false } };
+  return { items, isCut: false };
 }
 
-export const listLeases = (cluster: ClusterFeed): Promise<Result<Listing<Lease>>> =>
-  listPages<LeasePage>(cluster, {
-    path: "/v1/leases",
-    next: ({ next_after: after }) => (after === null ? null : `?after=${after}`),
-    itemsMax: LISTED_MAX,
+export const listLeases = (client: Client): Promise<Listing<LeaseStatus>> =>
+  listPages(LISTED_MAX, async (after?: string) => {
+    const { items, next_after: next } = await client.leases.list({ after });
+    return { items, next };
   });
 
 /** The latest changes of a key, the newest first. */
 export const listChanges = (
-  cluster: ClusterFeed,
+  client: Client,
   key: string,
   itemsMax: number,
-): Promise<Result<Listing<KeyChange>>> =>
-  listPages<HistoryPage>(cluster, {
-    path: `/v1/history?key=${encodeURIComponent(key)}&limit=${CHANGES_PER_REQUEST}`,
-    next: ({ next_before: before }) => (before === null ? null : `&before=${before}`),
-    itemsMax,
+): Promise<Listing<KeyChange>> =>
+  listPages(itemsMax, async (before?: number) => {
+    const page = await client.history(key, { before, limit: CHANGES_PER_REQUEST });
+    return { items: page.items, next: page.next_before };
   });
 
-interface Paging<Page> {
-  readonly path: string;
-  /** What to append to `path` for the page after this one; null after the last page. */
-  readonly next: (page: Page) => string | null;
-  readonly itemsMax: number;
-}
-
-async function listPages<Page extends { readonly items: readonly unknown[] }>(
-  cluster: ClusterFeed,
-  { itemsMax, next, path }: Paging<Page>,
-): Promise<Result<Listing<Page["items"][number]>>> {
-  const items: Page["items"][number][] = [];
-  let query: string | null = "";
-  do {
-    const answer: Result<Page> = await cluster.ask<Page>(path + query);
-    if (answer.kind !== "ok") return answer;
-    items.push(...answer.body.items);
-    query = next(answer.body);
-  } while (query !== null && items.length < itemsMax);
-  const isCut = query !== null || items.length > itemsMax;
-  return { kind: "ok", body: { items: items.slice(0, itemsMax), isCut } };
+async function listPages<Item, Cursor>(
+  itemsMax: number,
+  read: (cursor?: Cursor) => Promise<{ items: readonly Item[]; next: Cursor | null }>,
+): Promise<Listing<Item>> {
+  let page = await read();
+  const items = [...page.items];
+  while (page.next !== null && items.length < itemsMax) {
+    page = await read(page.next);
+    items.push(...page.items);
+  }
+  return { items: items.slice(0, itemsMax), isCut: page.next !== null || items.length > itemsMax };
 }

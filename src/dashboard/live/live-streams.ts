@@ -1,17 +1,23 @@
-/**
- * The nodes' live streams: one for each node, however many tabs listen. Read by `fetch`, because an
- * `EventSource` cannot say who listens.
- */
-import type { Live } from "../answers";
-import { eventsIn, type ServerEvent } from "../view/server-events";
+/** The streams from the nodes: one for each topic, however many tabs subscribe to it. */
+import type { LiveAnswer, WatchedRevision } from "../../client/index";
+import { attempt, clientOf } from "./clients";
 
-/** What a tab hears of a stream: its next event, or null at its end. */
-export type Listener<Told = unknown> = (told: Told | null) => void;
-/** The events that have something for the page. */
-const EVENTS: readonly string[] = ["live", "change", "progress"];
+/** A stream of the node at `origin`: its live samples, or the changes of some keys. */
+export type Topic = { readonly origin: string } & (
+  | { readonly kind: "live" }
+  | {
+      readonly kind: "watch";
+      readonly prefix: readonly string[];
+      readonly from: number | undefined;
+    }
+);
+interface Events {
+  readonly live: LiveAnswer;
+  readonly watch: WatchedRevision;
+}
 
-/** What a stream is asked for with. */
-export type Headers = Readonly<Record<string, string>>;
+/** Receives each event of a stream, and null at its end. */
+export type Listener<Event = unknown> = (event: Event | null) => void;
 
 interface Stream {
   readonly aborter: AbortController;
@@ -23,12 +29,10 @@ export class LiveStreams {
   private readonly streams = new Map<string, Stream>();
 
   /** Listens until the returned function is called, or until the stream ends. */
-  listen<Told = Live>(url: string, given: Listener<Told>, headers: Headers = {}): () => void {
-    // The URL says what is told.
-    const listener = given as Listener;
+  listen(topic: Topic, token: string, listener: Listener): () => void {
     // Tabs may have different accounts.
-    const name = JSON.stringify([url, headers]);
-    const stream = this.streams.get(name) ?? this.open(name, url, headers);
+    const name = JSON.stringify([topic, token]);
+    const stream = this.streams.get(name) ?? this.open(name, topic, token);
     stream.listeners.add(listener);
     return () => {
       const isLast = stream.listeners.delete(listener) && stream.listeners.size === 0;
@@ -36,18 +40,18 @@ export class LiveStreams {
     };
   }
 
-  private open(name: string, url: string, headers: Headers): Stream {
+  private open(name: string, topic: Topic, token: string): Stream {
     const stream: Stream = { aborter: new AbortController(), listeners: new Set() };
     this.streams.set(name, stream);
-    const tell = (told: unknown) => {
-      for (const listener of [...stream.listeners]) listener(told);
+    const emit = (event: unknown) => {
+      for (const listener of [...stream.listeners]) listener(event);
     };
-    const { signal } = stream.aborter;
-    void readEvents(url, { headers, signal }, ({ data, name: event }) => {
-      if (EVENTS.includes(event)) tell(JSON.parse(data));
-    }).then(() => {
+    const forward = async () => {
+      for await (const event of eventsOf(topic, token, stream.aborter)) emit(event);
+    };
+    void attempt(forward()).finally(() => {
       this.close(name, stream);
-      tell(null);
+      emit(null);
       stream.listeners.clear();
     });
     return stream;
@@ -59,70 +63,59 @@ export class LiveStreams {
   }
 }
 
-/** Resolves when the stream has ended, for whatever reason: the pages know when to try again. */
-async function readEvents(
-  url: string,
-  asked: { readonly headers: Headers; readonly signal: AbortSignal },
-  tell: (event: ServerEvent) => void,
-): Promise<void> {
-  try {
-    const headers = { ...asked.headers, Accept: "text/event-stream" };
-    const { body, ok } = await fetch(url, { ...asked, headers, cache: "no-store" });
-    if (!ok || body === null) return;
-    const reader = body.getReader();
-    const utf8 = new TextDecoder();
-    let text = "";
-    for (;;) {
-      const { done, value } = await reader.read();
-      if (done) return;
-      const { events, rest } = eventsIn(text + utf8.decode(value, { stream: true }));
-      text = rest;
-      for (const event of events) tell(event);
-    }
-  } catch {
-    // The connection broke, or nobody listens any more.
-  }
+/** Ends when the connection is lost: the tabs decide when to try again, and on which node. */
+function eventsOf(topic: Topic, token: string, aborter: AbortController): AsyncIterable<unknown> {
+  // A `JsonText` would lose its class on the way from the worker to a tab.
+  const client = clientOf([topic.origin], { token, readJson: JSON.parse });
+  const options = { signal: aborter.signal, onLost: () => aborter.abort() };
+  if (topic.kind === "live") return client.inspection.followLive(options);
+  return client.watch({ ...options, prefix: topic.prefix, from: topic.from, progress: true });
 }
 
-/** The same, asked for as the visitor of the tab. */
+/** The streams, opened with the account of this tab. */
 export interface SharedStreams {
-  listen<Told = Live>(url: string, listener: Listener<Told>): () => void;
+  listen<Kind extends Topic["kind"]>(
+    topic: Topic & { readonly kind: Kind },
+    listener: Listener<Events[Kind]>,
+  ): () => void;
 }
 
-/** From a tab to the shared worker. */
-export interface Wish {
-  readonly url: string;
-  readonly headers: Headers;
-  readonly isWanted: boolean;
+/** From a tab to the shared worker. A null `topic` ends the subscription. */
+export interface Subscription {
+  readonly id: number;
+  readonly topic: Topic | null;
+  readonly token: string;
 }
 /** From the shared worker to a tab. */
-export interface News {
-  readonly url: string;
-  readonly told: unknown;
+export interface Delivery {
+  readonly id: number;
+  readonly event: unknown;
 }
 
 /**
  * The streams of the worker that all tabs share: a browser allows six connections to a host. Where
  * there are no shared workers, as on some phones, the tab has streams of its own.
  */
-export function sharedStreams(workerUrl: string, headersNow: () => Headers): SharedStreams {
+export function sharedStreams(workerUrl: string, tokenNow: () => string): SharedStreams {
   if (!("SharedWorker" in globalThis)) {
     const streams = new LiveStreams();
-    return { listen: (url, listener) => streams.listen(url, listener, headersNow()) };
+    return { listen: (topic, listener) => streams.listen(topic, tokenNow(), listener as Listener) };
   }
   const { port } = new SharedWorker(workerUrl);
-  const listeners = new Map<string, Listener>();
-  const wish = (wish: Wish) => port.postMessage(wish);
-  port.addEventListener("message", ({ data: { told, url } }: MessageEvent<News>) => {
-    listeners.get(url)?.(told);
+  const listeners = new Map<number, Listener>();
+  const post = (subscription: Subscription) => port.postMessage(subscription);
+  port.addEventListener("message", ({ data: { event, id } }: MessageEvent<Delivery>) => {
+    listeners.get(id)?.(event);
   });
   port.start();
+  let lastId = 0;
   return {
-    listen: <Told = Live>(url: string, listener: Listener<Told>) => {
-      listeners.set(url, listener as Listener);
-      wish({ url, headers: headersNow(), isWanted: true });
+    listen: (topic, listener) => {
+      const id = ++lastId;
+      listeners.set(id, listener as Listener);
+      post({ id, topic, token: tokenNow() });
       return () => {
-        if (listeners.delete(url)) wish({ url, headers: {}, isWanted: false });
+        if (listeners.delete(id)) post({ id, topic: null, token: "" });
       };
     },
   };

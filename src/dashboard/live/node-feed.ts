@@ -1,10 +1,11 @@
 /** What one node reports of itself: its live stream, and its machines after each change. */
 import { batch, signal } from "@preact/signals";
-import type { Inspection, Live, Transition, TransitionPage } from "../answers";
+import type { Client, InspectAnswer, LiveAnswer, Transition } from "../../client/index";
 import { type Flow, flowsBetween } from "../view/links";
 import type { Silence } from "../view/transitions";
+import { attempt, clientOf } from "./clients";
 import type { SharedStreams } from "./live-streams";
-import { ask } from "./requests";
+import { token } from "./session";
 
 /** How many transitions of a node the page keeps; older ones are in the node's journal. */
 export const TRANSITIONS_KEPT_MAX = 600;
@@ -20,8 +21,8 @@ export type Connection = "off" | "connecting" | "open" | "lost";
 /** The connection to one node. A lost one stays lost until `connect` is called. */
 export class NodeFeed {
   readonly connection = signal<Connection>("off");
-  readonly live = signal<Live | null>(null);
-  readonly inspection = signal<Inspection | null>(null);
+  readonly live = signal<LiveAnswer | null>(null);
+  readonly inspection = signal<InspectAnswer | null>(null);
   /** In the order of their numbers. */
   readonly transitions = signal<readonly Transition[]>([]);
   readonly flows = signal<readonly Flow[]>([]);
@@ -44,6 +45,11 @@ export class NodeFeed {
     private readonly streams: SharedStreams,
   ) {}
 
+  /** A client of this node alone. */
+  client(timeoutMs?: number): Client {
+    return clientOf([this.origin], { token: token.peek(), timeoutMs });
+  }
+
   async connect(): Promise<void> {
     if (this.connection.value === "connecting" || this.connection.value === "open") return;
     this.connection.value = "connecting";
@@ -53,8 +59,7 @@ export class NodeFeed {
     if (this.connection.peek() !== "connecting") return;
     if (!isFound) return this.lose();
     this.stopListening();
-    const url = `${this.origin || location.origin}/v1/inspect/live`;
-    this.stopListening = this.streams.listen(url, (live) => {
+    this.stopListening = this.streams.listen({ kind: "live", origin: this.origin }, (live) => {
       if (live === null) this.lose();
       else this.hear(live);
     });
@@ -79,12 +84,11 @@ export class NodeFeed {
 
   /** Reads the machines, and where the node's transitions begin and end. */
   private async look(): Promise<boolean> {
-    const timeoutMs = INSPECT_TIMEOUT_MS;
-    const found = await ask<Inspection>(this.origin, "/v1/inspect", { timeoutMs });
-    if (found.kind !== "ok") return false;
-    const { first_seq: first, last_seq: last } = found.body;
+    const found = await attempt(this.client(INSPECT_TIMEOUT_MS).inspection.machines());
+    if (found instanceof Error) return false;
+    const { first_seq: first, last_seq: last } = found;
     batch(() => {
-      this.inspection.value = found.body;
+      this.inspection.value = found;
       if (this.nextSeq > 1 && this.nextSeq >= first && this.nextSeq <= last + 1) return;
       // The node has been started anew, or has dropped what comes next.
       this.transitions.value = [];
@@ -97,13 +101,13 @@ export class NodeFeed {
   private async catchUp(lastSeq: number): Promise<void> {
     if (this.isCatchingUp || lastSeq < this.nextSeq) return;
     this.isCatchingUp = true;
-    const path = `/v1/inspect/transitions?from=${this.nextSeq}&limit=${TRANSITIONS_A_PAGE}`;
-    const timeoutMs = INSPECT_TIMEOUT_MS;
-    const found = await ask<TransitionPage>(this.origin, path, { timeoutMs });
-    if (found.kind === "ok") {
-      const transitions = [...this.transitions.peek(), ...found.body.items];
+    const { inspection } = this.client(INSPECT_TIMEOUT_MS);
+    const page = inspection.transitions({ from: this.nextSeq, limit: TRANSITIONS_A_PAGE });
+    const found = await attempt(page);
+    if (!(found instanceof Error)) {
+      const transitions = [...this.transitions.peek(), ...found.items];
       this.transitions.value = transitions.slice(-TRANSITIONS_KEPT_MAX);
-      this.nextSeq = found.body.next_from;
+      this.nextSeq = found.next_from;
     }
     await this.inspect();
     this.isCatchingUp = false;
@@ -139,7 +143,7 @@ export class NodeFeed {
     this.silences.value = [...silences.slice(0, -1), { ...last, toMs: Date.now() }];
   }
 
-  private hear(live: Live): void {
+  private hear(live: LiveAnswer): void {
     batch(() => {
       const before = this.live.peek();
       if (before !== null) this.flows.value = flowsBetween(before, live);

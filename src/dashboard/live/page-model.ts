@@ -1,16 +1,17 @@
 /** The state that the panels share: the cluster, and what the visitor has chosen and typed. */
 import { computed, effect, type Signal, signal, untracked } from "@preact/signals";
 import ELK from "elkjs/lib/elk-api";
-import type { Chart, KeyValue } from "../answers";
+import type { ChartAnswer, KeyValue } from "../../client/index";
 import { type Arrow, arrowsOf, type ChartShapes, chartShapes, layoutInput } from "../view/chart";
 import { type LoadColumns, loadOf, withLoad } from "../view/load";
 import { leaderOf } from "../view/node-view";
 import { type Route, routeOf } from "../view/route";
 import type { EditableValue } from "../view/values";
+import { attempt } from "./clients";
 import { startClock, wallMs } from "./clock";
 import { ClusterFeed } from "./cluster-feed";
 import { sharedStreams } from "./live-streams";
-import { authorization, token } from "./session";
+import { token } from "./session";
 
 /** What is typed for one key; kept while other keys and views are open. */
 export interface KeptDraft {
@@ -50,7 +51,10 @@ export class PageModel {
   private readonly lastLeader = signal<number | null>(null);
 
   constructor(members: readonly string[], workers: { layout: string; streams: string }) {
-    this.cluster = new ClusterFeed(members, sharedStreams(workers.streams, authorization));
+    this.cluster = new ClusterFeed(
+      members,
+      sharedStreams(workers.streams, () => token.peek()),
+    );
     this.layouts = new ChartLayouts(this.cluster, workers.layout);
     effect(() => {
       const leader = this.leader.value;
@@ -89,7 +93,7 @@ export class PageModel {
 }
 
 export interface DrawnChart {
-  readonly chart: Chart;
+  readonly chart: ChartAnswer;
   readonly arrows: readonly Arrow[];
   readonly shapes: ChartShapes;
 }
@@ -120,10 +124,8 @@ class ChartLayouts {
   }
 
   private async layOut(name: string): Promise<DrawnChart | null> {
-    const path = `/v1/inspect/chart?machine=${encodeURIComponent(name)}`;
-    const answer = await this.cluster.ask<Chart>(path);
-    if (answer.kind !== "ok") return null;
-    const chart = answer.body;
+    const chart = await attempt(this.cluster.client().inspection.chart(name));
+    if (chart instanceof Error) return null;
     const arrows = arrowsOf(chart);
     const laid = await this.elk.layout(layoutInput(chart, arrows));
     return { chart, arrows, shapes: chartShapes(chart, arrows, laid) };

@@ -11,12 +11,3 @@ export function keepToken(text: string): void {
   if (text === "") sessionStorage.removeItem(KEPT);
   else sessionStorage.setItem(KEPT, text);
 }
-
-/** What requests say of the visitor; nothing without a token. */
-export function authorization(): Readonly<Record<string, string>> {
-  const text = token.peek();
-  if (text === "") return {};
-  const bytes = new TextEncoder().encode(text);
-  const login = () => btoa(String.fromCharCode(...bytes));
-  return { Authorization: text.includes(":") ? `Basic ${login()}` : `Bearer ${text}` };
-}

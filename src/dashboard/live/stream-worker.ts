@@ -1,21 +1,18 @@
-/** The shared worker: holds the streams that the tabs of this browser ask for. */
-import { LiveStreams, type News, type Wish } from "./live-streams";
+/** The shared worker: holds the streams that the tabs of this browser subscribe to. */
+import { type Delivery, LiveStreams, type Subscription } from "./live-streams";
 
 const streams = new LiveStreams();
 
-addEventListener("connect", (event) => {
-  const [port] = event instanceof MessageEvent ? event.ports : [];
+addEventListener("connect", (connection) => {
+  const [port] = connection instanceof MessageEvent ? connection.ports : [];
   if (port === undefined) return;
-  const stops = new Map<string, () => void>();
-  const stop = (url: string) => {
-    stops.get(url)?.();
-    stops.delete(url);
-  };
-  port.addEventListener("message", ({ data: { headers, isWanted, url } }: MessageEvent<Wish>) => {
-    stop(url);
-    if (!isWanted) return;
-    const tell = (told: unknown) => port.postMessage({ url, told } satisfies News);
-    stops.set(url, streams.listen<unknown>(url, tell, headers));
+  const stops = new Map<number, () => void>();
+  port.addEventListener("message", ({ data: { id, token, topic } }: MessageEvent<Subscription>) => {
+    stops.get(id)?.();
+    stops.delete(id);
+    if (topic === null) return;
+    const deliver = (event: unknown) => port.postMessage({ id, event } satisfies Delivery);
+    stops.set(id, streams.listen(topic, token, deliver));
   });
   port.start();
 });

@@ -1,7 +1,7 @@
 /** Changes of keys as they happen. */
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
-import type { KeyChange, WatchedRevision } from "../answers";
+import type { KeyChange } from "../../client/index";
 import { count, keyTitle, shortened } from "../view/formats";
 import { readablePrefixes, readLimitOf } from "../view/rights";
 import { keyHash } from "../view/route";
@@ -22,15 +22,11 @@ const RETRY_MS = 1_000;
  */
 const RESUME_TRIES_MAX = 5;
 
-/** What a revision changed, or only that nothing up to it was left out. */
-type Told = Pick<WatchedRevision, "revision"> & Partial<WatchedRevision>;
-
 export function ChangesPanel() {
   const prefix = useSignal("");
   const rights = usePage().cluster.rights.value;
   const prefixes = rights === null ? [] : readablePrefixes(rights, prefix.value);
-  const query = prefixes.map((one) => `prefix=${encodeURIComponent(one)}`).join("&");
-  const { hasGap, isBroken, rows } = useChanges(query);
+  const { hasGap, isBroken, rows } = useChanges(prefixes);
   const limit = rights && readLimitOf(rights);
   return (
     <Panel
@@ -43,7 +39,7 @@ export function ChangesPanel() {
       {hasGap && <p class="aside">Changes made during an interruption may be missing.</p>}
       {limit !== null && <p class="aside">{limit}</p>}
       {rows.length === 0 ? (
-        query !== "" &&
+        prefixes.length > 0 &&
         !isBroken &&
         !hasGap && <p class="empty">Nothing has changed since this view was opened.</p>
       ) : (
@@ -103,8 +99,9 @@ interface Changes {
 
 const NO_CHANGES: Changes = { rows: [], isBroken: false, hasGap: false };
 
-/** The latest changes of the prefixes in `query`. If a node dies, the watch resumes on another. */
-function useChanges(query: string): Changes {
+/** The latest changes under `prefixes`. If a node dies, the watch resumes on another. */
+function useChanges(prefixes: readonly string[]): Changes {
+  const query = JSON.stringify(prefixes);
   const { cluster } = usePage();
   const drawn = useSignal(NO_CHANGES);
   const attempt = useSignal(0);
@@ -119,25 +116,25 @@ function useChanges(query: string): Changes {
     if (heard.query !== query) {
       Object.assign(heard, { query, revision: 0, failures: 0, changes: NO_CHANGES });
     }
-    if (!isShown || query === "") return;
-    const from = heard.revision > 0 ? `&from=${heard.revision + 1}` : "";
-    const url = `${origin || location.origin}/v1/watch?${query}${from}`;
+    if (!isShown || prefixes.length === 0) return;
+    const from = heard.revision > 0 ? heard.revision + 1 : undefined;
+    const topic = { kind: "watch", origin, prefix: prefixes, from } as const;
     let retry: ReturnType<typeof setTimeout> | undefined;
-    const stop = cluster.streams.listen<Told>(url, (told) => {
-      if (told === null) {
+    const stop = cluster.streams.listen(topic, (event) => {
+      if (event === null) {
         if (++heard.failures > RESUME_TRIES_MAX) heard.revision = 0;
         heard.changes = { ...heard.changes, isBroken: true };
         retry = setTimeout(() => (attempt.value += 1), RETRY_MS);
         return;
       }
       const { hasGap, isBroken, rows } = heard.changes;
-      const added = (told.events ?? []).slice(-CHANGES_SHOWN).map(rowOf).reverse();
+      const added = event.events.slice(-CHANGES_SHOWN).map(rowOf).reverse();
       heard.changes = {
         rows: [...added, ...rows].slice(0, CHANGES_SHOWN),
         isBroken: false,
         hasGap: hasGap || (isBroken && heard.revision === 0),
       };
-      Object.assign(heard, { revision: told.revision, failures: 0 });
+      Object.assign(heard, { revision: event.revision, failures: 0 });
     });
     return () => {
       clearTimeout(retry);

@@ -1,9 +1,9 @@
 /** Draws a chart, and lists its transitions. */
 import { useEffect, useRef } from "preact/hooks";
-import type { ChartTransition } from "../answers";
 import {
   type ArrowShape,
   type ChartShapes,
+  type ChartTransition,
   eventTitle,
   LINE_HEIGHT,
   type StateShape,

@@ -1,7 +1,7 @@
 /** The state machines of a node, and the chart of one, drawn from the machine itself. */
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import type { Machine, Transition } from "../answers";
+import type { InspectAnswer, Transition } from "../../client/index";
 import type { DrawnChart } from "../live/page-model";
 import { arrowTaken, litStates } from "../view/chart";
 import { duration } from "../view/formats";
@@ -10,6 +10,8 @@ import { ChartFigure, ChartTable } from "./chart-figure";
 import { Choice } from "./choice";
 import { usePage } from "./page-context";
 import { Panel } from "./panel";
+
+type Machine = InspectAnswer["machines"][number];
 
 /** If no node answers, the chart is asked for again after this. */
 const RETRY_MS = 2_000;

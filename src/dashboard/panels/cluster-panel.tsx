@@ -1,8 +1,8 @@
 /** The nodes and the links between them, and what can be done with the chosen node. */
 import { useSignal } from "@preact/signals";
 import { useRef } from "preact/hooks";
-import type { Problem } from "../answers";
-import { type Answer, ask } from "../live/requests";
+import type { ClientError, SnapshotAnswer } from "../../client/index";
+import { attempt } from "../live/clients";
 import { bytes, count, rate } from "../view/formats";
 import { type Bow, bowBetween, type Flow, type FlowKind, type Place, ringOf } from "../view/links";
 import { type NodeView, roleTitle } from "../view/node-view";
@@ -186,11 +186,6 @@ function NodeCard({ node, place }: { node: NodeView; place: Place }) {
 const SNAPSHOT_TIMEOUT_MS = 60_000;
 const TRANSFER_TIMEOUT_MS = 10_000;
 
-interface Snapshot {
-  readonly index: number;
-  readonly bytes: number;
-}
-
 type Asking = "transfer" | "snapshot";
 
 const SNAPSHOT_SAYS =
@@ -199,44 +194,28 @@ const SNAPSHOT_SAYS =
 const TRANSFER_SAYS =
   "The leader pauses writes, sends the new leader what its log lacks, and tells it to start an " +
   "election. Writes wait for some milliseconds.";
-const UNANSWERED = "No node answered. Check which node leads before you try again.";
-
-/** The message for an answer. */
-function toldOf<Body>(
-  answer: Answer<Body>,
-  tell: (body: Body) => string,
-  unanswered: string,
-): string | Problem {
-  if (answer.kind === "ok") return tell(answer.body);
-  return answer.kind === "problem" ? answer.problem : unanswered;
-}
 
 /** Buttons to take a snapshot and to transfer leadership. */
 function NodeActions({ node }: { node: NodeView }) {
   const { cluster, leader } = usePage();
   const asking = useSignal<Asking | null>(null);
-  const outcome = useSignal<string | Problem | null>(null);
+  const outcome = useSignal<string | ClientError | null>(null);
   const voters = cluster.nodes.value.filter(({ id, voter }) => voter && id !== leader.value?.id);
   const done = () => {
     asking.value = null;
   };
   const takeSnapshot = async () => {
-    const asked = { method: "POST", timeoutMs: SNAPSHOT_TIMEOUT_MS } as const;
-    const origin = cluster.feedOf(node.id)?.origin ?? "";
-    const taken = await ask<Snapshot>(origin, "/v1/snapshot?timeout=60s", asked);
-    const tell = ({ bytes: length, index }: Snapshot) =>
+    const client = cluster.feedOf(node.id)?.client(SNAPSHOT_TIMEOUT_MS);
+    if (client === undefined) return;
+    const describe = ({ bytes: length, index }: SnapshotAnswer) =>
       `Node ${node.id} has a snapshot up to index ${count(index)}, ${bytes(length)}.`;
-    outcome.value = toldOf(taken, tell, `Node ${node.id} did not answer.`);
+    outcome.value = await attempt(client.snapshot().then(describe));
   };
   const transfer = async (to: string) => {
-    const body = JSON.stringify(to === "" ? {} : { to: Number(to) });
-    const asked = { method: "POST", body, timeoutMs: TRANSFER_TIMEOUT_MS } as const;
-    const path = "/v1/cluster/transfer-leadership?timeout=10s";
-    const handed = await cluster.ask<{ leader_id: number }>(path, asked);
-    outcome.value = toldOf(
-      handed,
-      ({ leader_id: id }) => `Node ${id} is the leader now.`,
-      UNANSWERED,
+    const options = { timeoutMs: TRANSFER_TIMEOUT_MS };
+    const call = cluster.client().transferLeadership(to === "" ? null : Number(to), options);
+    outcome.value = await attempt(
+      call.then(({ leader_id: id }) => `Node ${id} is the leader now.`),
     );
   };
   return (

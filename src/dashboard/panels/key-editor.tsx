@@ -1,7 +1,7 @@
 /** One key: its value now, and the value to set. */
 import { type Signal, useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
-import type { KeyValue, Problem } from "../answers";
+import type { ClientError, KeyValue } from "../../client/index";
 import { count, shortened, visible } from "../view/formats";
 import { keyHash } from "../view/route";
 import { editable, faultInJson, previewOf } from "../view/values";
@@ -24,7 +24,7 @@ interface KeyEditorParts {
   readonly edited: string | null;
   /** Goes on with another key; with a new one if it is empty. */
   readonly onOpen: (key: string) => void;
-  readonly outcome: Signal<string | Problem | null>;
+  readonly outcome: Signal<string | ClientError | null>;
 }
 
 export function KeyEditor({ edited, onOpen, outcome }: KeyEditorParts) {
@@ -117,7 +117,7 @@ function NameField({ isNew, name }: { name: Signal<string>; isNew: boolean }) {
   );
 }
 
-const isBytes = (held: KeyDraft["held"]): held is KeyValue => held?.encoding === "base64";
+const isBytes = (held: KeyDraft["held"]): held is KeyValue => held?.value instanceof Uint8Array;
 
 function ValueField({ draft: { held, value } }: { draft: KeyDraft }) {
   return (

@@ -1,6 +1,6 @@
 /** What a key held before: its changes, newest first. */
 import { useSignal } from "@preact/signals";
-import type { KeyChange, KeyValue } from "../answers";
+import type { KeyChange, KeyValue } from "../../client/index";
 import { listChanges } from "../live/listings";
 import { count } from "../view/formats";
 import { previewOf } from "../view/values";
@@ -24,7 +24,7 @@ export function KeyHistory({ held, of: key, onTake }: KeyHistoryParts) {
   // Read again only when the key has changed, because a page may have megabytes of values.
   const query = held === undefined ? null : `${pages.value} ${held?.mod_revision}`;
   const { body: listed } = useRead(query, 0, () =>
-    listChanges(cluster, key, CHANGES_A_PAGE * pages.value),
+    listChanges(cluster.client(), key, CHANGES_A_PAGE * pages.value),
   );
   if (listed === undefined || listed.items.length === 0) return null;
   return (
@@ -56,7 +56,7 @@ const ChangeLine = ({ change, onTake }: ChangeLineParts) => (
     ) : (
       <span class="key-preview mono">{previewOf(change, PREVIEW_LENGTH)}</span>
     )}
-    {change.type === "set" && change.encoding === undefined && (
+    {change.type === "set" && !(change.value instanceof Uint8Array) && (
       <button
         type="button"
         class="quiet"

@@ -1,15 +1,10 @@
 /** The keys as a tree of folders, or those that a search finds; each with its value. */
+
 import { useSignal } from "@preact/signals";
 import { useMemo, useRef } from "preact/hooks";
+import type { ListedKey } from "../../client/index";
 import { count, visible } from "../view/formats";
-import {
-  type FolderRow,
-  foldersOf,
-  foundRows,
-  type KeyItem,
-  type KeyRow,
-  treeRows,
-} from "../view/key-tree";
+import { type FolderRow, foldersOf, foundRows, type KeyRow, treeRows } from "../view/key-tree";
 import { keyHash } from "../view/route";
 import { previewOf } from "../view/values";
 import { usePage } from "./page-context";
@@ -24,7 +19,7 @@ const PREVIEW_LENGTH = 160;
 const DEPTH_SHOWN_MAX = 8;
 
 interface KeyListParts {
-  readonly names: readonly KeyItem[];
+  readonly names: readonly ListedKey[];
   /** The store has other keys, too: the last folder may have more than are listed. */
   readonly isCut: boolean;
   readonly search: string;
@@ -153,10 +148,8 @@ function KeyLine({ isEdited, onOpen, row }: KeyLineParts) {
 function usePreview(key: string | null, revision: number): string | undefined {
   const { cluster } = usePage();
   return useRead<string>(key, revision, async () => {
-    const answer = await readKey(cluster, key ?? "", "stale");
-    if (answer.kind !== "ok") return answer;
-    const { held, revision: readAt } = answer.body;
-    if (readAt < revision) return { kind: "unanswered" };
-    return { kind: "ok", body: held === null ? "" : previewOf(held, PREVIEW_LENGTH) };
+    const { held, revision: readAt } = await readKey(cluster.client(), key ?? "", "stale");
+    if (readAt < revision) return new Error("the node has not applied the change yet");
+    return held === null ? "" : previewOf(held, PREVIEW_LENGTH);
   }).body;
 }

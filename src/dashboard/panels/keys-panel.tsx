@@ -1,7 +1,7 @@
 /** The keys of the store: found, read, set and deleted. */
 import { useSignal } from "@preact/signals";
 import { useMemo, useRef } from "preact/hooks";
-import type { Problem } from "../answers";
+import type { ClientError } from "../../client/index";
 import { LISTED_MAX } from "../live/listings";
 import { count } from "../view/formats";
 import { readLimitOf } from "../view/rights";
@@ -17,7 +17,7 @@ import { useKeyNames } from "./use-key-names";
 export function KeysPanel() {
   const { cluster, route } = usePage();
   /** Outlives the editor of a new key, which becomes that of the key. */
-  const outcome = useSignal<string | Problem | null>(null);
+  const outcome = useSignal<string | ClientError | null>(null);
   const { key } = route.value;
   const dismiss = () => {
     outcome.value = null;

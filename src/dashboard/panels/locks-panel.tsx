@@ -1,11 +1,10 @@
 /** Leases with the time they have left, and locks with their holders and waiters. */
 import { useSignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
-import type { Lease, LockQueue } from "../answers";
+import type { Client, LeaseStatus, LockQueue } from "../../client/index";
+import { fitsInPath } from "../live/clients";
 import { nowMs } from "../live/clock";
-import type { ClusterFeed } from "../live/cluster-feed";
 import { LISTED_MAX, type Listing, listLeases } from "../live/listings";
-import { fitsInPath, type Result } from "../live/requests";
 import { count, duration, firstOf, keyTitle, shortened, visible } from "../view/formats";
 import { locksAmong, locksIn } from "../view/leases";
 import { mayOperate, mayRead, readLimitOf } from "../view/rights";
@@ -27,9 +26,9 @@ export function LocksPanels() {
   const rights = cluster.rights.value;
   const turn = Math.floor(nowMs.value / REFRESH_MS);
   const mayList = rights !== null && mayOperate(rights);
-  const leases = useRead(mayList ? "leases" : null, turn, () => listLeases(cluster));
+  const leases = useRead(mayList ? "leases" : null, turn, () => listLeases(cluster.client()));
   // Leases are the cheaper way to find locks, but each names only its first keys.
-  const hasAllKeys = ({ key_count: total, keys }: Lease) => keys.length === total;
+  const hasAllKeys = ({ key_count: total, keys }: LeaseStatus) => keys.length === total;
   const areLeasesEnough = mayList && !leases.body?.isCut && leases.body?.items.every(hasAllKeys);
   const needsKeys = areLeasesEnough === false;
   const keys = useKeyNames(needsKeys ? "" : null);
@@ -70,7 +69,7 @@ function LocksPanel({ names, turn }: { names: Reading<Listing<string>>; turn: nu
   const wanted = isCut && search.value !== "" && matches.length === 0 ? [search.value] : matches;
   const shown = wanted.slice(0, LOCKS_SHOWN);
   const query = names.body === undefined || names.failure !== null ? null : JSON.stringify(shown);
-  const queues = useRead(query, turn, () => readQueues(cluster, shown));
+  const queues = useRead(query, turn, () => readQueues(cluster.client(), shown));
   const failure = names.failure ?? queues.failure;
   const rights = cluster.rights.value;
   const limit = rights && readLimitOf(rights);
@@ -99,17 +98,13 @@ function LocksPanel({ names, turn }: { names: Reading<Listing<string>>; turn: nu
 }
 
 /** The queues of those locks that are held. */
-async function readQueues(
-  cluster: ClusterFeed,
-  names: readonly string[],
-): Promise<Result<readonly LockQueue[]>> {
+async function readQueues(client: Client, names: readonly string[]): Promise<readonly LockQueue[]> {
   const queues: LockQueue[] = [];
   for (const name of names.filter(fitsInPath)) {
-    const queue = await cluster.ask<LockQueue>(`/v1/locks/${encodeURIComponent(name)}`);
-    if (queue.kind !== "ok") return queue;
-    if (queue.body.holder !== null) queues.push(queue.body);
+    const queue = await client.lockQueue(name);
+    if (queue.holder !== null) queues.push(queue);
   }
-  return { kind: "ok", body: queues };
+  return queues;
 }
 
 const Locks = ({ locks }: { locks: readonly LockQueue[] }) => (
@@ -149,7 +144,7 @@ const Locks = ({ locks }: { locks: readonly LockQueue[] }) => (
 const nameOf = (place: NonNullable<LockQueue["holder"]>): string =>
   place.value === "" ? `lease ${place.lease}` : previewOf(place, PREVIEW_LENGTH);
 
-function LeasesPanel({ leases }: { leases: Reading<Listing<Lease>> }) {
+function LeasesPanel({ leases }: { leases: Reading<Listing<LeaseStatus>> }) {
   const search = useSignal("");
   const text = search.value;
   const matches = (leases.body?.items ?? []).filter(
@@ -174,7 +169,7 @@ function LeasesPanel({ leases }: { leases: Reading<Listing<Lease>> }) {
   );
 }
 
-const Leases = ({ leases }: { leases: readonly Lease[] }) => (
+const Leases = ({ leases }: { leases: readonly LeaseStatus[] }) => (
   // biome-ignore lint/a11y/noNoninteractiveTabindex: Justification: it scrolls.
   <section class="scroll leases-scroll" tabIndex={0} aria-label="List of leases">
     <table>

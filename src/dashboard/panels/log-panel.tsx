@@ -1,9 +1,9 @@
 /** The progress of each node's log, and the entries of the chosen node. */
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
-import type { LogItem, LogPage } from "../answers";
+import type { LogItem } from "../../client/index";
+import { attempt } from "../live/clients";
 import { nowMs } from "../live/clock";
-import { ask } from "../live/requests";
 import { count, shortened, visible } from "../view/formats";
 import { effectNote, entriesBehind, type LogBar, logBar, logScale, type Reach } from "../view/log";
 import type { NodeView } from "../view/node-view";
@@ -242,19 +242,19 @@ function useEntries({ firstIndex, from, id, isSeen }: Wanted): readonly LogItem[
   const items = useSignal<readonly LogItem[]>([]);
   const node = cluster.nodes.value.find((one) => one.id === id);
   const commitIndex = node?.log?.commitIndex ?? 0;
-  const origin = cluster.feedOf(id)?.origin ?? null;
+  const feed = cluster.feedOf(id);
+  const origin = feed?.origin ?? null;
   const wanted = Math.max(firstIndex, from ?? commitIndex - ENTRIES_A_PAGE + 1);
   const everyMs = isSeen ? REFRESH_MS : REFRESH_UNSEEN_MS;
   const turn = from === null ? Math.floor(nowMs.value / everyMs) : 0;
   const asked = useRef("");
   useEffect(() => {
     const question = `${origin} ${wanted} ${commitIndex}`;
-    if (node?.presence !== "live" || origin === null || asked.current === question) return;
+    if (node?.presence !== "live" || feed === null || asked.current === question) return;
     asked.current = question;
-    const path = `/v1/log?from=${wanted}&limit=${ENTRIES_A_PAGE}`;
-    void ask<LogPage>(origin, path).then((answer) => {
+    void attempt(feed.client().log({ from: wanted, limit: ENTRIES_A_PAGE })).then((page) => {
       // Fails if the log has been compacted in the meantime; the next turn has the new start.
-      if (answer.kind === "ok" && asked.current === question) items.value = answer.body.items;
+      if (!(page instanceof Error) && asked.current === question) items.value = page.items;
     });
   }, [origin, from, turn, node?.presence]);
   return items.value;

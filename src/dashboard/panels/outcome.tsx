@@ -1,23 +1,24 @@
 /** The result of an action, until the visitor dismisses it. */
 import type { Signal } from "@preact/signals";
-import type { Problem } from "../answers";
+import type { ClientError } from "../../client/index";
 
-/** What each `outcome` of a problem means. */
+/** What each `outcome` of an error means. */
 const OUTCOMES: Readonly<Record<string, string>> = {
   applied: "The change was made.",
   not_applied: "Nothing was changed.",
   unknown: "The change may or may not have been made.",
 };
 
-export function Outcome({ of: outcome }: { of: Signal<string | Problem | null> }) {
+const describe = ({ facts: { detail, outcome } }: ClientError): string =>
+  `Error: ${detail}. ${OUTCOMES[outcome ?? ""] ?? ""}`;
+
+export function Outcome({ of: outcome }: { of: Signal<string | ClientError | null> }) {
   const said = outcome.value;
   if (said === null) return null;
   const isProblem = typeof said !== "string";
   return (
     <p class="outcome" data-ok={String(!isProblem)} role={isProblem ? "alert" : "status"}>
-      <span>
-        {isProblem ? `${said.title}: ${said.detail}. ${OUTCOMES[said.outcome ?? ""] ?? ""}` : said}
-      </span>
+      <span>{isProblem ? describe(said) : said}</span>
       <button
         type="button"
         class="quiet"

@@ -1,7 +1,7 @@
 /** The transitions of all nodes by wall-clock time. */
 import { useSignal } from "@preact/signals";
 import { useCallback, useMemo, useRef } from "preact/hooks";
-import type { Transition } from "../answers";
+import type { Transition } from "../../client/index";
 import { wallMs } from "../live/clock";
 import { clockTime } from "../view/formats";
 import {

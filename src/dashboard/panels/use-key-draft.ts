@@ -1,10 +1,10 @@
 /** A key as it is being edited: what it was read as, what is typed, and how it is sent. */
 import { type Signal, signal } from "@preact/signals";
 import { useEffect, useMemo, useRef } from "preact/hooks";
-import type { KeyPage, KeyValue, Problem } from "../answers";
-import type { ClusterFeed } from "../live/cluster-feed";
+import type { Client, ClientError, KeyValue } from "../../client/index";
+import { JsonText } from "../../client/index";
+import { attempt, fitsInPath } from "../live/clients";
 import type { KeptDraft } from "../live/page-model";
-import { type Answer, fitsInPath, type Result } from "../live/requests";
 import { count, visible } from "../view/formats";
 import { mayChange, mayRead, type Rights } from "../view/rights";
 import { bodyOf, type EditableValue, editable } from "../view/values";
@@ -35,21 +35,9 @@ export interface KeyDraft extends Omit<KeptDraft, "base"> {
 }
 
 const NOTHING: EditableValue = { form: "text", text: "" };
-const UNANSWERED =
-  "No node answered. The change may or may not have been made: read the key again.";
-
-const pathOf = (key: string): string => `/v1/kv/${encodeURIComponent(key)}`;
 
 const same = (one: EditableValue, other: EditableValue | null): boolean =>
   one.text === other?.text && one.form === other.form;
-
-/** A new key must not be there yet, another must be as it was read. */
-const conditionOf = (base: KeyValue | null): Readonly<Record<string, string>> =>
-  base === null ? { "If-None-Match": "*" } : { "If-Match": `"${base.mod_revision}"` };
-
-/** A set without a lease would detach the key from its lease, and the key would never expire. */
-const leaseQueryOf = (base: KeyValue | null): string =>
-  base?.lease === undefined ? "" : `?lease=${base.lease}`;
 
 function refusalOf(rights: Rights | null, key: string): string | null {
   if (!fitsInPath(key)) return "A browser cannot change this key, because it cannot be in a URL.";
@@ -60,7 +48,7 @@ function refusalOf(rights: Rights | null, key: string): string | null {
 /** `key` is null for a new one. */
 export function useKeyDraft(
   key: string | null,
-  outcome: Signal<string | Problem | null>,
+  outcome: Signal<string | ClientError | null>,
 ): KeyDraft {
   const { cluster, drafts } = usePage();
   const kept = useMemo(() => keptDraft(drafts, key ?? ""), [key]);
@@ -69,10 +57,8 @@ export function useKeyDraft(
   const { isOverrun, savedAt, take } = useFollowing(kept, held);
   const rights = cluster.rights.value;
   const refusal = refusalOf(rights, name.value);
-  /** Tells a refusal; answers what there is to tell of a success. */
-  const told = <Body>(answer: Answer<Body>, tell: (body: Body) => string): string | null => {
-    if (answer.kind === "ok") return tell(answer.body);
-    outcome.value = answer.kind === "problem" ? answer.problem : UNANSWERED;
+  const showError = (error: ClientError) => {
+    outcome.value = error;
     return null;
   };
   return {
@@ -90,23 +76,20 @@ export function useKeyDraft(
       base.value = held ?? null;
     },
     save: async () => {
-      const path = pathOf(name.value) + leaseQueryOf(base.value);
-      const answer = await cluster.write<{ revision: number }>(path, {
-        method: "PUT",
-        headers: { "Content-Type": "application/json", ...conditionOf(base.value) },
-        body: bodyOf(value.value),
-      });
-      if (answer.kind === "ok") savedAt(answer.body.revision);
-      if (answer.kind === "ok" && key === null) drafts.delete("");
-      return told(
-        answer,
-        (set) => `Saved on a majority of nodes at revision ${count(set.revision)}.`,
-      );
+      // A new key must be absent. A set without the lease would detach the key from it.
+      const options = { ifRevision: base.value?.mod_revision ?? 0, lease: base.value?.lease };
+      const json = new JsonText(bodyOf(value.value));
+      const saved = await attempt(cluster.client().set(name.value, json, options));
+      if (saved instanceof Error) return showError(saved);
+      savedAt(saved.revision);
+      if (key === null) drafts.delete("");
+      return `Saved on a majority of nodes at revision ${count(saved.revision)}.`;
     },
     remove: async () => {
-      const answer = await cluster.write(pathOf(name.value), { method: "DELETE" });
-      if (answer.kind === "ok") drafts.delete(name.value);
-      return told(answer, () => `Deleted ${visible(name.value)}.`);
+      const deleted = await attempt(cluster.client().delete(name.value));
+      if (deleted instanceof Error) return showError(deleted);
+      drafts.delete(name.value);
+      return `Deleted ${visible(name.value)}.`;
     },
   };
 }
@@ -150,12 +133,10 @@ function useKey(key: string | null): Reading<KeyValue | null> {
   const query = rights === null || isRefused ? null : key;
   const last = useRef<KeyValue | null>(null);
   const reading = useRead<KeyValue | null>(query, cluster.storeVersion.value, async () => {
-    const answer = await readKey(cluster, key ?? "", "linearizable");
-    if (answer.kind !== "ok") return answer;
+    const { held } = await readKey(cluster.client(), key ?? "", "linearizable");
     // An unchanged key stays the same object, so that nothing is derived from it again.
-    const { held } = answer.body;
     if (held?.mod_revision !== last.current?.mod_revision) last.current = held;
-    return { kind: "ok", body: last.current };
+    return last.current;
   });
   return isRefused
     ? { body: undefined, failure: "this account is not allowed to read it" }
@@ -164,15 +145,12 @@ function useKey(key: string | null): Reading<KeyValue | null> {
 
 /** Reads a key as a list of one, so that an absent key causes no error in the console. */
 export async function readKey(
-  cluster: ClusterFeed,
+  client: Client,
   key: string,
   consistency: "linearizable" | "stale",
-): Promise<Result<{ readonly held: KeyValue | null; readonly revision: number }>> {
-  const path = `/v1/kv?prefix=${encodeURIComponent(key)}&limit=1&consistency=${consistency}`;
-  const answer = await cluster.ask<KeyPage>(path);
-  if (answer.kind !== "ok") return answer;
-  const [found] = answer.body.items;
+): Promise<{ readonly held: KeyValue | null; readonly revision: number }> {
+  const { items, revision } = await client.page({ prefix: key, limit: 1, consistency });
+  const [found] = items;
   const isFound = found?.key === key && found.key_encoding === undefined;
-  const held = isFound ? { ...found, value: found.value } : null;
-  return { kind: "ok", body: { held, revision: answer.body.revision } };
+  return { held: isFound ? found : null, revision };
 }

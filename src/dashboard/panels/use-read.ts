@@ -1,7 +1,8 @@
 /** Keeps the result of a read up to date, and reports why it fails. */
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
-import type { Result } from "../live/requests";
+import { isClientError } from "../../client/index";
+import { attempt, isUnanswered } from "../live/clients";
 import { useIsTabShown } from "./use-is-seen";
 
 const RETRY_MS = 1_000;
@@ -24,7 +25,7 @@ export interface Reading<Body> {
 export function useRead<Body>(
   query: string | null,
   version: number,
-  read: () => Promise<Result<Body>>,
+  read: () => Promise<Body | Error>,
 ): Reading<Body> {
   const reading = useSignal<Reading<Body>>({ body: undefined, failure: null });
   const isShown = useIsTabShown();
@@ -37,14 +38,15 @@ export function useRead<Body>(
     const run = async () => {
       Object.assign(last, { query, version, isRunning: true });
       const startMs = performance.now();
-      const result = await read();
+      const result = await attempt(read());
       const restMs = Math.min(REST_MS_MAX, REST_FACTOR * (performance.now() - startMs));
       last.isRunning = false;
-      last.dueMs = performance.now() + (result.kind === "ok" ? restMs : RETRY_MS);
-      if (result.kind === "ok") reading.value = { body: result.body, failure: null };
+      last.dueMs = performance.now() + (result instanceof Error ? RETRY_MS : restMs);
+      if (!(result instanceof Error)) reading.value = { body: result, failure: null };
       else {
         last.version = Number.NaN;
-        const failure = result.kind === "problem" ? result.problem.detail : "no node answers";
+        const failure =
+          isClientError(result) && isUnanswered(result) ? "no node answers" : result.message;
         reading.value = { body: reading.peek().body, failure };
       }
       finished.value += 1;

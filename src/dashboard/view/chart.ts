@@ -1,6 +1,9 @@
 /** A machine's chart: the graph to lay out, the shapes to draw, and what is active in it. */
 import type { ElkExtendedEdge, ElkNode, ElkPoint } from "elkjs/lib/elk-api";
-import type { Chart, ChartState, ChartTransition, Transition } from "../answers";
+import type { ChartAnswer, Transition } from "../../client/index";
+
+type ChartState = ChartAnswer["states"][number];
+export type ChartTransition = ChartAnswer["transitions"][number];
 
 /** All transitions from one state to another. */
 export interface Arrow {
@@ -46,7 +49,7 @@ const SPACING = {
 } as const;
 
 /** The arrows of a chart, in its own order. */
-export function arrowsOf({ transitions }: Chart): readonly Arrow[] {
+export function arrowsOf({ transitions }: ChartAnswer): readonly Arrow[] {
   const between = new Map<string, ChartTransition[]>();
   for (const transition of transitions) {
     if (transition.to === null) continue;
@@ -80,7 +83,7 @@ export const eventTitle = ({ event, guard }: ChartTransition): string =>
   event === "" ? `[${guard ?? "at once"}]` : event;
 
 /** The whole chart for the layout: boxes within boxes, arrows between any two. */
-export function layoutInput(chart: Chart, arrows: readonly Arrow[]): ElkNode {
+export function layoutInput(chart: ChartAnswer, arrows: readonly Arrow[]): ElkNode {
   const root = chart.states.find(({ parent }) => parent === null);
   return {
     id: "chart",
@@ -95,7 +98,7 @@ export function layoutInput(chart: Chart, arrows: readonly Arrow[]): ElkNode {
 const padding = (top: number, side: number): string =>
   `[top=${top},left=${side},bottom=${side},right=${side}]`;
 
-function box(chart: Chart, state: ChartState): ElkNode {
+function box(chart: ChartAnswer, state: ChartState): ElkNode {
   const inner = chart.states.filter(({ parent }) => parent === state.id);
   const width = state.key.length * STATE_CHARACTER_WIDTH + STATE_MARGIN;
   if (inner.length === 0) return { id: state.id, width, height: STATE_HEIGHT };
@@ -147,7 +150,11 @@ export interface ChartShapes {
 const CORNER_RADIUS = 6;
 
 /** Joins the places that the layout found with what stands there. */
-export function chartShapes(chart: Chart, arrows: readonly Arrow[], laid: ElkNode): ChartShapes {
+export function chartShapes(
+  chart: ChartAnswer,
+  arrows: readonly Arrow[],
+  laid: ElkNode,
+): ChartShapes {
   const initial = new Set(chart.states.map((state) => state.initial));
   const states = placed(laid).flatMap((node) => {
     const state = chart.states.find(({ id }) => id === node.id);

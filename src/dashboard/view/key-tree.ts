@@ -1,7 +1,5 @@
 /** Keys as a tree: each `/` in a key begins a level. */
-import type { KeyPage } from "../answers";
-
-export type KeyItem = KeyPage["items"][number];
+import type { ListedKey } from "../../client/index";
 
 interface RowPlace {
   /** What stands before `title` in the whole key. */
@@ -15,12 +13,12 @@ export interface FolderRow extends RowPlace {
   readonly isOpen: boolean;
 }
 export interface KeyRow extends RowPlace {
-  readonly item: KeyItem;
+  readonly item: ListedKey;
 }
 
 /** The rows of the tree. `keys` are sorted by their bytes, so those of a folder are adjacent. */
 export function treeRows(
-  keys: readonly KeyItem[],
+  keys: readonly ListedKey[],
   isOpen: (folder: string) => boolean,
   parent = "",
   depth = 0,
@@ -53,7 +51,7 @@ export const foldersOf = (key: string): readonly string[] =>
   [...key.matchAll(/\//g)].map(({ index }) => key.slice(0, index + 1));
 
 /** The keys with `text` anywhere in their names, whatever its case, as a flat list. */
-export function foundRows(keys: readonly KeyItem[], text: string): readonly KeyRow[] {
+export function foundRows(keys: readonly ListedKey[], text: string): readonly KeyRow[] {
   const wanted = text.toLowerCase();
   return keys
     .filter(({ key }) => key.toLowerCase().includes(wanted))

@@ -1,8 +1,7 @@
 /** Finds locks among leased keys: the key of a lock ends with the number of its lease, in hex. */
-import type { Lease } from "../answers";
-import type { KeyItem } from "./key-tree";
+import type { LeaseStatus, ListedKey } from "../../client/index";
 
-type LeasedKey = Pick<KeyItem, "key" | "key_encoding" | "lease">;
+type LeasedKey = Pick<ListedKey, "key" | "key_encoding" | "lease">;
 
 /** The names of the locks that have a holder or a waiter, each once. */
 export function locksAmong(keys: readonly LeasedKey[]): readonly string[] {
@@ -15,5 +14,5 @@ export function locksAmong(keys: readonly LeasedKey[]): readonly string[] {
 }
 
 /** The same, from the keys that a list of leases names. */
-export const locksIn = (leases: readonly Lease[]): readonly string[] =>
+export const locksIn = (leases: readonly LeaseStatus[]): readonly string[] =>
   locksAmong(leases.flatMap(({ keys, lease }) => keys.map((key) => ({ ...key, lease }))));

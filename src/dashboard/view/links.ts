@@ -1,5 +1,7 @@
 /** Where nodes and the links between them are drawn, and what flows over the links. */
-import type { Live, LivePeer } from "../answers";
+import type { LiveAnswer } from "../../client/index";
+
+type LivePeer = LiveAnswer["peers"][number];
 
 export interface Place {
   readonly id: number;
@@ -77,7 +79,7 @@ const OTHERS = ["request", "answer"] as const;
  * The flows out of a node between two readings. Counters restart with the node, so one that is
  * smaller than before counts from zero.
  */
-export function flowsBetween(before: Live, after: Live): readonly Flow[] {
+export function flowsBetween(before: LiveAnswer, after: LiveAnswer): readonly Flow[] {
   const seconds = (after.monotonic_ms - before.monotonic_ms) / 1_000;
   if (seconds <= 0) return [];
   return after.peers.map((peer) => {

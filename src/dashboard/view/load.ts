@@ -1,5 +1,5 @@
 /** The load of the cluster, from the reports of its nodes. */
-import type { Live } from "../answers";
+import type { LiveAnswer } from "../../client/index";
 
 /** The load at one moment; null where no node reports a value. */
 export interface Load {
@@ -17,7 +17,7 @@ export interface Load {
 }
 
 /** Adds up the rates, and takes the highest latencies. */
-export function loadOf(lives: readonly Live[]): Load {
+export function loadOf(lives: readonly LiveAnswer[]): Load {
   return {
     writesPerSecond: sumOf(lives.map(({ writes }) => writes.per_second)),
     readsPerSecond: sumOf(lives.map(({ reads }) => reads.per_second)),

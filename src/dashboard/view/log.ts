@@ -1,5 +1,5 @@
 /** The logs of all nodes on one scale, and what their entries did. */
-import type { Live, LogItem } from "../answers";
+import type { LiveAnswer, LogItem } from "../../client/index";
 import type { LogMarks } from "./node-view";
 
 /** How much of the log is shown: all of it, or this many of its last entries. */
@@ -42,7 +42,7 @@ export function logBar(marks: LogMarks, { firstIndex, lastIndex }: LogScale): Lo
  * new leader has compared the logs. Reports of two nodes are from different moments, so their
  * difference would be wrong under load.
  */
-export function entriesBehind(leader: Live | null, id: number): number | null {
+export function entriesBehind(leader: LiveAnswer | null, id: number): number | null {
   const peer = leader?.peers.find((one) => one.id === id);
   const match = peer?.match_index ?? null;
   const isCompared = match !== 0 || peer?.replicator?.startsWith("probe") !== true;

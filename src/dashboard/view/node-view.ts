@@ -1,5 +1,5 @@
 /** A node as the page shows it: from its own stream if that is fresh, else from the status. */
-import type { Live, StatusNode } from "../answers";
+import type { LiveAnswer, NodeStatus } from "../../client/index";
 
 /**
  * `live`: its own stream is fresh; `told`: the page has no stream from it, but the gateway reaches
@@ -31,7 +31,7 @@ export interface NodeView {
 
 /** What a node reports of itself. */
 interface OwnReport {
-  readonly live: Live | null;
+  readonly live: LiveAnswer | null;
   /** Its last frame is recent. */
   readonly isFresh: boolean;
   /** A frame has arrived since the page was opened. */
@@ -39,7 +39,7 @@ interface OwnReport {
 }
 
 /** Combines the status with the node's own report. */
-export function nodeView(told: StatusNode, own: OwnReport): NodeView {
+export function nodeView(told: NodeStatus, own: OwnReport): NodeView {
   const presence = presenceOf(told, own);
   const live = own.live;
   const isOwn = live !== null && presence !== "told";
@@ -56,22 +56,22 @@ export function nodeView(told: StatusNode, own: OwnReport): NodeView {
   };
 }
 
-function presenceOf(told: StatusNode, { isFresh, wasHeard }: OwnReport): Presence {
+function presenceOf(told: NodeStatus, { isFresh, wasHeard }: OwnReport): Presence {
   if (isFresh) return "live";
   return told.healthy && !wasHeard ? "told" : "lost";
 }
 
-const roleTold = ({ role }: StatusNode): Role =>
+const roleTold = ({ role }: NodeStatus): Role =>
   role === null ? "unknown" : roleOf(role.toLowerCase());
 
-const marksOf = ({ log }: Live): LogMarks => ({
+const marksOf = ({ log }: LiveAnswer): LogMarks => ({
   snapshotIndex: log.snapshot_index ?? 0,
   appliedIndex: log.applied_index,
   commitIndex: log.commit_index,
   lastIndex: log.last_index,
 });
 
-function marksTold(told: StatusNode): LogMarks | null {
+function marksTold(told: NodeStatus): LogMarks | null {
   const { applied_index: applied, commit_index: commit, last_log_index: last } = told;
   if (applied === null || commit === null || last === null) return null;
   return {

@@ -1,5 +1,5 @@
 /** What the signed-in account may do. The nodes enforce it; the page avoids refused requests. */
-import type { OwnAccess } from "../answers";
+import type { OwnAccess } from "../../client/index";
 import { visible } from "./formats";
 
 export type Rights = Pick<NonNullable<OwnAccess["account"]>, "cluster" | "read" | "write">;

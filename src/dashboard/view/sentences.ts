@@ -1,5 +1,5 @@
 /** Formats the sentences that nodes report. */
-import type { Why } from "../answers";
+import type { WhyAnswer } from "../../client/index";
 import { leaderOf, type NodeView } from "./node-view";
 
 const NO_ANSWER = "No node answers. The page shows the last known state.";
@@ -8,7 +8,11 @@ const NO_ANSWER = "No node answers. The page shows the last known state.";
  * The state of the cluster: a `degraded` one reads and writes, a `down` one does not. An election
  * is often over before the next diagnosis, so `nodes` tell of it.
  */
-export function headline(why: Why | null, isAnswered: boolean, nodes: readonly NodeView[] = []) {
+export function headline(
+  why: WhyAnswer | null,
+  isAnswered: boolean,
+  nodes: readonly NodeView[] = [],
+) {
   if (!isAnswered) return { condition: "down", says: NO_ANSWER };
   if (why === null) return { condition: "unknown", says: "Connecting…" };
   const election = why.leader.ok ? electionAmong(nodes, why.leader.id) : null;

@@ -1,5 +1,5 @@
 /** The transitions of all nodes, and the roles of each over time. */
-import type { Transition } from "../answers";
+import type { Transition } from "../../client/index";
 import { type Role, roleOf } from "./node-view";
 
 /** How many transitions the page keeps. */

@@ -1,6 +1,5 @@
 /** Converts values between the API and the editor. */
 import { JsonText } from "../../base/json-parts";
-import type { KeyPage, KeyValue } from "../answers";
 import { bytes, shortened, visible } from "./formats";
 
 /** How the editor's text becomes a value. */
@@ -41,8 +40,8 @@ function isPlainText(text: string): boolean {
 }
 
 /** The text of a value in the editor; null for bytes, which cannot be edited. */
-export function editable({ encoding, value }: Pick<KeyValue, "encoding" | "value">) {
-  if (encoding === "base64") return null;
+export function editable({ value }: { readonly value: unknown }) {
+  if (value instanceof Uint8Array) return null;
   const shown: EditableValue =
     typeof value === "string" && isPlainText(value)
       ? { form: "text", text: value }
@@ -50,19 +49,10 @@ export function editable({ encoding, value }: Pick<KeyValue, "encoding" | "value
   return shown;
 }
 
-/** How many bytes a base64 text stands for. */
-export function bytesOfBase64(text: string): number {
-  const padding = text.endsWith("==") ? 2 : text.endsWith("=") ? 1 : 0;
-  return (text.length / 4) * 3 - padding;
-}
-
 /** A value in one line of at most `length` characters. */
-export const previewOf = (
-  { encoding, value }: Pick<KeyPage["items"][number], "encoding" | "value">,
-  length: number,
-): string =>
-  encoding === "base64"
-    ? `${bytes(bytesOfBase64(String(value)))} of binary data`
+export const previewOf = ({ value }: { readonly value: unknown }, length: number): string =>
+  value instanceof Uint8Array
+    ? `${bytes(value.length)} of binary data`
     : shortened(visible(startOf(value, length)), length);
 
 /** The start of a value as JSON: longer than `length` if the whole is. */

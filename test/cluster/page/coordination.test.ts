@@ -57,7 +57,7 @@ test.if(browserPath !== null)(
         const underWay = new Set<unknown>();
         let underWayMax = 0;
         page.on("request", (request) => {
-          if (!request.url().endsWith("/v1/leases")) return;
+          if (!request.url().includes("/v1/leases")) return;
           underWayMax = Math.max(underWayMax, underWay.add(request).size);
         });
         page.on("requestfinished", (request) => underWay.delete(request));
@@ -66,7 +66,7 @@ test.if(browserPath !== null)(
         await sees(page, '.notice[data-notice="down"] >> text=No leader: 2 voters needed');
         await sees(page, "text=Reading the locks…");
         // A read fails after five seconds, so several would be under way by then.
-        await page.waitForResponse((response) => response.url().endsWith("/v1/leases"));
+        await page.waitForResponse((response) => response.url().includes("/v1/leases"));
         expect(underWayMax).toBe(1);
         await sees(page, ".panel-locks >> text=Cannot read the locks");
         await sees(page, ".panel-leases >> text=Cannot read the leases");

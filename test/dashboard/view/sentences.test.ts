@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { Why } from "../../../src/dashboard/answers";
+import type { WhyAnswer } from "../../../src/client";
 import { type NodeView, nodeView } from "../../../src/dashboard/view/node-view";
 import { headline, sentence, withoutAges } from "../../../src/dashboard/view/sentences";
 import { liveOf, toldOf } from "../samples";
@@ -25,7 +25,7 @@ test("what is read aloud is the same while only ages change", () => {
   );
 });
 
-const why = (summary: string, hasLeader: boolean, leader = 1): Why => ({
+const why = (summary: string, hasLeader: boolean, leader = 1): WhyAnswer => ({
   ...{ node: 1, monotonic_ms: 1, wall_ms: 1, ok: false, summary, facts: [], followers: [] },
   leader: { id: leader, ok: hasLeader, says: "", voters: 3, needed: 2, reachable: 2 },
   ready: { ok: hasLeader, says: "" },

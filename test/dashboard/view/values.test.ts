@@ -1,18 +1,12 @@
 import { expect, test } from "bun:test";
 import { readAnswer } from "../../../src/base/json-parts";
-import {
-  bodyOf,
-  bytesOfBase64,
-  editable,
-  faultInJson,
-  previewOf,
-} from "../../../src/dashboard/view/values";
+import { bodyOf, editable, faultInJson, previewOf } from "../../../src/dashboard/view/values";
 
 test("a text is edited as text, anything else as JSON, bytes not at all", () => {
   expect(editable({ value: "plain" })).toEqual({ form: "text", text: "plain" });
   expect(editable({ value: null })).toEqual({ form: "json", text: "null" });
   expect(editable({ value: { a: [1] } })?.text).toBe('{\n  "a": [\n    1\n  ]\n}');
-  expect(editable({ value: "AAEC", encoding: "base64" })).toBeNull();
+  expect(editable({ value: new Uint8Array([0, 1, 2]) })).toBeNull();
 });
 
 test("what is shown is what is sent back, unless it is edited", () => {
@@ -32,10 +26,8 @@ test("JSON is shown and sent back as it is stored, whatever JavaScript would mak
   expect(shown && bodyOf(shown).replaceAll(/\n */g, "").replaceAll('": ', '":')).toBe(stored);
 });
 
-test("bytes are counted without being decoded", () => {
-  for (const length of [0, 1, 2, 3, 100]) {
-    expect(bytesOfBase64(new Uint8Array(length).toBase64())).toBe(length);
-  }
+test("the preview of bytes is their count", () => {
+  expect(previewOf({ value: new Uint8Array(100) }, 10)).toBe("100 B of binary data");
 });
 
 test("a fault in JSON is told, a text without one has none", () => {
