@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { FLAGS } from "../src/program/config";
-import { apiOnMap } from "./api/asking";
+import { testApi } from "./api/asking";
 import { projectRoot } from "./architecture/source";
 import { anchorsIn, leadsSomewhere, linksIn, readPage } from "./markdown";
 
@@ -64,7 +64,7 @@ test("the table of flags is the program's own", () => {
 test("the table of routes is the API's own", async () => {
   const rows = readPage("docs/api.md").matchAll(/^\| `([A-Z]+ \/[^`]*)` \|/gm);
   const told = [...rows].map(([, route = ""]) => route);
-  const description = await apiOnMap().ask("GET", "/openapi/json");
+  const description = await testApi().ask("GET", "/openapi/json");
   const { paths } = description.json() as { paths: Record<string, Record<string, unknown>> };
   const known = Object.entries(paths).flatMap(([path, methods]) =>
     Object.keys(methods).map((method) => `${method.toUpperCase()} ${path}`),

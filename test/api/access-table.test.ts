@@ -1,6 +1,6 @@
 /** Every route with every kind of right: a route that is not in the table fails here. */
 import { beforeAll, expect, test } from "bun:test";
-import { apiOnMap } from "./asking";
+import { testApi } from "./asking";
 
 /** What an account has, by a name for it. */
 const CALLERS = {
@@ -88,7 +88,7 @@ const TABLE: Readonly<Record<string, Sample>> = {
   "POST /v1/cluster/members": { needs: "operate", body: { id: 9, peer_address: "h:1" } },
   "PUT /v1/cluster/members/:id": {
     needs: "operate",
-    path: "/v1/cluster/members/2",
+    path: "/v1/cluster/members/4",
     body: { peer_address: "h:1" },
   },
   "DELETE /v1/cluster/members/:id": { needs: "operate", path: "/v1/cluster/members/3" },
@@ -114,7 +114,7 @@ const TABLE: Readonly<Record<string, Sample>> = {
 /** Last, because it opens everything. */
 const DISABLE = "POST /v1/auth/disable";
 
-const { api, ask } = apiOnMap();
+const { api, ask, node } = testApi({ nodes: 5 });
 const tokens = new Map<Caller, string>();
 
 beforeAll(async () => {
@@ -141,6 +141,8 @@ async function statusOf(route: string, { body, headers, path }: Sample, caller: 
   });
   const response = await api.handle(request);
   await response.body?.cancel();
+  // Lets this follower apply what the request has changed.
+  node.run(100);
   return response.status;
 }
 

@@ -1,10 +1,9 @@
 /** Accounts over HTTP. */
 import { expect, test } from "bun:test";
 import { noLeader } from "../../src/model/errors";
-import type { Key } from "../../src/model/types";
 import type { AuditRecord } from "../../src/service/audited-node";
-import { bearer, forgetAccounts, guardedApi } from "./accounts";
-import { type Answer, apiOnMap } from "./asking";
+import { bearer, guardedApi, unawareApi } from "./accounts";
+import { type Answer, testApi } from "./asking";
 
 test("lets an account set what it may write, and get what it may read", async () => {
   const { add, ask } = await guardedApi();
@@ -118,11 +117,12 @@ test("ends a stream when its token expires", async () => {
 });
 
 test("answers 503 for an unknown token while the node cannot catch up", async () => {
-  const { admin, ask, node } = await guardedApi();
-  node.catchUp = () => Promise.reject(noLeader("cut off", null));
-  expect((await ask("GET", "/v1/kv", bearer("balsa_new"))).status).toBe(503);
-  expect((await ask("GET", "/v1/kv")).status).toBe(401);
-  expect((await ask("GET", "/v1/kv", admin)).status).toBe(200);
+  const { admin, ask, node } = await guardedApi(undefined, { nodes: 3 });
+  node.isolate();
+  const path = "/v1/kv?consistency=stale";
+  expect((await ask("GET", path, bearer("balsa_new"))).status).toBe(503);
+  expect((await ask("GET", path)).status).toBe(401);
+  expect((await ask("GET", path, admin)).status).toBe(200);
 });
 
 test("says that a token came in another form than a header can have", async () => {
@@ -208,23 +208,14 @@ test("knows users by their passwords, until those change", async () => {
 
 test("keeps secrets out of its answers and of the log", async () => {
   const { admin, ask, node } = await guardedApi();
-  await node.propose(
-    {
-      op: "set",
-      key: "k" as Key,
-      value: { kind: "text", text: "v" },
-      condition: null,
-      idempotencyKey: null,
-    },
-    1000,
-  );
+  await node.put([["k", "v"]]);
   const told = await Promise.all(
     ["/v1/auth/accounts", "/v1/auth", "/v1/log", "/metrics", "/v1/inspect", "/v1/why"].map(
       async (path) => (await ask("GET", path, admin)).text,
     ),
   );
   const [, token = ""] = admin.headers.Authorization.split(" ");
-  const { hash = "" } = { ...node.access.named("admin")?.proof } as { hash?: string };
+  const { hash = "" } = { ...node.projection.access.named("admin")?.proof } as { hash?: string };
   expect(hash).not.toBe("");
   for (const text of told) {
     expect(text).not.toContain(token);
@@ -233,25 +224,29 @@ test("keeps secrets out of its answers and of the log", async () => {
 });
 
 test("a node that does not know of accounts yet refuses no valid token for good", async () => {
-  const { admin, ask, node } = await guardedApi();
-  const set = (caller: object) => ask("PUT", "/v1/kv/a", { ...caller, body: "1" });
-  forgetAccounts(node);
-  expect((await set(admin)).json()).toMatchObject({ retryable: true, outcome: "not_applied" });
-  expect((await set(admin)).status).toBe(200);
-  forgetAccounts(node);
+  const writing = await unawareApi();
+  const set = () => writing.ask("PUT", "/v1/kv/a", { ...writing.admin, body: "1" });
+  expect((await set()).json()).toMatchObject({ retryable: true, outcome: "not_applied" });
+  expect((await set()).status).toBe(200);
+
+  const { admin, ask, askLeader } = await unawareApi();
+  await askLeader("PUT", "/v1/kv/a", { ...admin, body: "1" });
   expect((await ask("DELETE", "/v1/kv/a", admin)).json()).toMatchObject({ deleted: true });
-  forgetAccounts(node);
-  expect((await set({})).status).toBe(401);
-  forgetAccounts(node);
-  node.catchUp = () => Promise.reject(noLeader("cut off", null));
-  expect((await ask("DELETE", "/v1/kv/a", admin)).json()).toMatchObject({ code: "no_leader" });
+
+  expect((await (await unawareApi()).ask("PUT", "/v1/kv/a", { body: "1" })).status).toBe(401);
+
+  const cutOff = await unawareApi();
+  cutOff.node.stopApplying();
+  cutOff.node.on("catchUp", () => Promise.reject(noLeader("cut off", null)));
+  const refused = await cutOff.ask("DELETE", "/v1/kv/a", cutOff.admin);
+  expect(refused.json()).toMatchObject({ code: "no_leader" });
 });
 
 test("knows a user before accounts are needed, and lets a wrong password pass", async () => {
   const records: AuditRecord[] = [];
-  const { ask, node } = apiOnMap({ audit: (record) => records.push(record) });
+  const { ask, node } = testApi({ audit: (record) => records.push(record) });
   await ask("POST", "/v1/auth/accounts", { body: '{"name":"ann","password":"right"}' });
-  node.catchUp = () => Promise.reject(noLeader("cut off", null));
+  node.on("catchUp", () => Promise.reject(noLeader("cut off", null)));
   for (const password of ["right", "wrong", "wrong"]) {
     const headers = { Authorization: `Basic ${btoa(`ann:${password}`)}` };
     expect((await ask("PUT", "/v1/kv/a", { headers, body: "1" })).status).toBe(200);
@@ -270,7 +265,7 @@ test("tells a waiter for a lock whose account is removed that its place may rema
 });
 
 test("adds no account that no URL can name", async () => {
-  const { ask } = apiOnMap();
+  const { ask } = testApi();
   for (const name of [".", ".."]) {
     const body = JSON.stringify({ name });
     expect((await ask("POST", "/v1/auth/accounts", { body })).status).toBe(400);

@@ -1,15 +1,14 @@
-/** An API with accounts, on a node in a map. */
+/** An API with accounts, on a simulated node. */
 import { expect } from "bun:test";
-import { NO_ACCESS } from "../../src/model/access";
 import type { Audit } from "../../src/service/audited-node";
-import { apiOnMap } from "./asking";
-import type { MapNode } from "./map-node";
+import { type TestApiOptions, testApi } from "./asking";
+import { testNode } from "./test-node";
 
 export const bearer = (token: string) => ({ headers: { Authorization: `Bearer ${token}` } });
 
 /** An API that needs accounts, and the administrator's token. */
-export async function guardedApi(audit?: Audit) {
-  const api = apiOnMap({ ...(audit && { audit }) });
+export async function guardedApi(audit?: Audit, options: TestApiOptions = {}) {
+  const api = testApi({ ...options, ...(audit && { audit }) });
   const enabled = await api.ask("POST", "/v1/auth/enable");
   expect(enabled.status).toBe(200);
   const { administrator } = enabled.json() as { administrator: { token: string } };
@@ -23,16 +22,11 @@ export async function guardedApi(audit?: Audit) {
   return { ...api, add, admin };
 }
 
-/** Makes `node` know of no accounts until it catches up, as after a start. Its log still does. */
-export function forgetAccounts(node: MapNode): void {
-  Object.defineProperty(node, "access", { value: NO_ACCESS, configurable: true });
-  const listeners = new Set<() => void>();
-  node.onAccessChanged = (listener) => {
-    listeners.add(listener);
-    return () => listeners.delete(listener);
-  };
-  node.catchUp = async () => {
-    Reflect.deleteProperty(node, "access");
-    for (const listener of listeners) listener();
-  };
+/** The API of a follower that has not heard yet that authentication was turned on. */
+export async function unawareApi() {
+  const node = testNode({ nodes: 3 });
+  node.fallBehind();
+  const { admin, ask: askLeader } = await guardedApi(undefined, { node: node.peer(2) });
+  expect(node.projection.access.isEnabled).toBe(false);
+  return { ...testApi({ node }), admin, askLeader };
 }

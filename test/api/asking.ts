@@ -9,7 +9,7 @@ import { Problem } from "../../src/api/schemas";
 import { AccessService } from "../../src/service/access";
 import type { Audit } from "../../src/service/audited-node";
 import { stillObservatory } from "../observe/still-situation";
-import { MapNode } from "./map-node";
+import { type TestNode, type TestNodeOptions, testNode } from "./test-node";
 
 export interface Asked {
   readonly body?: string | Uint8Array<ArrayBuffer>;
@@ -25,16 +25,19 @@ export interface Answer {
 }
 export type Ask = (method: string, path: string, asked?: Asked) => Promise<Answer>;
 
-interface ApiOnMapOptions {
+export interface TestApiOptions extends TestNodeOptions {
+  /** A node that is already running. By default a new cluster is started. */
+  readonly node?: TestNode;
+  readonly apiAddresses?: readonly string[];
   readonly msPerLook?: number;
   readonly allowed?: AllowedOrigins;
   readonly audit?: Audit;
   readonly certificateName?: CertificateName;
 }
 
-/** A node in a map, its API, and how to ask it. Each look at the clock may take its time. */
-export function apiOnMap({ audit, msPerLook = 0, ...options }: ApiOnMapOptions = {}) {
-  const node = new MapNode();
+/** The REST API of a simulated node. Each reading of the API's clock takes `msPerLook`. */
+export function testApi({ audit, msPerLook = 0, ...options }: TestApiOptions = {}) {
+  const node = options.node ?? testNode(options);
   const internalErrors: unknown[] = [];
   /** Codes of the operating errors that were answered, as a log is told of them. */
   const refused: string[] = [];
@@ -44,8 +47,8 @@ export function apiOnMap({ audit, msPerLook = 0, ...options }: ApiOnMapOptions =
     nowMs += msPerLook;
     return nowMs;
   };
-  const api = createApi(node, {
-    access: new AccessService(node, { nowMs: readClock, ...(audit && { audit }) }),
+  const api = createApi(node.handle, {
+    access: new AccessService(node.handle, { nowMs: readClock, ...(audit && { audit }) }),
     apiAddresses: ["own.example:8080"],
     ...options,
     onInternalError: (error) => internalErrors.push(error),
@@ -60,7 +63,7 @@ export function apiOnMap({ audit, msPerLook = 0, ...options }: ApiOnMapOptions =
     const bytes = await response.bytes();
     const text = new TextDecoder().decode(bytes);
     const answer = { status, headers, bytes, text, json: () => JSON.parse(text) };
-    expectWhole(answer, method);
+    expectWhole(answer, method, node.simulated.id);
     return answer;
   };
   const elapse = (ms: number) => {
@@ -70,8 +73,8 @@ export function apiOnMap({ audit, msPerLook = 0, ...options }: ApiOnMapOptions =
 }
 
 /** Of each answer: who gave it; of each refusal: a problem that is one. */
-function expectWhole(answer: Answer, method: string): void {
-  expect(answer.headers.get("x-balsa-node")).toBe("1");
+function expectWhole(answer: Answer, method: string, nodeId: number): void {
+  expect(answer.headers.get("x-balsa-node")).toBe(`${nodeId}`);
   expect(answer.headers.get("x-balsa-revision")).toMatch(/^[0-9]+$/);
   if (answer.status < 400 || method === "HEAD") return;
   expect(answer.headers.get("content-type")).toBe("application/problem+json");
@@ -100,4 +103,12 @@ export async function transact(ask: Ask, body: object, headers: Record<string, s
     expect([...Value.Errors(TxnAnswer, answer.json())].map(({ path }) => path)).toEqual([]);
   }
   return answer;
+}
+
+/** Makes the node's backups consist of these pieces. */
+export function replacePieces(node: TestNode, pieces: Iterable<Uint8Array>): void {
+  node.on("backup", async (_, proceed) => ({
+    ...(await proceed()),
+    pieces: pieces[Symbol.iterator](),
+  }));
 }

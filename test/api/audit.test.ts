@@ -2,10 +2,12 @@
 import { expect, test } from "bun:test";
 import type { AuditRecord } from "../../src/service/audited-node";
 import { guardedApi } from "./accounts";
+import { testNode } from "./test-node";
 
 test("tells an audit who changes what, without values", async () => {
+  const leader = testNode({ nodes: 2 }).peer(2);
   const records: AuditRecord[] = [];
-  const { add, admin, ask } = await guardedApi((record) => records.push(record));
+  const { add, admin, ask } = await guardedApi((record) => records.push(record), { node: leader });
   const worker = await add({ name: "worker", read: ["a/"], write: ["a/"] });
   await ask("PUT", "/v1/kv/a/1", { ...worker, body: '"secret"' });
   await ask("PUT", "/v1/kv/b", { ...worker, body: '"secret"' });

@@ -2,24 +2,23 @@
 import { describe, expect, test } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
 import { LogAnswer, StatusAnswer } from "../../src/api/schemas";
-import { logIndex } from "../../src/model/types";
-import { apiOnMap, invalidRequest } from "./asking";
+import { invalidRequest, testApi } from "./asking";
 
 describe("the log", () => {
   test("names each command as the seed does", async () => {
-    const { ask, node } = apiOnMap();
-    node.appendEntry("noop");
-    node.appendEntry("configuration");
+    const { node } = testApi({ isOld: true });
+    // The first leader records the configuration. Later ones begin with an empty entry.
+    const { ask } = testApi({ node: node.restart() });
     await ask("PUT", "/v1/kv/name", { body: "é", headers: { "Content-Type": "text/plain" } });
     await ask("POST", "/set", { body: '{"key":"a \\"b\\"","value":{"x":[1]}}' });
     await ask("PUT", "/v1/kv/bin", { body: new Uint8Array([255]) });
     await ask("DELETE", "/v1/kv/name");
     const answer = await ask("GET", "/v1/log");
-    const at = (index: number) => ({ index, term: 3, took_effect: true, reason: null });
+    const at = (index: number) => ({ index, term: node.term, took_effect: true, reason: null });
     expect(answer.json()).toEqual({
       items: [
-        { ...at(1), command: "NOOP", key: null, value: null },
-        { ...at(2), command: "CONFIG", key: null, value: null },
+        { ...at(1), term: 1, command: "CONFIG", key: null, value: null },
+        { ...at(2), command: "NOOP", key: null, value: null },
         { ...at(3), command: "SET name", key: "name", value: "é" },
         { ...at(4), command: 'SET a "b"', key: 'a "b"', value: { x: [1] } },
         { ...at(5), command: "SET bin", key: "bin", value: "/w==", encoding: "base64" },
@@ -32,14 +31,16 @@ describe("the log", () => {
   });
 
   test("says which entries changed nothing, why, and where that is unknown", async () => {
-    const { ask, node } = apiOnMap();
+    const { ask, node } = testApi({ nodes: 3 });
     const set = (headers: Record<string, string>) =>
       ask("PUT", "/v1/kv/a", { body: "x", headers: { "Content-Type": "text/plain", ...headers } });
     await set({});
     await set({ "If-None-Match": "*" });
     await ask("DELETE", "/v1/kv/b");
-    const told = async () => {
-      const { items } = Value.Decode(LogAnswer, (await ask("GET", "/v1/log")).json());
+    const told = async (api = ask) => {
+      node.run(300);
+      const path = `/v1/log?from=${node.position(1).index}`;
+      const { items } = Value.Decode(LogAnswer, (await api("GET", path)).json());
       return items.map(({ reason, took_effect }) => ({ reason, took_effect }));
     };
     expect(await told()).toEqual([
@@ -47,13 +48,15 @@ describe("the log", () => {
       { took_effect: false, reason: "precondition_failed" },
       { took_effect: false, reason: "key_not_found" },
     ]);
-    node.outcomes.beginBehind(logIndex(3));
-    expect(await told()).toEqual(Array(3).fill({ took_effect: null, reason: null }));
+    await ask("POST", "/v1/snapshot");
+    expect(await told(testApi({ node: node.restart() }).ask)).toEqual(
+      Array(3).fill({ took_effect: null, reason: null }),
+    );
   });
 
   test("comes in pages of 100, or of up to 1,000", async () => {
-    const { ask, node } = apiOnMap();
-    for (let count = 0; count < 1_001; count++) node.appendEntry("noop");
+    const { ask, node } = testApi();
+    await Promise.all(Array.from({ length: 1_001 - node.startIndex }, () => node.grant()));
     const page = async (query: string) => {
       const { items, ...rest } = Value.Decode(
         LogAnswer,
@@ -68,20 +71,23 @@ describe("the log", () => {
     expect(await page("from=9007199254740991")).toEqual([undefined, 0, 9007199254740991, 1_001]);
   });
   test("has about 4 MiB a page, and always an entry", async () => {
-    const { ask } = apiOnMap();
+    const { ask, node } = testApi({ limits: { readPageBytes: 2 ** 30 } });
     const body = new Uint8Array(1024 * 1024);
     for (let count = 0; count < 5; count++) await ask("PUT", "/v1/kv/k", { body });
-    const page = (await ask("GET", "/v1/log")).json();
-    expect(page).toMatchObject({ next_from: 4, commit_index: 5 });
+    const page = (await ask("GET", `/v1/log?from=${node.startIndex + 1}`)).json();
+    expect(page).toMatchObject({
+      next_from: node.startIndex + 4,
+      commit_index: node.startIndex + 5,
+    });
   });
   test("is gone where it was compacted", async () => {
-    const { ask, node } = apiOnMap();
-    node.compactedUpTo = 5;
-    expect((await ask("GET", "/v1/log?from=5")).json()).toEqual({
+    const { ask, node } = testApi();
+    await node.truncateLog();
+    expect((await ask("GET", "/v1/log?from=1")).json()).toEqual({
       type: "urn:balsa:problem:compacted",
       title: "Compacted away",
       status: 410,
-      detail: "entries up to 5 are gone",
+      detail: expect.stringMatching(/^the log of this node begins at index \d+$/),
       code: "compacted",
       retryable: false,
       outcome: null,
@@ -102,7 +108,7 @@ describe("the log", () => {
   };
   for (const [query, detail] of Object.entries(refused)) {
     test(`?${query} is refused`, async () => {
-      const { ask } = apiOnMap();
+      const { ask } = testApi();
       expect((await ask("GET", `/v1/log?${query}`)).json()).toEqual(invalidRequest(detail, null));
     });
   }
@@ -110,38 +116,39 @@ describe("the log", () => {
 
 describe("the status", () => {
   test("says what this node knows of every node; null was never heard", async () => {
-    const { ask } = apiOnMap();
-    const answer = await ask("GET", "/cluster/status");
+    const { node } = testApi({ nodes: 2 });
+    node.cluster.node(2).kill();
+    const answer = await testApi({ node: node.restart() }).ask("GET", "/cluster/status");
     expect(answer.status).toBe(200);
     expect(Value.Check(StatusAnswer, answer.json())).toBe(true);
     expect(answer.json()).toEqual({
       cluster_id: "c0ffee",
-      term: 3,
-      leader: { id: 2, address: null },
+      term: node.term,
+      leader: null,
       quorum: { voters: 2, needed: 2, reachable: 1 },
-      level: 4,
+      level: node.projection.level,
       level_held_back_by: [],
       nodes: [
         {
           id: 1,
-          address: "127.0.0.1:8081",
-          peer_address: "127.0.0.1:9081",
-          peers: ["127.0.0.1:9082"],
-          role: "Follower",
+          address: "node-1:8080",
+          peer_address: "node-1:9080",
+          peers: ["node-2:9080"],
+          role: "Candidate",
           healthy: true,
           voter: true,
-          term: 3,
-          commit_index: 9,
-          applied_index: 8,
-          last_log_index: 10,
+          term: node.term,
+          commit_index: node.projection.appliedIndex,
+          applied_index: node.projection.appliedIndex,
+          last_log_index: node.startIndex,
           snapshot_index: null,
           last_contact_ms: 0,
         },
         {
           id: 2,
           address: null,
-          peer_address: "127.0.0.1:9082",
-          peers: ["127.0.0.1:9081"],
+          peer_address: "node-2:9080",
+          peers: ["node-1:9080"],
           role: null,
           healthy: false,
           voter: true,
@@ -155,9 +162,11 @@ describe("the status", () => {
       ],
     });
   });
-  test("has no leader where none is known", async () => {
-    const { ask, node } = apiOnMap();
-    node.leaderKnown = false;
+  test("names the leader while one is known", async () => {
+    const { ask, node } = testApi({ nodes: 3 });
+    const leader = { id: 2, address: "node-2:8080" };
+    expect((await ask("GET", "/cluster/status")).json()).toMatchObject({ leader });
+    node.isolate();
     expect((await ask("GET", "/cluster/status")).json()).toMatchObject({ leader: null });
   });
 });

@@ -1,6 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { revision } from "../../src/model/types";
-import { apiOnMap, invalidRequest } from "./asking";
+import { invalidRequest, testApi } from "./asking";
 
 describe("conditions", () => {
   const writes = [
@@ -9,24 +8,19 @@ describe("conditions", () => {
     ["POST", "/set", { body: '{"key":"k","value":"new"}' }],
   ] as const;
   for (const [method, path, asked] of writes) {
-    test(`on ${method}: If-Match`, async () => {
-      const { ask, node } = apiOnMap();
+    test(`on ${method}: If-Match, which the first release can apply`, async () => {
+      const { ask } = testApi({ isOld: true });
       await ask("PUT", "/v1/kv/other", { body: "" });
       await ask("PUT", "/v1/kv/k", { body: "old" });
       const miss = await ask(method, path, { ...asked, headers: { "If-Match": '"1"' } });
       expect(miss.json()).toEqual(preconditionFailed(2));
       const hit = await ask(method, path, { ...asked, headers: { "If-Match": '"2"' } });
       expect(hit.status).toBe(200);
-      expect(node.proposed.at(-1)?.command.condition).toEqual({
-        kind: "revisionIs",
-        revision: revision(2),
-      });
     });
-    test(`on ${method}: If-None-Match`, async () => {
-      const { ask, node } = apiOnMap();
+    test(`on ${method}: If-None-Match, which the first release can apply`, async () => {
+      const { ask, node } = testApi({ isOld: true });
       const headers = { "If-None-Match": "*" };
       expect((await ask(method, path, { ...asked, headers })).status).toBe(200);
-      expect(node.proposed.at(-1)?.command.condition).toEqual({ kind: "keyIsAbsent" });
       await ask("PUT", "/v1/kv/k", { body: "there" });
       const { modRevision = 0 } = node.items.get("k") ?? {};
       const miss = await ask(method, path, { ...asked, headers });
@@ -47,7 +41,7 @@ describe("conditions", () => {
   });
 
   test("an absent key has the revision 0", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     const answer = await ask("DELETE", "/v1/kv/k", { headers: { "If-Match": '"7"' } });
     expect(answer.json()).toEqual(preconditionFailed(0));
   });
@@ -66,14 +60,14 @@ describe("conditions", () => {
     for (const [method, path, asked] of writes) {
       const title = `${method} with ${header}: ${tags} ${isHeld ? "changes" : "leaves"} revision 2`;
       test(title, async () => {
-        const { ask, node } = apiOnMap();
+        const { ask, node } = testApi();
         await ask("PUT", "/v1/kv/other", { body: "" });
         await ask("PUT", "/v1/kv/k", { body: "old" });
         const headers = { [header]: tags, "Idempotency-Key": "once" };
         const answer = await ask(method, path, { ...asked, headers });
         if (isHeld) {
           const deleted = method === "DELETE" ? { deleted: true } : {};
-          expect(answer.json()).toEqual({ key: "k", ...deleted, revision: 3, term: 3, index: 3 });
+          expect(answer.json()).toEqual({ key: "k", ...deleted, revision: 3, ...node.position(3) });
           expect(node.items.get("k")?.modRevision).toBe(method === "DELETE" ? undefined : 3);
         } else {
           expect(answer.json()).toEqual(preconditionFailed(2));
@@ -84,13 +78,13 @@ describe("conditions", () => {
     }
   }
   test("a revision that If-Match lists twice makes one version", async () => {
-    const { ask, node } = apiOnMap();
+    const { ask, node } = testApi();
     await ask("PUT", "/v1/kv/k", { body: "old" });
     await ask("PUT", "/v1/kv/k", { body: "new", headers: { "If-Match": '"1", "7", "1"' } });
     expect(node.items.get("k")).toMatchObject({ modRevision: 2, version: 2 });
   });
   test("If-Match: * does not hold for an absent key, tags in If-None-Match do", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     const any = await ask("PUT", "/v1/kv/k", { body: "x", headers: { "If-Match": "*" } });
     expect(any.json()).toEqual(preconditionFailed(0));
     const none = { headers: { "If-None-Match": '"7"' } };
@@ -98,8 +92,7 @@ describe("conditions", () => {
     expect((await ask("PUT", "/v1/kv/k", { body: "x", ...none })).status).toBe(200);
   });
   test("several tags need a version of Balsa that knows them on every member", async () => {
-    const { ask, node } = apiOnMap();
-    node.hasHistory = false;
+    const { ask } = testApi({ nodes: 3, isOld: true });
     const answer = await ask("DELETE", "/v1/kv/k", { headers: { "If-Match": "*" } });
     expect(answer.json()).toMatchObject({
       status: 503,
@@ -132,10 +125,10 @@ describe("conditions", () => {
   ];
   for (const [headers, detail] of refused) {
     test(`${JSON.stringify(headers)} is refused`, async () => {
-      const { ask, node } = apiOnMap();
+      const { ask, node } = testApi();
       const answer = await ask("PUT", "/v1/kv/k", { body: "x", headers });
       expect(answer.json()).toEqual(invalidRequest(detail));
-      expect(node.proposed).toEqual([]);
+      expect(node.entries).toEqual([]);
     });
   }
 });

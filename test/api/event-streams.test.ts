@@ -2,13 +2,13 @@
 import { describe, expect, test } from "bun:test";
 import { FRAME_MS, FRAMES_MISSED_MAX } from "../../src/observe/live";
 import { WATCHERS_MAX } from "../../src/observe/watchers";
-import { apiOnMap } from "./asking";
+import { testApi } from "./asking";
 
 const EVENT_STREAM = "text/event-stream";
 
 /** An API whose streams are read piece by piece. */
 function streaming() {
-  const made = apiOnMap();
+  const made = testApi();
   const open = async (path: string, headers: Record<string, string> = {}) => {
     const asked = { headers: { accept: EVENT_STREAM, ...headers } };
     const response = await made.api.handle(new Request(`http://localhost${path}`, asked));

@@ -1,29 +1,29 @@
 import { describe, expect, test } from "bun:test";
-import { apiOnMap } from "./asking";
+import { testApi } from "./asking";
 
 describe("health", () => {
   test("of a node that serves", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     expect((await ask("GET", "/livez")).text).toBe('{"alive":true}\n');
     expect((await ask("GET", "/readyz")).text).toBe('{"ready":true}\n');
   });
   test("of a node without a leader: alive, not ready", async () => {
-    const { ask, node } = apiOnMap();
-    node.notReady = "no leader is known";
+    const { ask, node } = testApi({ nodes: 3 });
+    node.isolate();
     expect((await ask("GET", "/livez")).status).toBe(200);
     expect((await ask("GET", "/readyz")).json()).toEqual({
       type: "urn:balsa:problem:no_leader",
       title: "No leader",
       status: 503,
-      detail: "no leader is known",
+      detail: expect.stringContaining("2 voters needed, 1 reachable"),
       code: "no_leader",
       retryable: true,
       outcome: null,
     });
   });
   test("of a node that stops: alive, and nothing else", async () => {
-    const { ask, node } = apiOnMap();
-    node.stopping = true;
+    const { ask, node } = testApi();
+    node.stop();
     expect((await ask("GET", "/livez")).status).toBe(200);
     const refusal = {
       type: "urn:balsa:problem:shutting_down",
@@ -38,14 +38,14 @@ describe("health", () => {
     }
     const set = await ask("POST", "/set", { body: '{"key":"k","value":1}' });
     expect(set.json()).toEqual({ ...refusal, outcome: "not_applied" });
-    expect(node.proposed).toEqual([]);
+    expect(node.entries).toEqual([]);
   });
 });
 
 describe("metrics", () => {
   test("are Prometheus text: the node's samples, and the requests", async () => {
-    const { ask, node } = apiOnMap({ msPerLook: 1 });
-    node.samples = [
+    const { ask, node } = testApi({ msPerLook: 1 });
+    node.overrides.metrics = () => [
       {
         name: "balsa_term",
         help: "Current term.\nRaft's clock.",

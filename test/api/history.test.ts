@@ -2,11 +2,11 @@ import { describe, expect, test } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
 import { HistoryAnswer } from "../../src/api/keys/history-schemas";
 import { CompactAnswer } from "../../src/api/schemas";
-import { apiOnMap, invalidRequest } from "./asking";
+import { invalidRequest, testApi } from "./asking";
 
 /** `k` is set at revisions 1 and 2, deleted at 3 and set at 5; `other` is set at 4. */
 async function filled() {
-  const world = apiOnMap();
+  const world = testApi();
   const { ask } = world;
   const headers = { "Content-Type": "text/plain" };
   await ask("PUT", "/v1/kv/k", { body: "one", headers });
@@ -64,12 +64,12 @@ describe("the pages of a list", () => {
     readonly revision: number;
   }
   const isOf = ({ items, revision }: Page) => [items.map(({ key }) => key).join(), revision];
-  async function begun() {
-    const { ask, node } = apiOnMap();
+  async function begun(options = {}) {
+    const { ask } = testApi(options);
     for (const key of ["a", "b", "c"]) await ask("PUT", `/v1/kv/${key}`, { body: "" });
     const list = async (query: string) =>
       (await ask("GET", `/v1/kv?limit=1${query}`)).json() as Page;
-    return { ask, node, list };
+    return { ask, list };
   }
 
   test("show one revision, whatever is written meanwhile", async () => {
@@ -96,11 +96,9 @@ describe("the pages of a list", () => {
     expect(strict.json()).toMatchObject(compactedAt(4));
   });
   test("take cursors of older versions, and make them while a member needs them", async () => {
-    const { ask, list, node } = await begun();
+    const { ask, list } = await begun();
     const old = Buffer.from("1a").toString("base64url");
-    node.hasHistory = false;
-    expect((await list("")).next_cursor).toBe(old);
-    node.hasHistory = true;
+    expect((await (await begun({ isOld: true })).list("")).next_cursor).toBe(old);
     await ask("DELETE", "/v1/kv/b");
     expect(isOf(await list(`&cursor=${old}`))).toEqual(["c", 4]);
   });
@@ -144,10 +142,10 @@ describe("the history of a key", () => {
 
 describe("compaction", () => {
   test("answers the oldest revision that is left", async () => {
-    const { ask } = await filled();
+    const { ask, node } = await filled();
     const answer = (await ask("POST", "/v1/compact", { body: '{"revision":4}' })).json();
     expect([...Value.Errors(CompactAnswer, answer)]).toEqual([]);
-    expect(answer).toEqual({ compacted_revision: 4, revision: 5, term: 3, index: 6 });
+    expect(answer).toEqual({ compacted_revision: 4, revision: 5, ...node.position(6) });
   });
   test("is refused for a revision that is gone, has not been, or is none", async () => {
     const { ask } = await filled();

@@ -16,7 +16,7 @@ import {
 } from "../../src/machines/links/acceptance.machine";
 import { nodeId } from "../../src/model/types";
 import { TRANSITIONS_MAX } from "../../src/observe/transitions";
-import { apiOnMap, invalidRequest } from "./asking";
+import { invalidRequest, testApi } from "./asking";
 
 const faultsIn = (schema: TSchema, json: unknown) =>
   [...Value.Errors(schema, json)].map(({ message, path }) => `${path}: ${message}`);
@@ -37,7 +37,7 @@ const started = {
 
 describe("/v1/inspect", () => {
   test("shows every machine that is there", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     const json = (await ask("GET", "/v1/inspect")).json();
     expect(faultsIn(InspectAnswer, json)).toEqual([]);
     expect(json).toEqual({
@@ -62,14 +62,14 @@ describe("/v1/inspect", () => {
 
 describe("/v1/inspect/transitions", () => {
   test("is a page of what happened", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     const json = (await ask("GET", "/v1/inspect/transitions")).json();
     expect(faultsIn(TransitionsAnswer, json)).toEqual([]);
     expect(json).toEqual({ items: [started], next_from: 2, first_seq: 1, last_seq: 1 });
   });
 
   test("goes on from a number, and has one machine or all of a kind", async () => {
-    const { ask, observatory } = apiOnMap();
+    const { ask, observatory } = testApi();
     observatory.end("stopped", "that is all");
     const seqs = async (query: string) => {
       const json = (await ask("GET", `/v1/inspect/transitions?${query}`)).json();
@@ -86,7 +86,7 @@ describe("/v1/inspect/transitions", () => {
   });
 
   test("is gone where newer ones have taken its place, for a page and a stream alike", async () => {
-    const { ask, observatory } = apiOnMap();
+    const { ask, observatory } = testApi();
     const link = createActor(acceptanceMachine, { input: defaultAcceptanceTimings }).getSnapshot();
     for (let peer = 1; peer <= TRANSITIONS_MAX; peer++) {
       observatory.watch.acceptance(nodeId(peer), link, "the start");
@@ -117,7 +117,7 @@ describe("/v1/inspect/transitions", () => {
   };
   for (const [query, detail] of Object.entries(refused)) {
     test(`?${query} is refused`, async () => {
-      const { ask } = apiOnMap();
+      const { ask } = testApi();
       const answer = await ask("GET", `/v1/inspect/transitions?${query}`);
       expect(answer.json()).toEqual(invalidRequest(detail, null));
     });
@@ -126,7 +126,7 @@ describe("/v1/inspect/transitions", () => {
 
 describe("/v1/inspect/live", () => {
   test("says where the node stands; rates from the second look on", async () => {
-    const { ask, clock } = apiOnMap({ msPerLook: 1 });
+    const { ask, clock } = testApi({ msPerLook: 1 });
     const first = (await ask("GET", "/v1/inspect/live")).json();
     expect(faultsIn(LiveAnswer, first)).toEqual([]);
     expect(first).toMatchObject({ leader_id: 2, interval_ms: null, entries_per_second: null });
@@ -149,7 +149,7 @@ describe("/v1/inspect/live", () => {
 
 describe("/v1/inspect/chart", () => {
   test("is the definition of a machine, and a drawing", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     const json = (await ask("GET", "/v1/inspect/chart")).json();
     expect(faultsIn(ChartAnswer, json)).toEqual([]);
     const { chart, mermaid, states, transitions } = Value.Decode(ChartAnswer, json);
@@ -166,7 +166,7 @@ describe("/v1/inspect/chart", () => {
   });
 
   test("is found by the name of a machine, its kind, or its chart", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     const chartOf = async (name: string) =>
       Value.Decode(ChartAnswer, (await ask("GET", `/v1/inspect/chart?machine=${name}`)).json())
         .chart;
@@ -180,7 +180,7 @@ describe("/v1/inspect/chart", () => {
 
 describe("/v1/why", () => {
   test("is one sentence with its facts", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     const json = (await ask("GET", "/v1/why")).json();
     expect(faultsIn(WhyAnswer, json)).toEqual([]);
     expect(json).toMatchObject({

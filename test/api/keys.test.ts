@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { keyOfText } from "../../src/model/key";
-import { apiOnMap, invalidRequest } from "./asking";
+import { invalidRequest, testApi } from "./asking";
 
 const KEYS: Readonly<Record<string, string>> = {
   "a plain one": "name",
@@ -24,7 +24,7 @@ const KEYS: Readonly<Record<string, string>> = {
 describe("a key", () => {
   for (const [name, key] of Object.entries(KEYS)) {
     test(`${name} is the same in a path, in a body and in an answer`, async () => {
-      const { ask, node } = apiOnMap();
+      const { ask, node } = testApi();
       const path = `/v1/kv/${encodeURIComponent(key)}`;
       expect(await ask("PUT", path, { body: "1", headers: json }).then(jsonOf)).toMatchObject({
         key,
@@ -57,14 +57,14 @@ describe("a key", () => {
   ];
   for (const [segment, detail] of refusedPaths) {
     test(`${segment.slice(0, 12) || "that is empty"} is refused in every path`, async () => {
-      const { ask, node } = apiOnMap();
+      const { ask, node } = testApi();
       const read = invalidRequest(detail, null);
       expect(await ask("GET", `/get/${segment}`).then(jsonOf)).toEqual(read);
       expect(await ask("GET", `/v1/kv/${segment}`).then(jsonOf)).toEqual(read);
       const write = invalidRequest(detail);
       expect(await ask("PUT", `/v1/kv/${segment}`, { body: "x" }).then(jsonOf)).toEqual(write);
       expect(await ask("DELETE", `/v1/kv/${segment}`).then(jsonOf)).toEqual(write);
-      expect(node.proposed).toEqual([]);
+      expect(node.entries).toEqual([]);
       expect(node.reads).toEqual([]);
     });
   }
@@ -78,15 +78,15 @@ describe("a key", () => {
   ];
   for (const [key, detail] of refusedBodies) {
     test(`${key.slice(0, 12)} is refused in a body`, async () => {
-      const { ask, node } = apiOnMap();
+      const { ask, node } = testApi();
       const answer = await ask("POST", "/set", { body: `{"key":${key},"value":1}` });
       expect(answer.json()).toEqual(invalidRequest(detail));
-      expect(node.proposed).toEqual([]);
+      expect(node.entries).toEqual([]);
     });
   }
 
   test("is not confused with a dot segment, which URLs do away with", async () => {
-    const { ask, node } = apiOnMap();
+    const { ask, node } = testApi();
     await ask("POST", "/set", { body: '{"key":"..","value":1}' });
     expect([...node.items.keys()]).toEqual([".."]);
     expect((await ask("GET", "/v1/kv/%2e%2e")).json()).toMatchObject({ code: "not_found" });

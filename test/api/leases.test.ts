@@ -9,11 +9,14 @@ import {
   LockQueueAnswer,
   RenewedAnswer,
 } from "../../src/api/coordination/schemas";
-import { apiOnMap, transact } from "./asking";
+import { testApi, transact } from "./asking";
+
+/** Requests take a few milliseconds of virtual time. */
+const about = (ms) => expect.closeTo(ms, -2);
 
 /** Asks for JSON of a schema. */
 function asking() {
-  const { ask, node, api } = apiOnMap();
+  const { ask, node, api } = testApi();
   const json = async (schema, method, path, body?, headers = {}) => {
     const answer = await ask(method, path, {
       headers,
@@ -35,13 +38,16 @@ describe("a lease", () => {
     await ask("PUT", `/v1/kv/a?lease=${lease}`, { body: "1", headers });
     await transact(ask, { then: [{ set: "b", value: 2, lease }] });
     expect((await ask("GET", "/v1/kv/b")).json()).toMatchObject({ value: 2, lease });
-    node.timeMs = 10_000;
+    node.run(10_000);
     const status = await json(LeaseStatusAnswer, "GET", `/v1/leases/${lease}`);
     const keys = [{ key: "a" }, { key: "b" }];
-    expect(status).toEqual({ lease, ttl_ms, expires_in_ms: 20_000, key_count: 2, keys });
+    expect(status).toEqual({ lease, ttl_ms, expires_in_ms: about(20_000), key_count: 2, keys });
     await json(LeaseAnswer, "PUT", `/v1/leases/${lease}`);
     const all = await json(LeasesAnswer, "GET", "/v1/leases");
-    expect(all).toMatchObject({ items: [{ lease, expires_in_ms: 30_000 }], next_after: null });
+    expect(all).toMatchObject({
+      items: [{ lease, expires_in_ms: about(30_000) }],
+      next_after: null,
+    });
     const held = { if: [{ key: "a", lease }], then: [{ set: "a", value: 1 }] };
     expect((await transact(ask, held)).json()).toMatchObject({ succeeded: true });
     const free = { if: [{ key: "a", lease: "0" }] };
@@ -55,8 +61,7 @@ describe("a lease", () => {
     const { ask, json, node } = asking();
     const [lease, next] = ["4611686018427387905", "4611686018427387906"];
     for (const id of [lease, next]) {
-      const grant = { op: "grant", idempotencyKey: null, lease: BigInt(id), ttlMs: 5000 };
-      await node.changeLease(grant, 1000);
+      await node.grant(5000, BigInt(id));
       await ask("PUT", `/v1/kv/${id}?lease=${id}`, { body: "" });
     }
     const keys = [{ key: lease }];
@@ -99,12 +104,12 @@ describe("a lease", () => {
     const { json, node } = asking();
     const grant = () => json(LeaseAnswer, "POST", "/v1/leases", { ttl: "5s" });
     const [one, other] = [await grant(), await grant()];
-    node.timeMs = 4_000;
+    node.run(4_000);
     const leases = [one.lease, "99", other.lease];
     const renewed = await json(RenewedAnswer, "POST", "/v1/leases/renew", { leases });
     expect(renewed).toEqual({ renewed: [one, other] });
     const all = await json(LeasesAnswer, "GET", "/v1/leases");
-    expect(all.items.map((lease) => lease.expires_in_ms)).toEqual([5_000, 5_000]);
+    expect(all.items.map((lease) => lease.expires_in_ms)).toEqual([about(5_000), about(5_000)]);
   });
 
   test("is one of many, page by page", async () => {

@@ -4,7 +4,7 @@ import { connect, createServer } from "node:net";
 import { networkInterfaces } from "node:os";
 import { listenApi } from "../../src/api/listen";
 import { StartupError } from "../../src/model/errors";
-import { apiOnMap } from "./asking";
+import { replacePieces, testApi } from "./asking";
 import { sendAndClose, serve } from "./serving";
 
 const post = (headers: string, body: string) =>
@@ -35,25 +35,26 @@ describe("a backup's copy of the state is let go", () => {
 
   test("when its client goes in the middle of it", async () => {
     const { node, url } = serve();
-    node.backupPieces = endless();
+    replacePieces(node, endless());
     const going = new AbortController();
     const { body } = await fetch(`${url}/v1/backup`, { signal: going.signal });
     await body?.getReader().read();
-    expect(node.released).toBe(0);
+    expect(node.pinnedCopies).toBe(1);
     going.abort(goAway);
-    while (node.released === 0) await Bun.sleep(1);
-    expect(node.released).toBe(1);
+    while (node.pinnedCopies > 0) await Bun.sleep(1);
+    expect(node.pinnedCopies).toBe(0);
   });
 
   test("when its client went before it began", async () => {
     const { node, url } = serve();
-    node.backupPieces = endless();
     const asked = Promise.withResolvers<void>();
     const begun = Promise.withResolvers<void>();
-    node.backupBegins = () => {
+    node.on("backup", async (_, proceed) => {
+      const backup = await proceed();
       asked.resolve();
-      return begun.promise;
-    };
+      await begun.promise;
+      return { ...backup, pieces: endless() };
+    });
     const going = new AbortController();
     const answer = fetch(`${url}/v1/backup`, { signal: going.signal }).catch((error) => error);
     await asked.promise;
@@ -62,20 +63,21 @@ describe("a backup's copy of the state is let go", () => {
     // Another request on a connection of its own: by its answer the server has seen the first go.
     expect((await fetch(`${url}/livez`, { keepalive: false })).status).toBe(200);
     begun.resolve();
-    while (node.released === 0) await Bun.sleep(1);
-    expect(node.released).toBe(1);
+    while (node.pinnedCopies > 0) await Bun.sleep(1);
+    expect(node.pinnedCopies).toBe(0);
   });
 
   test("when it cannot be encoded any further", async () => {
     const { node, url } = serve();
-    node.backupPieces = (function* () {
+    function* failing() {
       yield new Uint8Array(8);
       throw new Error("a fault of ours");
-    })();
+    }
+    replacePieces(node, failing());
     const answer = await fetch(`${url}/v1/backup`);
     await expect(answer.bytes()).rejects.toThrow();
-    while (node.released === 0) await Bun.sleep(1);
-    expect(node.released).toBe(1);
+    while (node.pinnedCopies > 0) await Bun.sleep(1);
+    expect(node.pinnedCopies).toBe(0);
   });
 
   function* endless() {
@@ -89,9 +91,11 @@ describe("a served API", () => {
 
   test("answers as in process, on IPv4 and, where the machine has it, IPv6", async () => {
     for (const host of hasIpv6 ? ["127.0.0.1", "::1"] : ["127.0.0.1"]) {
-      const { url } = serve(host);
+      const { node, url } = serve(host);
       const set = await fetch(`${url}/set`, { method: "POST", body: BODY });
-      expect(await set.text()).toBe('{"key":"k","revision":1,"term":3,"index":1}\n');
+      expect(await set.text()).toBe(
+        `${JSON.stringify({ key: "k", revision: 1, ...node.position(1) })}\n`,
+      );
       const get = await fetch(`${url}/get/${encodeURIComponent("k")}`);
       expect(await get.json()).toMatchObject({ value: "whole" });
       const head = await fetch(`${url}/v1/kv/k`, { method: "HEAD" });
@@ -109,36 +113,33 @@ describe("a served API", () => {
     await sendAndClose(server.address, post("Transfer-Encoding: chunked", chunk));
     const put = `PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\nhalf`;
     await sendAndClose(server.address, put);
-    expect(node.proposed).toEqual([]);
+    expect(node.entries).toEqual([]);
     expect(internalErrors).toEqual([]);
     expect(await sendAndClose(server.address, whole)).toStartWith("HTTP/1.1 200");
-    expect(node.proposed).toHaveLength(1);
+    expect(node.entries).toHaveLength(1);
     expect((await ask("GET", "/livez")).status).toBe(200);
   });
 
   test("forgets a write whose client hangs up while it waits for room", async () => {
-    const { node, server, url } = serve();
-    const { promise: asked, resolve: onAsked } = Promise.withResolvers<void>();
-    const { promise: room, resolve: makeRoom } = Promise.withResolvers<void>();
-    node.admitsWrites = false;
-    node.room = () => {
-      onAsked();
-      return room;
-    };
+    const { node, server, url } = serve("127.0.0.1", null, { limits: { proposalsMax: 1 } });
+    node.startSlowWrite(100);
+    const resume = node.freeze();
+    const metrics = async () => (await fetch(`${url}/metrics`)).text();
     const { hostname, port } = new URL(url);
     const client = connect(Number(port), hostname, () =>
       client.write(post(`Content-Length: ${BODY.length}`, BODY)),
     );
-    await asked;
+    while (!(await metrics()).includes("balsa_writes_waiting 1\n"));
     const gone = new Promise((resolve) => client.on("close", resolve));
     client.destroy();
     await gone;
     // Whatever was on its way to the server has arrived before the second of these.
     for (let round = 0; round < 2; round += 1) await (await fetch(`${url}/livez`)).text();
-    makeRoom();
-    const text = await (await fetch(`${url}/metrics`)).text();
+    resume();
+    node.run(200);
+    const text = await metrics();
     expect(text).toContain('{method="POST",route="/set",status="400"} 1\n');
-    expect(node.proposed).toEqual([]);
+    expect(node.items.size).toBe(0);
     await server.stop(0);
   });
 
@@ -153,7 +154,7 @@ describe("a served API", () => {
     expect([streamed.status, await streamed.text()]).toEqual([413, ""]);
     const atLimit = await put(big.subarray(1));
     expect(await atLimit.json()).toMatchObject({ code: "too_large", actual: 8 * 1024 * 1024 });
-    expect(node.proposed).toEqual([]);
+    expect(node.entries).toEqual([]);
   });
 
   test("survives broken HTTP", async () => {
@@ -179,12 +180,11 @@ describe("a served API", () => {
       sendAndClose(server.address, `GET ${target} HTTP/1.1\r\nHost: ${host}\r\n\r\n`);
     expect(await get("/v1/kv", "evil.example")).toStartWith("HTTP/1.1 403");
     expect(await get("http://localhost/v1/kv", "evil.example")).toStartWith("HTTP/1.1 403");
-    expect(await get("/v1/kv", "kv.example:1")).toStartWith("HTTP/1.1 200");
+    expect(await get("/v1/kv", "node-1:1")).toStartWith("HTTP/1.1 200");
   });
 
   test("finds the path behind a short host name, and without any", async () => {
-    const { node, server } = serve();
-    node.announced = ["kv:80"];
+    const { server } = serve("127.0.0.1", null, { apiAddresses: ["kv:80"] });
     for (const path of ["/cluster/status", "/v1/cluster/members", "/v1/kv", "/get/a/b"]) {
       const answers = ["HTTP/1.1\r\nHost: localhost", "HTTP/1.1\r\nHost: kv", "HTTP/1.0"].map(
         (rest) => sendAndClose(server.address, `GET ${path} ${rest}\r\n\r\n`),
@@ -210,12 +210,11 @@ describe("a served API", () => {
     const { url, server, node } = serve();
     const { promise: asked, resolve: onAsked } = Promise.withResolvers<void>();
     const { promise: released, resolve: release } = Promise.withResolvers<void>();
-    const apply = node.propose.bind(node);
-    node.propose = async (command, timeoutMs) => {
+    node.on("txn", async (_, proceed) => {
       onAsked();
       await released;
-      return apply(command, timeoutMs);
-    };
+      return proceed();
+    });
     const answer = fetch(`${url}/set`, { method: "POST", body: BODY });
     await asked;
     const stopped = server.stop(60_000);
@@ -249,12 +248,12 @@ describe("an address that cannot be had", () => {
     await new Promise<void>((resolve) => other.listen(0, "127.0.0.1", resolve));
     const address = other.address();
     const port = typeof address === "object" ? (address?.port ?? 0) : 0;
-    const { api } = apiOnMap();
+    const { api } = testApi();
     expect(refusal(() => listenApi(api, { host: "127.0.0.1", port })).code).toBe("port_in_use");
     other.close();
   });
   test("because it is not of this machine", () => {
-    const { api } = apiOnMap();
+    const { api } = testApi();
     const { code, message } = refusal(() => listenApi(api, { host: "192.0.2.1", port: 8080 }));
     expect(code).toBe("bad_flag");
     expect(message).toContain("--api 192.0.2.1:8080");

@@ -8,7 +8,7 @@ import {
   overloaded,
   timedOut,
 } from "../../src/model/errors";
-import { apiOnMap, invalidRequest } from "./asking";
+import { invalidRequest, testApi } from "./asking";
 
 const MEMBERS = "/v1/cluster/members";
 const TRANSFER = "/v1/cluster/transfer-leadership";
@@ -24,8 +24,9 @@ describe("a failure of the node", () => {
   ] as const;
   for (const [fault, status] of failures) {
     test(`${fault.code} is ${status} to every change`, async () => {
-      const { ask, node } = apiOnMap();
-      node.fault = fault;
+      const { ask, node } = testApi({ nodes: 3 });
+      node.intercept = ({ kind }, proceed) =>
+        ["changeMembers", "transferLeadership"].includes(kind) ? Promise.reject(fault) : proceed();
       const { detail, outcome, retryable } = fault.facts;
       const expected = { status, code: fault.code, detail, outcome, retryable };
       for (const answer of [
@@ -64,7 +65,7 @@ describe("a bad request", () => {
   ];
   for (const id of ["0", "1e0", "0x1", "+1", "%2B1", "%201", "01", "1.0", "9007199254740992"]) {
     test(`the id ${id} in a path`, async () => {
-      const { ask } = apiOnMap();
+      const { ask } = testApi();
       for (const method of ["GET", "DELETE"]) {
         const outcome = method === "GET" ? null : "not_applied";
         const answer = await ask(method, `${MEMBERS}/${id}`);
@@ -74,7 +75,7 @@ describe("a bad request", () => {
   }
   for (const [address, what] of addresses) {
     test(`the address ${JSON.stringify(address)}`, async () => {
-      const { ask, node } = apiOnMap();
+      const { ask, node } = testApi();
       const added = await ask("POST", MEMBERS, {
         body: JSON.stringify({ id: 4, peer_address: address }),
       });
@@ -83,7 +84,7 @@ describe("a bad request", () => {
         body: JSON.stringify({ peer_address: address }),
       });
       expect(moved.json()).toEqual(invalidRequest(nowhere(address, what)));
-      expect(node.membership.asked).toEqual([]);
+      expect(node.seen("changeMembers")).toEqual([]);
     });
   }
 
@@ -120,17 +121,17 @@ describe("a bad request", () => {
   ];
   for (const [method, path, body, part] of cases) {
     test(`${method} ${path} ${body ?? ""}`, async () => {
-      const { ask, node, internalErrors } = apiOnMap();
+      const { ask, node, internalErrors } = testApi();
       const answer = await ask(method, path, body === undefined ? {} : { body });
       const outcome = method === "GET" ? null : "not_applied";
       expect(answer.json()).toEqual(invalidRequest(expect.stringContaining(part), outcome));
       expect(internalErrors).toEqual([]);
-      expect(node.membership.asked).toEqual([]);
+      expect(node.seen("changeMembers")).toEqual([]);
     });
   }
 
   test("another method is told what to use", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     const allowed = async (method: string, path: string) => {
       const answer = await ask(method, path);
       return [answer.status, answer.headers.get("allow")];

@@ -2,22 +2,22 @@
 import { describe, expect, test } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
 import { MembersAnswer } from "../../src/api/schemas";
-import { type Ask, apiOnMap, invalidRequest } from "./asking";
+import { type Ask, invalidRequest, testApi } from "./asking";
 
 const MEMBERS = "/v1/cluster/members";
 const TRANSFER = "/v1/cluster/transfer-leadership";
-const newcomer = { id: 4, peer_address: "127.0.0.1:9084" };
+const newcomer = { id: 4, peer_address: "node-4:9080" };
 const addNewcomer = (ask: Ask, query = "") =>
   ask("POST", `${MEMBERS}${query}`, { body: JSON.stringify(newcomer) });
 const second = {
   id: 2,
-  peer_address: "127.0.0.1:9082",
-  address: "127.0.0.1:8082",
+  peer_address: "node-2:9080",
+  address: "node-2:8080",
   state: "voter",
   voter: true,
   stays_learner: false,
   healthy: true,
-  last_log_index: 10,
+  last_log_index: expect.any(Number),
 };
 const joining = {
   ...newcomer,
@@ -29,35 +29,42 @@ const joining = {
   last_log_index: null,
 };
 
+/** Node 1 of three. Node 2 leads, and node 3 is down unless `isWhole`. */
+function clusterApi(isWhole = false) {
+  const made = testApi({ nodes: 3 });
+  const { cluster } = made.node;
+  if (!isWhole) cluster.node(3).kill();
+  made.node.run(2000);
+  return { ...made, startNewcomer: () => cluster.addNode().boot() };
+}
+
 describe("who takes part", () => {
   test("is told with the founders, those who left, and the entry that says so", async () => {
-    const { ask } = apiOnMap();
+    const { ask, node } = clusterApi();
     await ask("DELETE", `${MEMBERS}/3`);
+    node.run(200);
     const answer = await ask("GET", MEMBERS);
     expect(answer.status).toBe(200);
     expect(Value.Check(MembersAnswer, answer.json())).toBe(true);
     expect(answer.json()).toEqual({
       cluster_id: "c0ffee",
       leader_id: 2,
-      index: 1,
+      index: node.position(1).index,
       committed: true,
-      members: [
-        { ...second, id: 1, peer_address: "127.0.0.1:9081", address: "127.0.0.1:8081" },
-        second,
-      ],
+      members: [{ ...second, id: 1, peer_address: "node-1:9080", address: "node-1:8080" }, second],
       removed: [3],
-      founders: [1, 2, 3].map((id) => ({ id, peer_address: `127.0.0.1:908${id}` })),
+      founders: [1, 2, 3].map((id) => ({ id, peer_address: `node-${id}:9080` })),
     });
   });
 
   test("is told where no leader is known", async () => {
-    const { ask, node } = apiOnMap();
-    node.leaderKnown = false;
+    const { ask, node } = clusterApi();
+    node.isolate();
     expect((await ask("GET", MEMBERS)).json()).toMatchObject({ leader_id: null });
   });
 
   test("is asked of one, who may be none or gone", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = clusterApi();
     expect((await ask("GET", `${MEMBERS}/2`)).json()).toEqual(second);
     await ask("DELETE", `${MEMBERS}/3`);
     for (const [id, detail] of [
@@ -73,42 +80,43 @@ describe("who takes part", () => {
 
 describe("adding a node", () => {
   test("is 202 with the member as it stands, and where to ask again", async () => {
-    const { ask, node } = apiOnMap();
+    const { ask, node } = clusterApi();
     const answer = await addNewcomer(ask);
     expect(answer.status).toBe(202);
     expect(answer.json()).toEqual(joining);
     expect(answer.headers.get("location")).toBe(`${MEMBERS}/4`);
     expect((await ask("GET", `${MEMBERS}/4`)).json()).toEqual(joining);
-    expect(node.membership.waits).toEqual([]);
+    expect(node.seen("awaitMember")).toEqual([]);
   });
 
   test("as one who stays a learner, its address in its one spelling", async () => {
-    const { ask, node } = apiOnMap();
+    const { ask, node } = clusterApi();
     const body = '{"id":4,"peer_address":"KV4.example:9084"}';
     const answer = await ask("POST", `${MEMBERS}?learner=true&timeout=2s`, { body });
     expect(answer.json()).toMatchObject({ peer_address: "kv4.example:9084", stays_learner: true });
-    expect(node.membership.asked[0]?.change).toMatchObject({ kind: "add", stays: true });
-    expect(node.membership.asked[0]?.timeoutMs).toBeLessThanOrEqual(2_000);
+    expect(node.seen("changeMembers")[0]?.change).toMatchObject({ kind: "add", stays: true });
+    expect(node.seen("changeMembers")[0]?.timeoutMs).toBeLessThanOrEqual(2_000);
   });
 
   test("answers 200 once the new member is a voter, else 202 with its state", async () => {
-    const { ask, node } = apiOnMap();
-    node.membership.settles = true;
+    const { ask, startNewcomer } = clusterApi(true);
+    startNewcomer();
     const settled = await addNewcomer(ask, "?wait=true");
     expect(settled.status).toBe(200);
     expect(settled.json()).toMatchObject({ id: 4, state: "voter", voter: true });
 
-    const late = apiOnMap();
-    const waited = await addNewcomer(late.ask, "?wait=true&timeout=1ms");
+    const late = clusterApi();
+    const waited = await addNewcomer(late.ask, "?wait=true&timeout=100ms");
     expect(waited.status).toBe(202);
     expect(waited.json()).toEqual(joining);
     expect(waited.headers.get("location")).toBe(`${MEMBERS}/4`);
-    expect(late.node.membership.waits).toEqual([1]);
+    expect(late.node.seen("awaitMember").map(({ timeoutMs }) => timeoutMs)).toEqual([100]);
   });
 
   test("is told truly by a node that has not heard of it yet", async () => {
-    const { ask, node } = apiOnMap();
-    node.membership.lag();
+    const { ask, node } = clusterApi();
+    const stale = await node.handle.members(1000);
+    node.on("members", async () => stale);
     expect((await addNewcomer(ask)).json()).toEqual(joining);
   });
 });
@@ -118,45 +126,50 @@ describe("changing a member", () => {
     ask("PUT", `${MEMBERS}/${id}`, { body: JSON.stringify(body) });
 
   test("moves it to another address", async () => {
-    const { ask } = apiOnMap();
-    const answer = await put(ask, 2, { peer_address: "127.0.0.1:7" });
+    const { ask } = clusterApi();
+    const answer = await put(ask, 3, { peer_address: "127.0.0.1:7" });
     expect([answer.status, answer.json()]).toEqual([
       200,
-      { ...second, peer_address: "127.0.0.1:7" },
+      expect.objectContaining({ id: 3, state: "voter", peer_address: "127.0.0.1:7" }),
     ]);
-    expect((await ask("GET", `${MEMBERS}/2`)).json()).toMatchObject({
+    expect((await ask("GET", `${MEMBERS}/3`)).json()).toMatchObject({
       peer_address: "127.0.0.1:7",
     });
   });
 
   test("promotes a learner now, and refuses one that lags", async () => {
-    const { ask, node } = apiOnMap();
-    node.membership.settles = true;
+    const { ask, node, startNewcomer } = clusterApi(true);
+    startNewcomer();
     await addNewcomer(ask, "?learner=true&wait=true");
+    node.run(3000);
     expect((await put(ask, 4, { learner: false })).json()).toMatchObject({ state: "voter" });
     const body = '{"id":5,"peer_address":"127.0.0.1:9085"}';
     await ask("POST", MEMBERS, { body });
     const refused = await put(ask, 5, { learner: false });
     expect([refused.status, refused.json()]).toMatchObject([
       409,
-      { code: "membership_conflict", detail: "node 5 lags: it holds 0 of 10 entries" },
+      { code: "membership_conflict", detail: expect.stringContaining("node 5 ") },
     ]);
   });
 
   test("is told truly by a node that has not heard of it yet", async () => {
-    const { ask, node } = apiOnMap();
-    node.membership.settles = true;
+    const { ask, node, startNewcomer } = clusterApi(true);
+    startNewcomer();
     await addNewcomer(ask, "?learner=true&wait=true");
-    node.membership.lag();
+    node.run(3000);
+    const stale = await node.handle.members(1000);
+    node.on("members", async () => stale);
     expect((await put(ask, 4, { learner: false })).json()).toMatchObject({ state: "voter" });
-    expect((await put(ask, 2, { peer_address: "127.0.0.1:7" })).json()).toEqual({
+    expect((await put(ask, 3, { peer_address: "127.0.0.1:7" })).json()).toEqual({
       ...second,
+      id: 3,
+      address: "node-3:8080",
       peer_address: "127.0.0.1:7",
     });
   });
 
   test("never demotes", async () => {
-    const { ask, node } = apiOnMap();
+    const { ask, node } = clusterApi();
     const demoted = await put(ask, 2, { learner: true });
     expect([demoted.status, demoted.json()]).toMatchObject([
       409,
@@ -176,43 +189,46 @@ describe("changing a member", () => {
       body: '{"id":5,"peer_address":"127.0.0.1:9085"}',
     });
     expect((await put(ask, 5, { learner: true })).status).toBe(200);
-    expect(node.membership.asked).toHaveLength(2);
+    expect(node.seen("changeMembers")).toHaveLength(2);
   });
 
   test("takes one change at a time, of a member", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = clusterApi();
     const detail = "one change at a time: the body has either peer_address or learner";
     for (const body of [{}, { peer_address: "127.0.0.1:7", learner: false }]) {
       expect((await put(ask, 2, body)).json()).toEqual(invalidRequest(detail));
     }
     expect((await put(ask, 9, { learner: false })).status).toBe(404);
-    expect((await put(ask, 2, { peer_address: "127.0.0.1:9081" })).json()).toMatchObject({
+    expect((await put(ask, 2, { peer_address: "node-1:9080" })).json()).toMatchObject({
       status: 409,
-      detail: "127.0.0.1:9081 is the peer address of node 1",
+      detail: "node-1:9080 is the peer address of node 1",
     });
   });
 });
 
 describe("removing a member", () => {
   test("is 200 with the entry that did it", async () => {
-    const { ask } = apiOnMap();
+    const { ask, node } = clusterApi();
     const answer = await ask("DELETE", `${MEMBERS}/3`);
-    expect([answer.status, answer.json()]).toEqual([200, { id: 3, removed: true, index: 1 }]);
+    expect([answer.status, answer.json()]).toEqual([
+      200,
+      { id: 3, removed: true, index: node.position(1).index },
+    ]);
     const again = await ask("DELETE", `${MEMBERS}/3`);
     expect([again.status, again.json()]).toMatchObject([404, { outcome: "not_applied" }]);
   });
 
   test("that would lose the quorum is 409 with the arithmetic, and forced 202", async () => {
-    const { ask } = apiOnMap();
-    const refused = await ask("DELETE", `${MEMBERS}/2`);
+    const { ask, node } = clusterApi();
+    const refused = await ask("DELETE", `${MEMBERS}/1`);
     expect([refused.status, refused.json()]).toMatchObject([
       409,
       { detail: expect.stringContaining("2 voters: 2 needed, 1 reachable") },
     ]);
-    const forced = await ask("DELETE", `${MEMBERS}/2?force=true`);
+    const forced = await ask("DELETE", `${MEMBERS}/1?force=true`);
     expect([forced.status, forced.json()]).toEqual([
       202,
-      { id: 2, removed: true, index: 1, committed: false },
+      { id: 1, removed: true, index: node.position(1).index, committed: false },
     ]);
   });
 });
@@ -225,13 +241,13 @@ describe("handing the leadership over", () => {
     ['{"to":2}', 2],
   ] as const) {
     test(`with ${body === undefined ? "no body" : `the body '${body}'`}`, async () => {
-      const { ask } = apiOnMap();
+      const { ask } = clusterApi();
       const answer = await ask("POST", TRANSFER, body === undefined ? {} : { body });
       expect([answer.status, answer.json()]).toEqual([200, { leader_id: leader }]);
     });
   }
   test("to a stranger is 404, to a learner 409", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = clusterApi();
     expect((await ask("POST", TRANSFER, { body: '{"to":9}' })).status).toBe(404);
     await addNewcomer(ask);
     expect((await ask("POST", TRANSFER, { body: '{"to":4}' })).status).toBe(409);

@@ -4,7 +4,7 @@ import { HistoryAnswer, WatchedRevision } from "../../src/api/keys/history-schem
 import { TxnAnswer, TxnDescription } from "../../src/api/keys/txn-schemas";
 import { CompactBody } from "../../src/api/request-schemas";
 import { CompactAnswer } from "../../src/api/schemas";
-import { apiOnMap } from "./asking";
+import { testApi } from "./asking";
 
 interface Operation {
   readonly operationId: string;
@@ -41,7 +41,7 @@ function schemasIn(part: unknown, role = ""): readonly Schema[] {
   return [...own, ...inner];
 }
 
-const { api, ask } = apiOnMap();
+const { api, ask } = testApi();
 const document = (await ask("GET", "/openapi/json")).json() as Document;
 const operations = Object.entries(document.paths).flatMap(([path, methods]) =>
   Object.entries(methods).map(([method, operation]) => ({ path, method, operation })),
@@ -153,7 +153,7 @@ describe("the OpenAPI document", () => {
         expect([...Value.Errors(schema, example)]).toEqual([]);
       }
     }
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     for (const body of ['{"key":"from","value":10}', '{"key":"to","value":0}']) {
       await ask("POST", "/set", { body });
     }

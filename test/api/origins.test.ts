@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { apiOnMap } from "./asking";
+import { testApi } from "./asking";
 
 const forbidden = (detail: string, outcome: string | null) => ({
   type: "urn:balsa:problem:forbidden_origin",
@@ -14,16 +14,16 @@ const forbidden = (detail: string, outcome: string | null) => ({
 describe("Host", () => {
   const own = [
     ...["localhost", "LOCALHOST:8081", "127.0.0.1", "127.0.0.1:8081", "10.1.2.3:1", "[::1]:8081"],
-    ...["kv.example:8082", "KV.example", "kv.example:443", "own.example:8080"],
+    ...["node-1:8080", "NODE-1", "node-1:443", "own.example:8080"],
   ];
   for (const host of own) {
     test(`${host} is served`, async () => {
-      const { ask } = apiOnMap();
+      const { ask } = testApi();
       expect((await ask("GET", "/v1/kv", { headers: { Host: host } })).status).toBe(200);
     });
   }
   const foreign = [
-    ...["evil.example", "evil.example:8081", "kv.example.evil", "localhost.evil", "xlocalhost"],
+    ...["evil.example", "evil.example:8081", "node-1.evil", "localhost.evil", "xlocalhost"],
     ...[
       "127.0.0.1.evil:80",
       "127.0.0.1x",
@@ -32,12 +32,12 @@ describe("Host", () => {
       "[::1",
       "127.0.0.1:x",
       "",
-      "sub.kv.example",
+      "sub.node-1",
     ],
   ];
   for (const host of foreign) {
     test(`${host || "an empty one"} is refused`, async () => {
-      const { ask, node } = apiOnMap();
+      const { ask, node } = testApi();
       const headers = { Host: host };
       const detail =
         `the Host ${host} is not an IP address, localhost or the name of a member, ` +
@@ -47,7 +47,7 @@ describe("Host", () => {
       expect((await ask("GET", "/get/k", { headers })).json()).toEqual(forbidden(detail, null));
       const write = await ask("PUT", "/v1/kv/k", { body: "x", headers });
       expect(write.json()).toEqual(forbidden(detail, "not_applied"));
-      expect(node.proposed).toEqual([]);
+      expect(node.entries).toEqual([]);
       // What watches over a node may use any name.
       for (const path of ["/livez", "/readyz", "/metrics?"]) {
         expect((await ask("GET", path, { headers })).status).toBe(200);
@@ -55,10 +55,11 @@ describe("Host", () => {
     });
   }
   test("becomes foreign with the member whose name it was", async () => {
-    const { ask, node } = apiOnMap();
-    const headers = { Host: "kv.example:8082" };
+    const { ask, node } = testApi({ nodes: 3 });
+    const headers = { Host: "node-3:8080" };
     expect((await ask("GET", "/v1/kv", { headers })).status).toBe(200);
-    node.announced = [];
+    await ask("DELETE", "/v1/cluster/members/3");
+    node.run(500);
     expect((await ask("GET", "/v1/kv", { headers })).status).toBe(403);
   });
 
@@ -74,7 +75,7 @@ describe("Host", () => {
   ];
   for (const [hosts, host, status] of allowed) {
     test(`${host} gets ${status} where ${hosts} are allowed`, async () => {
-      const { ask } = apiOnMap({ allowed: { hosts, origins: [] } });
+      const { ask } = testApi({ allowed: { hosts, origins: [] } });
       expect((await ask("GET", "/v1/kv", { headers: { Host: host } })).status).toBe(status);
     });
   }
@@ -82,9 +83,9 @@ describe("Host", () => {
 
 describe("Origin", () => {
   const own: readonly (readonly [origin: string, host: string])[] = [
-    ["http://127.0.0.1:8081", "localhost:8083"],
-    ["http://kv.example:8082", "127.0.0.1:8081"],
-    ["https://kv.example:8082", "127.0.0.1:8081"],
+    ["http://node-1:8080", "localhost:8083"],
+    ["http://node-1:8080", "127.0.0.1:8081"],
+    ["https://node-1:8080", "127.0.0.1:8081"],
     ["http://own.example:8080", "127.0.0.1:8081"],
     // The page came from here, under a name that was not announced.
     ["http://localhost:9999", "localhost:9999"],
@@ -94,7 +95,7 @@ describe("Origin", () => {
   ];
   for (const [origin, host] of own) {
     test(`${origin} may read what ${host} says`, async () => {
-      const { ask } = apiOnMap();
+      const { ask } = testApi();
       const headers = { Origin: origin, Host: host };
       for (const path of ["/livez", "/get/none", "/get/%ff"]) {
         const answer = await ask("GET", path, { headers });
@@ -106,17 +107,12 @@ describe("Origin", () => {
   }
   const foreign = [
     ...["http://evil.example", "null", "", "http://127.0.0.1:8089", "http://127.0.0.1", "file://"],
-    ...[
-      "http://localhost:8081",
-      "ftp://127.0.0.1:8081",
-      "http://kv.example:8082/",
-      "kv.example:8082",
-    ],
-    ...["http://evil@kv.example:8082", "http://kv.example:8082.evil", "http://sub.kv.example:8082"],
+    ...["http://localhost:8081", "ftp://127.0.0.1:8081", "http://node-1:8080/", "node-1:8080"],
+    ...["http://evil@node-1:8080", "http://node-1:8080.evil", "http://sub.node-1:8080"],
   ];
   for (const origin of foreign) {
     test(`${origin || "an empty one"} is refused`, async () => {
-      const { ask, node } = apiOnMap();
+      const { ask, node } = testApi();
       const headers = { Origin: origin, Host: "127.0.0.1:8081" };
       const mend = "--allow-origin lets others in";
       const detail = `the Origin ${origin} is no member of this cluster; ${mend}`;
@@ -127,7 +123,7 @@ describe("Origin", () => {
       const write = await ask("POST", "/set", { body, headers });
       expect(write.json()).toEqual(forbidden(detail, "not_applied"));
       expect((await ask("OPTIONS", "/set", { headers })).status).toBe(403);
-      expect(node.proposed).toEqual([]);
+      expect(node.entries).toEqual([]);
     });
   }
 
@@ -139,7 +135,7 @@ describe("Origin", () => {
   ];
   for (const [origins, origin, status] of allowed) {
     test(`${origin} gets ${status} where ${origins} is allowed`, async () => {
-      const { ask } = apiOnMap({ allowed: { hosts: [], origins } });
+      const { ask } = testApi({ allowed: { hosts: [], origins } });
       const answer = await ask("PUT", "/v1/kv/k", { body: "x", headers: { Origin: origin } });
       expect(answer.status).toBe(status);
       const readable = answer.headers.get("access-control-allow-origin");
@@ -148,17 +144,17 @@ describe("Origin", () => {
   }
 
   test("of a member passes the preflight of a conditional PUT", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     const answer = await ask("OPTIONS", "/v1/kv/k", {
       headers: {
-        Origin: "http://kv.example:8082",
+        Origin: "http://node-1:8080",
         "Access-Control-Request-Method": "PUT",
         "Access-Control-Request-Headers": "if-match,idempotency-key",
       },
     });
     expect(answer.status).toBe(204);
     const said = (name: string) => answer.headers.get(`access-control-${name}`);
-    expect(said("allow-origin")).toBe("http://kv.example:8082");
+    expect(said("allow-origin")).toBe("http://node-1:8080");
     expect(said("allow-methods")).toBe("GET, HEAD, PUT, DELETE, OPTIONS");
     expect(said("allow-headers")).toContain(
       "If-Match, If-None-Match, Idempotency-Key, Last-Event-ID",
@@ -166,9 +162,9 @@ describe("Origin", () => {
     expect(said("max-age")).toBe("600");
   });
   test("is added to what else an answer varies with", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     await ask("PUT", "/v1/kv/k", { body: "x" });
-    const answer = await ask("GET", "/v1/kv/k", { headers: { Origin: "http://kv.example:8082" } });
+    const answer = await ask("GET", "/v1/kv/k", { headers: { Origin: "http://node-1:8080" } });
     expect(answer.headers.get("vary")).toBe("Accept, Origin");
   });
 });

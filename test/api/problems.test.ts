@@ -10,7 +10,7 @@ import {
   shuttingDown,
   timedOut,
 } from "../../src/model/errors";
-import { apiOnMap, invalidRequest } from "./asking";
+import { invalidRequest, testApi } from "./asking";
 
 const problem = (status: number, code: string, title: string) => ({
   type: `urn:balsa:problem:${code}`,
@@ -20,7 +20,7 @@ const problem = (status: number, code: string, title: string) => ({
 });
 
 test("the log is told of a request that is refused, and not of one that is answered", async () => {
-  const { ask, refused } = apiOnMap();
+  const { ask, refused } = testApi();
   await ask("GET", "/get/missing");
   await ask("POST", "/set", { body: "{" });
   expect(refused).toEqual(["invalid_request"]);
@@ -94,8 +94,8 @@ describe("a failure of the node", () => {
   ];
   for (const [error, body] of failures) {
     test(`${error.code}, ${error.facts.outcome}: a read has no outcome`, async () => {
-      const { ask, node, internalErrors } = apiOnMap();
-      node.fault = error;
+      const { ask, node, internalErrors } = testApi();
+      node.failWith(error);
       const set = await ask("POST", "/set", { body: '{"key":"k","value":1}' });
       expect(set.json()).toEqual(body);
       expect((await ask("PUT", "/v1/kv/k", { body: "x" })).json()).toEqual(body);
@@ -109,9 +109,9 @@ describe("a failure of the node", () => {
   }
 
   test("that nobody expected is told to the log, not to the client", async () => {
-    const { ask, node, internalErrors } = apiOnMap();
+    const { ask, node, internalErrors } = testApi();
     const fault = new TypeError("secret: /srv/data");
-    node.fault = fault;
+    node.failWith(fault);
     const body = {
       ...problem(500, "internal", "Internal error"),
       detail: "this node met an error of its own; its log says more",
@@ -150,7 +150,7 @@ describe("a path that is not there", () => {
   ];
   for (const path of paths) {
     test(path, async () => {
-      const { ask } = apiOnMap();
+      const { ask } = testApi();
       const body = {
         ...problem(404, "not_found", "Nothing there"),
         detail: `there is nothing at ${path}; GET /openapi lists what there is`,
@@ -177,11 +177,11 @@ describe("a method that a path does not take", () => {
   ];
   for (const [method, path, allow] of cases) {
     test(`${method} ${path}`, async () => {
-      const { ask, node } = apiOnMap();
+      const { ask, node } = testApi();
       const answer = await ask(method, path);
       expect(answer.status).toBe(405);
       expect(answer.headers.get("allow")).toBe(allow);
-      expect(node.proposed).toEqual([]);
+      expect(node.entries).toEqual([]);
       if (method === "HEAD") return;
       expect(answer.json()).toEqual({
         ...problem(405, "method_not_allowed", "Method not allowed"),
@@ -192,7 +192,7 @@ describe("a method that a path does not take", () => {
     });
   }
   test("is answered by OPTIONS with the methods that it takes", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     const answer = await ask("OPTIONS", "/set");
     expect([answer.status, answer.headers.get("allow"), answer.text]).toEqual([
       204,
@@ -214,7 +214,7 @@ describe("a query name that nobody knows is refused by every route", () => {
   ];
   for (const path of [...routes, "/metrics", "/openapi", "/openapi/json", "/openapi/page.js"]) {
     test(path, async () => {
-      const { ask } = apiOnMap();
+      const { ask } = testApi();
       const answer = await ask("GET", `${path}?verbose=1`);
       expect(answer.json()).toMatchObject({
         status: 400,
@@ -225,7 +225,7 @@ describe("a query name that nobody knows is refused by every route", () => {
 });
 
 test("what a problem quotes is cut short, never within a character", async () => {
-  const { ask } = apiOnMap();
+  const { ask } = testApi();
   const body = `{"key":"k","value":1,"${"🌲".repeat(5_000)}":1}`;
   const { detail } = (await ask("POST", "/set", { body })).json() as { detail: string };
   expect(detail).toHaveLength(2_001);
@@ -235,18 +235,19 @@ test("what a problem quotes is cut short, never within a character", async () =>
 
 describe("headers of every answer", () => {
   test("name cluster, node, leader, term and revision", async () => {
-    const { ask } = apiOnMap();
+    const { ask, node } = testApi({ nodes: 3 });
     await ask("PUT", "/v1/kv/k", { body: "x" });
+    node.run(200);
     for (const path of ["/get/k", "/nope", "/get/%ff", "/livez", "/metrics", "/openapi"]) {
       const { headers } = await ask("GET", path);
       const names = ["cluster", "node", "leader", "term", "revision"].map((name) =>
         headers.get(`x-balsa-${name}`),
       );
-      expect(names).toEqual(["c0ffee", "1", "2", "3", "1"]);
+      expect(names).toEqual(["c0ffee", "1", "2", `${node.term}`, "1"]);
     }
   });
   test("a request for another cluster is refused, a write before it is proposed", async () => {
-    const { ask, node } = apiOnMap();
+    const { ask, node } = testApi();
     const headers = { "x-balsa-cluster": "decaf" };
     const detail = "this node belongs to cluster c0ffee, not to decaf";
     expect((await ask("PUT", "/v1/kv/k", { body: "x", headers })).json()).toEqual(
@@ -255,17 +256,21 @@ describe("headers of every answer", () => {
     expect((await ask("GET", "/v1/kv/k", { headers })).json()).toEqual(
       invalidRequest(detail, null),
     );
-    expect(node.proposed).toEqual([]);
+    expect(node.entries).toEqual([]);
     const own = { "x-balsa-cluster": "c0ffee" };
     expect((await ask("PUT", "/v1/kv/k", { body: "x", headers: own })).status).toBe(200);
   });
   test("leave out what is not known", async () => {
-    const { ask, node } = apiOnMap();
+    const { ask, node } = testApi({ nodes: 3 });
     await ask("GET", "/livez");
-    node.leaderKnown = false;
+    node.isolate();
     const { headers } = await ask("GET", "/livez");
-    expect([headers.get("x-balsa-leader"), headers.get("x-balsa-term")]).toEqual([null, null]);
-    node.leaderKnown = true;
+    expect(headers.get("x-balsa-leader")).toBeNull();
+    node.reconnect();
     expect((await ask("GET", "/livez")).headers.get("x-balsa-leader")).toBe("2");
+    const blank = node.cluster.addNode();
+    blank.boot();
+    const first = await testApi({ node: node.peer(blank.id) }).ask("GET", "/livez");
+    expect(first.headers.get("x-balsa-term")).toBeNull();
   });
 });

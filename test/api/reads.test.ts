@@ -4,13 +4,12 @@ import { ListQuery, ReadQuery, SetQuery, TimeoutQuery } from "../../src/api/requ
 import { KeyValueAnswer, ListAnswer } from "../../src/api/schemas";
 import { keyOfText } from "../../src/model/key";
 import { PIECE_LENGTH } from "../../src/model/limits";
-import { revision } from "../../src/model/types";
-import { type Ask, apiOnMap, invalidRequest } from "./asking";
-import type { MapNode } from "./map-node";
+import { type Ask, invalidRequest, testApi } from "./asking";
+import type { TestNode } from "./test-node";
 
 describe("a get", () => {
   test("answers the key with its facts; /v1 also an ETag", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     await ask("PUT", "/v1/kv/k", { body: "1", headers: { "Content-Type": "text/plain" } });
     const facts = { create_revision: 1, mod_revision: 1, version: 1 };
     const seed = await ask("GET", "/get/k");
@@ -23,7 +22,7 @@ describe("a get", () => {
     expect(full.headers.get("cache-control")).toBe("no-store");
   });
   test("of HEAD is the same without a body", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     await ask("PUT", "/v1/kv/k", { body: "1" });
     const head = await ask("HEAD", "/v1/kv/k");
     expect([head.status, head.headers.get("etag"), head.text]).toEqual([200, '"1"', ""]);
@@ -34,7 +33,7 @@ describe("a get", () => {
   for (const tags of [...held, ...changed]) {
     const status = held.includes(tags) ? 304 : 200;
     test(`with If-None-Match: ${tags} is answered ${status}`, async () => {
-      const { ask } = apiOnMap();
+      const { ask } = testApi();
       await ask("PUT", "/v1/kv/k", { body: "1" });
       const headers = { "If-None-Match": tags };
       for (const method of ["GET", "HEAD"]) {
@@ -46,7 +45,7 @@ describe("a get", () => {
     });
   }
   test("of an absent key", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     for (const path of ["/get/a%22b", "/v1/kv/a%22b"]) {
       expect((await ask("GET", path)).json()).toEqual({
         type: "urn:balsa:problem:key_not_found",
@@ -63,7 +62,7 @@ describe("a get", () => {
 
 describe("consistency", () => {
   test("is linearizable where nothing is said, and then no age is told", async () => {
-    const { ask, node } = apiOnMap();
+    const { ask, node } = testApi();
     await ask("PUT", "/v1/kv/k", { body: "1" });
     for (const path of ["/get/k", "/v1/kv/k", "/v1/kv", "/get/k?consistency=linearizable"]) {
       expect((await ask("GET", path)).headers.get("x-balsa-staleness-ms")).toBeNull();
@@ -73,25 +72,29 @@ describe("consistency", () => {
     );
   });
   test("stale is labelled with its age, of absent keys too", async () => {
-    const { ask, node } = apiOnMap();
+    const { ask, node } = testApi({ nodes: 3 });
     await ask("PUT", "/v1/kv/k", { body: "1" });
+    node.run(300);
     const paths = ["/get/k", "/v1/kv/k", "/v1/kv", "/get/none"].map(
       (p) => `${p}?consistency=stale`,
     );
-    for (const [stalenessMs, label] of [
-      [7, "7"],
-      [0, "0"],
-      [null, "unknown"],
-    ] as const) {
-      node.stalenessMs = stalenessMs;
-      for (const path of paths) {
-        expect((await ask("GET", path)).headers.get("x-balsa-staleness-ms")).toBe(label);
-      }
-    }
+    const labelsOf = async (api: Ask) => {
+      const answers = await Promise.all(paths.map((path) => api("GET", path)));
+      return [...new Set(answers.map(({ headers }) => headers.get("x-balsa-staleness-ms")))];
+    };
+    const [age] = await labelsOf(ask);
+    expect(age).toMatch(/^\d+$/);
+    node.cluster.network.partition([[1], [2, 3]]);
+    node.run(70);
+    expect(await labelsOf(ask)).toEqual([`${Number(age) + 70}`]);
+    node.simulated.kill();
+    node.simulated.boot();
+    expect(await labelsOf(testApi({ node: node.peer(1) }).ask)).toEqual(["unknown"]);
+    expect(await labelsOf(testApi().ask)).toEqual([expect.stringMatching(/^\d+$/)]);
     expect(node.reads.every(({ consistency }) => consistency === "stale")).toBe(true);
   });
   test("of another name is refused", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     const answer = await ask("GET", "/get/k?consistency=eventual");
     expect(answer.json()).toEqual(
       invalidRequest("consistency must be linearizable or stale", null),
@@ -122,52 +125,49 @@ async function walk(ask: Ask, query: string) {
   }
   return { keys, lengths };
 }
-function fill(node: MapNode, keys: readonly string[], size = 1) {
-  const value = { kind: "text", text: "v".repeat(size) } as const;
-  const facts = { createRevision: revision(1), modRevision: revision(1), version: 1 };
-  for (const key of keys.map(keyOfText)) node.items.set(key, { key, value, ...facts });
-}
+const fill = (node: TestNode, keys: readonly string[], size = 1) =>
+  node.put(keys.map((key) => [keyOfText(key), "v".repeat(size)]));
 const numbered = (count: number) => Array.from({ length: count }, (_, at) => `k${1e6 + at}`);
 
 describe("a list", () => {
   test("is empty where there is nothing", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     expect(await page(ask, "")).toEqual({ items: [], next_cursor: null, revision: 0 });
   });
   test("is in the order of UTF-8 bytes, which is not that of UTF-16", async () => {
-    const { ask, node } = apiOnMap();
+    const { ask, node } = testApi();
     const ordered = ["a", "a/b", "é", "\uffee", "🌲"];
-    fill(node, ordered.toReversed());
+    await fill(node, ordered.toReversed());
     expect((await walk(ask, "limit=2")).keys).toEqual(ordered);
   });
   test("has only keys of the prefix, on every page", async () => {
-    const { ask, node } = apiOnMap();
-    fill(node, ["a", "a%/1", "a%/2", "a%/3", "b"]);
+    const { ask, node } = testApi();
+    await fill(node, ["a", "a%/1", "a%/2", "a%/3", "b"]);
     expect(await walk(ask, "prefix=a%25%2F&limit=2")).toEqual({
       keys: ["a%/1", "a%/2", "a%/3"],
       lengths: [2, 1],
     });
   });
   test("has at most 1,000 items a page, and that many unasked", async () => {
-    const { ask, node } = apiOnMap();
-    fill(node, numbered(2_001));
+    const { ask, node } = testApi();
+    await fill(node, numbered(2_001));
     const { keys, lengths } = await walk(ask, "");
     expect(keys).toEqual(numbered(2_001));
     expect(lengths).toEqual([1_000, 1_000, 1]);
   });
   test("ends with a full page where nothing is left", async () => {
-    const { ask, node } = apiOnMap();
-    fill(node, numbered(4));
+    const { ask, node } = testApi();
+    await fill(node, numbered(4));
     expect((await walk(ask, "limit=2")).lengths).toEqual([2, 2]);
   });
   test("has at most 4 MiB a page", async () => {
-    const { ask, node } = apiOnMap();
-    fill(node, numbered(6), 1024 * 1024 - 100);
+    const { ask, node } = testApi();
+    await fill(node, numbered(6), 1024 * 1024 - 100);
     expect((await walk(ask, "")).lengths).toEqual([4, 2]);
   });
   test("of keys only leaves out the values", async () => {
-    const { ask, node } = apiOnMap();
-    fill(node, ["k"]);
+    const { ask, node } = testApi();
+    await fill(node, ["k"]);
     const facts = { create_revision: 1, mod_revision: 1, version: 1 };
     const keysOnly = await page(ask, "keys_only=true");
     expect(keysOnly.items).toEqual([{ key: "k", ...facts }]);
@@ -200,7 +200,7 @@ describe("a list", () => {
   ];
   for (const [query, detail] of refused) {
     test(`?${query.slice(0, 30)} is refused`, async () => {
-      const { ask, node } = apiOnMap();
+      const { ask, node } = testApi();
       const answer = await ask("GET", `/v1/kv?${query}`);
       expect(answer.json()).toEqual(invalidRequest(detail, null));
       expect(node.reads).toEqual([]);
@@ -215,40 +215,41 @@ describe("a large answer", () => {
     .map((path) => ["GET", path, undefined] as const);
   const txn = ["POST", "/v1/txn", '{"then":[{"list":""},{"get":"k1"}]}'] as const;
 
+  /** Every response counts as large, and a single one exhausts the memory budget. */
+  const tight = { limits: { smallBytesMax: 0, largeBytesMax: 1 } };
+
   test("says the same as a small one, and is let go when it is sent", async () => {
-    const { ask, node } = apiOnMap();
+    const roomy = testApi({ limits: { smallBytesMax: 2 ** 30 } });
+    const { ask } = testApi(tight);
     for (let at = 0; at < 5; at++) {
-      const body = `"é${at}`.repeat(50_000);
-      await ask("PUT", `/v1/kv/k${at}`, { body, headers: { "Content-Type": text } });
+      const asked = { body: `"é${at}`.repeat(50_000), headers: { "Content-Type": text } };
+      for (const api of [ask, roomy.ask]) await api("PUT", `/v1/kv/k${at}`, asked);
     }
     for (const [method, path, body] of [...reads, txn]) {
-      node.isLarge = false;
-      const small = await ask(method, path, { ...(body && { body }) });
-      node.isLarge = true;
-      node.released = 0;
+      const small = await roomy.ask(method, path, { ...(body && { body }) });
       const large = await ask(method, path, { ...(body && { body }) });
       expect(large.text).toBe(small.text);
       expect([...large.headers]).toEqual([...small.headers]);
-      expect([path, node.released]).toEqual([path, 1]);
+      expect([path, (await ask("GET", "/get/k1")).status]).toEqual([path, 200]);
     }
   });
 
   test("is let go for a raw value, and when the client hangs up", async () => {
-    const { api, ask, node } = apiOnMap();
+    const { api, ask } = testApi(tight);
     await ask("PUT", "/v1/kv/k", { body: "v", headers: { "Content-Type": text } });
-    node.isLarge = true;
     const raw = await ask("GET", "/v1/kv/k", { headers: { accept: "application/octet-stream" } });
-    expect([raw.text, node.released]).toEqual(["v", 1]);
-    const response = await api.handle(new Request("http://localhost/v1/kv"));
-    await response.body?.cancel();
-    expect(node.released).toBe(2);
+    expect(raw.text).toBe("v");
+    const unread = await api.handle(new Request("http://localhost/v1/kv"));
+    expect(unread.status).toBe(200);
+    expect((await ask("GET", "/get/k?timeout=50ms")).status).toBe(429);
+    await unread.body?.cancel();
+    expect((await ask("GET", "/get/k")).status).toBe(200);
   });
 
   test("gives other work a turn between any two of its pieces", async () => {
-    const { ask, node } = apiOnMap();
+    const { ask } = testApi();
     const body = "x".repeat(PIECE_LENGTH);
     for (let at = 0; at < 10; at++) await ask("PUT", `/v1/kv/k${at}`, { body });
-    node.isLarge = true;
     let turns = 0;
     let isOver = false;
     const turn = () => {

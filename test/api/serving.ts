@@ -2,16 +2,21 @@
 import { afterEach } from "bun:test";
 import { connect } from "node:net";
 import { type ApiSecurity, type ApiServer, listenApi } from "../../src/api/listen";
-import { apiOnMap } from "./asking";
+import { type TestApiOptions, testApi } from "./asking";
 
 const servers: ApiServer[] = [];
 afterEach(async () => {
   await Promise.all(servers.splice(0).map((server) => server.stop(0)));
 });
 
-/** An API on a map, on a socket of its own until the test ends. */
-export function serve(host = "127.0.0.1", security: ApiSecurity | null = null) {
-  const made = apiOnMap({
+/** The API of a simulated node, on a socket of its own until the test ends. */
+export function serve(
+  host = "127.0.0.1",
+  security: ApiSecurity | null = null,
+  options: TestApiOptions = {},
+) {
+  const made = testApi({
+    ...options,
     certificateName: (request: Request) => server.visitorOf(request)?.name ?? null,
   });
   const server: ApiServer = listenApi(made.api, { host, port: 0 }, security);

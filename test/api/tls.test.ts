@@ -48,7 +48,7 @@ describe("a node with a certificate", () => {
     const startedMs = performance.now();
     expect(await outcomeOf(server.address, { ca })).toContain(reason);
     expect(performance.now() - startedMs).toBeLessThan(5_000);
-    expect(node.proposed).toEqual([]);
+    expect(node.entries).toEqual([]);
   });
 
   test("shows a renewed one to whoever connects from then on, and answers all", async () => {
@@ -144,7 +144,7 @@ describe("a node that asks clients for certificates", () => {
     // Behind the door there is a port that everybody on this machine can reach.
     const behind = `http://${HOST}:${server.server.port}`;
     expect(await outcomeOf(behind, {})).toContain("this port is for the node itself");
-    expect(node.proposed).toEqual([]);
+    expect(node.entries).toEqual([]);
   });
 });
 

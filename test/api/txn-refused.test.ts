@@ -1,7 +1,7 @@
 /** What a transaction may not say or exceed. */
 import { describe, expect, test } from "bun:test";
 import { logIndex, revision, term } from "../../src/model/types";
-import { apiOnMap, invalidRequest, transact } from "./asking";
+import { invalidRequest, testApi, transact } from "./asking";
 
 /** No number of JavaScript is exact there. */
 const TOO_GREAT = "18446744073709551616";
@@ -104,21 +104,21 @@ describe("a transaction is refused before it reaches the node", () => {
   ];
   for (const [why, body, detail] of cases) {
     test(why, async () => {
-      const { ask, node } = apiOnMap();
+      const { ask, node } = testApi();
       expect((await transact(ask, body)).json()).toEqual(invalidRequest(detail));
-      expect(node.proposed).toEqual([]);
+      expect(node.entries).toEqual([]);
     });
   }
 
   test("for a condition in a header", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     const answer = await transact(ask, {}, { "If-Match": '"7"' });
     const detail = "a transaction has its conditions in the body, not in a header";
     expect(answer.json()).toEqual(invalidRequest(detail));
   });
 
   test("for a value above 1 MiB, and for more than 1.5 MiB of all", async () => {
-    const { ask, node } = apiOnMap();
+    const { ask, node } = testApi();
     const value = (bytes: number) => "x".repeat(bytes);
     const large = await transact(ask, { then: [{ set: "a", value: value(2 ** 20 + 1) }] });
     expect(large.json()).toMatchObject({ status: 413, code: "too_large", limit: 2 ** 20 });
@@ -126,23 +126,23 @@ describe("a transaction is refused before it reaches the node", () => {
     const all = await transact(ask, { then: [half("a"), half("b"), { get: "c" }] });
     const facts = { limit: 1.5 * 2 ** 20, actual: 1.5 * 2 ** 20 + 1 };
     expect(all.json()).toMatchObject({ status: 413, code: "too_large", ...facts });
-    expect(node.proposed).toEqual([]);
+    expect(node.entries).toEqual([]);
     expect((await transact(ask, { then: [half("a"), half("b")] })).status).toBe(200);
   });
 });
 
 test("a transaction that covers too many keys is refused as too large", async () => {
-  const { ask, node } = apiOnMap();
+  const { ask, node } = testApi();
   const decision = { revision: revision(0), term: term(3), index: logIndex(1) };
   const result = { kind: "refused", reason: "tooManyKeys", ...decision } as const;
-  node.transact = async () => ({ result, results: null });
+  node.on("txn", async () => ({ result, results: null }));
   const refused = { status: 413, code: "too_large", outcome: "not_applied", retryable: false };
   const answer = await transact(ask, { then: [{ delete_prefix: "" }] });
   expect(answer.json()).toMatchObject(refused);
 });
 
 test("an answer above 4 MiB refuses a read, and is left out after a write", async () => {
-  const { ask } = apiOnMap();
+  const { ask } = testApi();
   const body = "x".repeat(2 ** 20);
   for (const key of ["a", "b", "c", "d"]) await ask("PUT", `/v1/kv/${key}`, { body });
   const refused = await transact(ask, { then: [{ list: "" }] });

@@ -2,11 +2,11 @@ import { describe, expect, test } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
 import { TxnDescription } from "../../src/api/keys/txn-schemas";
 import { keyOfBytes } from "../../src/model/key";
-import { apiOnMap, transact } from "./asking";
+import { testApi, transact } from "./asking";
 
 /** `a` at revision 1, `b` at 2 and 3, `tmp/1` and `tmp/2` at 4 and 5. */
 async function filled() {
-  const world = apiOnMap();
+  const world = testApi();
   for (const [key, value] of [
     ["a", "1"],
     ["b", '"old"'],
@@ -21,7 +21,7 @@ async function filled() {
 
 describe("a transaction", () => {
   test("changes and reads many keys at one revision", async () => {
-    const { ask } = await filled();
+    const { ask, node } = await filled();
     const answer = await transact(ask, {
       if: [
         { key: "a", mod_revision: 1 },
@@ -44,7 +44,7 @@ describe("a transaction", () => {
         `{"deleted":2},{"deleted":0},{"item":${b}},{"item":null},{"items":[` +
         '{"key":"a","create_revision":1,"mod_revision":6,"version":2},' +
         '{"key":"b","create_revision":2,"mod_revision":3,"version":2}],"more":true}],' +
-        '"revision":6,"term":3,"index":6}\n',
+        `"revision":6,"term":${node.term},"index":${node.position(6).index}}\n`,
     );
     expect(answer.headers.get("x-balsa-revision")).toBe("6");
   });
@@ -105,7 +105,7 @@ describe("a transaction", () => {
   });
 
   test("takes and shows keys and values that are no text as base64", async () => {
-    const { ask, node } = apiOnMap();
+    const { ask, node } = testApi();
     const key = Buffer.from([0xff, 0]).toString("base64");
     const binary = { key_encoding: "base64" };
     const set = { set: key, ...binary, value: "/w==", encoding: "base64" };

@@ -31,7 +31,7 @@ describe("a URL", () => {
     }
     const put = Buffer.from(`PUT /v1/kv/${latin1} HTTP/1.1\r\nHost: localhost\r\n\r\n`, "latin1");
     expect(await sendAndClose(server.address, put)).toContain('"outcome":"not_applied"');
-    expect([...node.proposed, ...node.reads]).toEqual([]);
+    expect(node.requests).toEqual([]);
   });
 
   test("takes the slashes of a key as people type them", async () => {
@@ -42,7 +42,7 @@ describe("a URL", () => {
       expect(status).toBe(key.includes("%ff") ? 400 : 200);
     }
     const keys = ["config/prod/auth", "/leading", "trailing/", "a//b", "a/b/c"];
-    expect([...node.items.keys()].map(textOfKey)).toEqual(keys);
+    expect([...node.items.keys()].map(textOfKey)).toEqual(keys.toSorted());
     const found = await fetch(`${url}/get/config/prod/auth?timeout=1s`);
     expect(await found.json()).toMatchObject({ key: "config/prod/auth", version: 1 });
     const old = await sendAndClose(server.address, "GET /get/config/prod/auth HTTP/1.0\r\n\r\n");

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type { Value } from "../../src/model/types";
-import { apiOnMap, invalidRequest } from "./asking";
+import { invalidRequest, testApi } from "./asking";
 
 const MIB = 1024 * 1024;
 const json = { "Content-Type": "application/json" };
@@ -11,7 +11,7 @@ async function stored(
   body: string | Uint8Array<ArrayBuffer>,
   headers: Record<string, string>,
 ): Promise<Value | undefined> {
-  const { ask, node } = apiOnMap();
+  const { ask, node } = testApi();
   expect((await ask("PUT", "/v1/kv/k", { body, headers })).status).toBe(200);
   return node.items.get("k")?.value;
 }
@@ -23,7 +23,7 @@ describe("a value", () => {
   ];
   for (const value of jsonValues) {
     test(`${value} is stored and answered as its own text`, async () => {
-      const { ask, node } = apiOnMap();
+      const { ask, node } = testApi();
       for (const body of [
         `{"value": ${value}, "key": "k"}`,
         `{ "\\u006bey" : "k", "value":\n${value.replaceAll(",", " ,\t")}\r}`,
@@ -47,7 +47,7 @@ describe("a value", () => {
       kind: "text",
       text: "café 🌲",
     });
-    const { ask, node } = apiOnMap();
+    const { ask, node } = testApi();
     await ask("POST", "/set", { body: '{"key":"k","value":""}' });
     expect(node.items.get("k")?.value).toEqual({ kind: "text", text: "" });
   });
@@ -88,16 +88,16 @@ describe("a value", () => {
   });
 
   test("is never replaced by a part of one", async () => {
-    const { ask, node } = apiOnMap();
+    const { ask, node } = testApi();
     const headers = { "Content-Range": "bytes 0-0/9" };
     const detail = "a value is set as a whole: send all of it, without Content-Range";
     const answer = await ask("PUT", "/v1/kv/k", { body: "x", headers });
     expect(answer.json()).toEqual(invalidRequest(detail));
-    expect(node.proposed).toEqual([]);
+    expect(node.entries).toEqual([]);
   });
 
   test("of bytes is answered in base64, or raw", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     const bytes = new Uint8Array([0, 255, 16]);
     await ask("PUT", "/v1/kv/k", { body: bytes });
     const facts = { create_revision: 1, mod_revision: 1, version: 1 };
@@ -110,7 +110,7 @@ describe("a value", () => {
     expect(raw.headers.get("etag")).toBe('"1"');
   });
   test("raw is unquoted text or compact JSON, where bytes are asked for among others", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     const accept = { Accept: "text/html, Application/Octet-Stream;q=0.9" };
     await ask("PUT", "/v1/kv/t", { body: "é", headers: text });
     expect((await ask("GET", "/v1/kv/t", { headers: accept })).text).toBe("é");
@@ -133,7 +133,7 @@ describe("a body with a Content-Encoding is refused, because it would be kept wi
   ];
   for (const [method, path] of bodies) {
     test(`${method} ${path}`, async () => {
-      const { ask, node } = apiOnMap();
+      const { ask, node } = testApi();
       const body = Bun.gzipSync('{"key":"k","value":1}');
       const answer = await ask(method, path, { body, headers: { "Content-Encoding": "gzip" } });
       expect(answer.json()).toMatchObject({
@@ -143,11 +143,11 @@ describe("a body with a Content-Encoding is refused, because it would be kept wi
         outcome: "not_applied",
       });
       expect(answer.headers.get("accept-encoding")).toBe("identity");
-      expect(node.proposed).toEqual([]);
+      expect(node.entries).toEqual([]);
     });
   }
   test("except identity, which is none", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     const headers = { "Content-Encoding": "Identity" };
     expect((await ask("PUT", "/v1/kv/k", { body: "x", headers })).status).toBe(200);
   });
@@ -167,7 +167,7 @@ describe("a value is answered raw where bytes are wanted no less than JSON", () 
   ];
   for (const accept of [...raw, ...asJson]) {
     test(`Accept: ${accept}`, async () => {
-      const { ask } = apiOnMap();
+      const { ask } = testApi();
       await ask("PUT", "/v1/kv/k", { body: "v", headers: text });
       const { headers } = await ask("GET", "/v1/kv/k", { headers: { Accept: accept } });
       expect(headers.get("content-type")).toBe(raw.includes(accept) ? bytes : "application/json");
@@ -189,7 +189,7 @@ describe("a value's size", () => {
   });
 
   test("is measured on the text's UTF-8", async () => {
-    const { ask, node } = apiOnMap();
+    const { ask, node } = testApi();
     const set = (value: string) =>
       ask("POST", "/set", { body: JSON.stringify({ key: "k", value }) });
     expect((await set("é".repeat(MIB / 2))).status).toBe(200);
@@ -197,16 +197,16 @@ describe("a value's size", () => {
     // Escapes make the body six times as long as the text.
     const escaped = `{"key":"k","value":"${"\\u0041".repeat(MIB)}"}`;
     expect((await ask("POST", "/set", { body: escaped })).status).toBe(200);
-    expect(node.proposed).toHaveLength(2);
+    expect(node.entries).toHaveLength(2);
   });
   test("is measured on the bytes", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     const put = (size: number) => ask("PUT", "/v1/kv/k", { body: new Uint8Array(size) });
     expect((await put(MIB)).status).toBe(200);
     expect((await put(MIB + 1)).json()).toEqual(tooLarge(MIB + 1));
   });
   test("is measured on the compact JSON", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     const put = (body: string) => ask("PUT", "/v1/kv/k", { body, headers: json });
     const numbers = `[${"1,  ".repeat(MIB / 2 - 1)}1]`;
     expect((await put(numbers)).json()).toEqual(tooLarge(MIB + 1));
@@ -233,7 +233,7 @@ describe("a body that cannot be kept as it is", () => {
   ];
   for (const [what, given, detail] of refused) {
     test(`${what} is refused as JSON`, async () => {
-      const { ask, node } = apiOnMap();
+      const { ask, node } = testApi();
       const body = typeof given === "string" ? given : new Uint8Array(given);
       const answer = await ask("PUT", "/v1/kv/k", { body, headers: json });
       expect(answer.json()).toEqual(invalidRequest(expect.stringContaining(detail)));
@@ -241,11 +241,11 @@ describe("a body that cannot be kept as it is", () => {
         await new Blob(['{"key":"k","value":', body, "}"]).arrayBuffer(),
       );
       expect((await ask("POST", "/set", { body: whole })).status).toBe(400);
-      expect(node.proposed).toEqual([]);
+      expect(node.entries).toEqual([]);
     });
   }
   test("text that is not UTF-8 is refused as text", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     const put = (headers: Record<string, string>) =>
       ask("PUT", "/v1/kv/k", { body: new Uint8Array([0x61, 0xff]), headers });
     const detail = "the text is not well-formed UTF-8; bytes go as application/octet-stream";

@@ -5,7 +5,7 @@ import { WatchedRevision } from "../../src/api/keys/history-schemas";
 import { invalidRequest } from "../../src/model/errors";
 import { keyOfBytes, keyOfText } from "../../src/model/key";
 import { spanOfPrefix } from "../../src/model/txn";
-import { apiOnMap } from "./asking";
+import { testApi } from "./asking";
 
 const item = (key, text, modRevision) => ({
   key,
@@ -17,9 +17,9 @@ const item = (key, text, modRevision) => ({
 
 /** An API whose node notes what is watched, and lets a test tell it. */
 function watched() {
-  const made = apiOnMap();
+  const made = testApi();
   const watches = [];
-  made.node.watch = async (request, _timeoutMs, sink) => {
+  made.node.overrides.watch = async (request, _timeoutMs, sink) => {
     const watch = { request, tell: sink, resumed: 0, isOver: false };
     watches.push(watch);
     return { resume: () => watch.resumed++, cancel: () => (watch.isOver = true) };
@@ -115,10 +115,10 @@ test("says why it ends, and frees its place however it ends", async () => {
   expect(refused.json()).toMatchObject({ status: 429, code: "overloaded" });
   await streams[0].cancel();
   expect(watches[1].isOver).toBe(true);
-  const { watch: begin } = node;
-  node.watch = () => Promise.reject(invalidRequest("no"));
+  const { watch: begin } = node.overrides;
+  node.overrides.watch = () => Promise.reject(invalidRequest("no"));
   expect((await ask("GET", "/v1/watch?key=a")).status).toBe(400);
-  node.watch = begin;
+  node.overrides.watch = begin;
   expect((await open("key=a")).response.status).toBe(200);
 
   const head = new Request("http://localhost/v1/watch?key=a", { method: "HEAD" });

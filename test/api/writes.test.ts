@@ -1,24 +1,24 @@
 import { describe, expect, test } from "bun:test";
-import { revision } from "../../src/model/types";
-import { apiOnMap, invalidRequest } from "./asking";
+import { invalidRequest, testApi } from "./asking";
 
 describe("a write answers where it was decided", () => {
+  const line = (body: object) => `${JSON.stringify(body)}\n`;
   test("a set", async () => {
-    const { ask } = apiOnMap();
+    const { ask, node } = testApi();
     const first = await ask("POST", "/set", { body: '{"key":"k","value":"v"}' });
-    expect(first.text).toBe('{"key":"k","revision":1,"term":3,"index":1}\n');
+    expect(first.text).toBe(line({ key: "k", revision: 1, ...node.position(1) }));
     expect(first.headers.get("x-balsa-revision")).toBe("1");
     const second = await ask("PUT", "/v1/kv/k", { body: "w" });
-    expect(second.text).toBe('{"key":"k","revision":2,"term":3,"index":2}\n');
+    expect(second.text).toBe(line({ key: "k", revision: 2, ...node.position(2) }));
   });
   test("a delete, of what was there and of what was not", async () => {
-    const { ask } = apiOnMap();
+    const { ask, node } = testApi();
     await ask("PUT", "/v1/kv/k", { body: "v" });
     expect((await ask("DELETE", "/v1/kv/k")).text).toBe(
-      '{"key":"k","deleted":true,"revision":2,"term":3,"index":2}\n',
+      line({ key: "k", deleted: true, revision: 2, ...node.position(2) }),
     );
     expect((await ask("DELETE", "/v1/kv/k")).text).toBe(
-      '{"key":"k","deleted":false,"revision":2,"term":3,"index":3}\n',
+      line({ key: "k", deleted: false, revision: 2, ...node.position(3) }),
     );
   });
 });
@@ -33,7 +33,7 @@ describe("no hot route looks at request.body", () => {
   ] as const;
   for (const [method, path, body] of cases) {
     test(`${method} ${path}`, async () => {
-      const { api, ask } = apiOnMap();
+      const { api, ask } = testApi();
       await ask("PUT", "/v1/kv/k", { body: "w" });
       const headers = { "Content-Type": "text/plain" };
       const sent = body === undefined ? {} : { body };
@@ -57,11 +57,11 @@ describe("POST /set refuses a body of another shape, and says what is wrong with
   ] as const;
   for (const [body, detail] of cases) {
     test(body, async () => {
-      const { ask, node } = apiOnMap();
+      const { ask, node } = testApi();
       const answer = await ask("POST", "/set", { body });
       expect(answer.status).toBe(400);
       expect(answer.json()).toMatchObject({ code: "invalid_request", detail });
-      expect(node.vitals().revision).toBe(revision(0));
+      expect(node.entries).toEqual([]);
     });
   }
 });
@@ -76,14 +76,14 @@ describe("POST /set reads JSON whatever the content type", () => {
   ];
   for (const type of types) {
     test(type, async () => {
-      const { ask } = apiOnMap();
+      const { ask } = testApi();
       expect((await ask("POST", "/set", { body, headers: { "Content-Type": type } })).status).toBe(
         200,
       );
     });
   }
   test("none", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     expect((await ask("POST", "/set", { body: new TextEncoder().encode(body) })).status).toBe(200);
   });
 
@@ -101,9 +101,9 @@ describe("POST /set reads JSON whatever the content type", () => {
   ];
   for (const [given, detail] of refused) {
     test(`but not ${given}`, async () => {
-      const { ask, node } = apiOnMap();
+      const { ask, node } = testApi();
       expect((await ask("POST", "/set", { body: given })).json()).toEqual(invalidRequest(detail));
-      expect(node.proposed).toEqual([]);
+      expect(node.entries).toEqual([]);
     });
   }
 });
@@ -111,16 +111,16 @@ describe("POST /set reads JSON whatever the content type", () => {
 describe("an idempotency key", () => {
   const retry = { headers: { "Idempotency-Key": "a b-1" } };
   test("is passed on, and the first answer comes again", async () => {
-    const { ask, node } = apiOnMap();
+    const { ask, node } = testApi();
     const first = await ask("PUT", "/v1/kv/k", { body: "v", ...retry });
-    expect(node.proposed[0]?.command.idempotencyKey).toBe("a b-1");
+    expect(node.seen("txn")[0]?.command.idempotencyKey).toBe("a b-1");
     await ask("PUT", "/v1/kv/k", { body: "w" });
     const again = await ask("PUT", "/v1/kv/k", { body: "v", ...retry });
     expect(again.text).toBe(first.text);
     expect(node.items.get("k")?.version).toBe(2);
   });
   test("of another request is refused", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     await ask("PUT", "/v1/kv/k", { body: "v", ...retry });
     expect((await ask("DELETE", "/v1/kv/k", retry)).json()).toEqual({
       type: "urn:balsa:problem:idempotency_mismatch",
@@ -133,7 +133,7 @@ describe("an idempotency key", () => {
     });
   });
   test("has 1 to 128 bytes", async () => {
-    const { ask } = apiOnMap();
+    const { ask } = testApi();
     const put = (key: string) =>
       ask("PUT", "/v1/kv/k", { body: "v", headers: { "Idempotency-Key": key } });
     expect((await put("x".repeat(128))).status).toBe(200);
@@ -148,28 +148,28 @@ describe("a timeout", () => {
   const given = { "1ms": 1, "2s": 2_000, "60s": 60_000, "1m": 60_000, "60000ms": 60_000 };
   for (const [timeout, timeoutMs] of Object.entries(given)) {
     test(`of ${timeout} reaches the node`, async () => {
-      const { ask, node } = apiOnMap();
+      const { ask, node } = testApi();
       await ask("PUT", `/v1/kv/k?timeout=${timeout}`, { body: "x" });
       await ask("POST", `/set?timeout=${timeout}`, { body: '{"key":"k","value":1}' });
       await ask("DELETE", `/v1/kv/k?timeout=${timeout}`);
-      expect(node.proposed.map((asked) => asked.timeoutMs)).toEqual(Array(3).fill(timeoutMs));
+      expect(node.seen("txn").map((asked) => asked.timeoutMs)).toEqual(Array(3).fill(timeoutMs));
       await ask("GET", `/get/k?timeout=${timeout}`);
       await ask("GET", `/v1/kv?timeout=${timeout}`);
       expect(node.reads.map((asked) => asked.timeoutMs)).toEqual(Array(2).fill(timeoutMs));
     });
   }
   test("is 5 s where none is given", async () => {
-    const { ask, node } = apiOnMap();
+    const { ask, node } = testApi();
     await ask("DELETE", "/v1/kv/k");
-    expect(node.proposed[0]?.timeoutMs).toBe(5_000);
+    expect(node.seen("txn")[0]?.timeoutMs).toBe(5_000);
   });
   for (const timeout of ["0ms", "60001ms", "61s", "2", "-1s", "1,5s", "1h", "", "s", "01s"]) {
     test(`of ${timeout} is refused`, async () => {
-      const { ask, node } = apiOnMap();
+      const { ask, node } = testApi();
       const detail = "timeout must be from 1ms to 60s, such as 500ms or 2s";
       const answer = await ask("DELETE", `/v1/kv/k?timeout=${timeout}`);
       expect(answer.json()).toEqual(invalidRequest(detail));
-      expect(node.proposed).toEqual([]);
+      expect(node.entries).toEqual([]);
     });
   }
 });

@@ -10,7 +10,7 @@ test("a password is asked for at a terminal, and else read to the end of its lin
     const typist = new Typist();
     const { code, err, out } = await typist.type(["auth", "add", "ann", "--password"], told);
     expect([code, err, out]).toEqual([0, "", "ann is added\n"]);
-    const proof = typist.node.access.named("ann")?.proof;
+    const proof = typist.node.projection.access.named("ann")?.proof;
     const hash = proof?.kind === "password" ? proof.hash : "";
     expect(await Bun.password.verify("geheim ü", hash)).toBe(true);
   }
@@ -21,7 +21,9 @@ test("passwd changes a password", async () => {
   await typist.type(["auth", "add", "ann", "--password"], { input: "old" });
   const { code, out } = await typist.type(["auth", "passwd", "ann"], { input: "new\n" });
   expect([code, out]).toEqual([0, "changed the password of ann\n"]);
-  expect(await Bun.password.verify("new", typist.node.access.named("ann").proof.hash)).toBe(true);
+  expect(
+    await Bun.password.verify("new", typist.node.projection.access.named("ann").proof.hash),
+  ).toBe(true);
 });
 
 test("a password whose letters would be lost is refused", async () => {
@@ -29,7 +31,7 @@ test("a password whose letters would be lost is refused", async () => {
   const told = { input: new Uint8Array([0x63, 0x61, 0x66, 0xe9]) };
   const { code, err } = await typist.type(["auth", "add", "ann", "--password"], told);
   expect([code, err]).toEqual([2, "balsa: the password is not well-formed UTF-8"]);
-  expect(typist.node.access.named("ann")).toBeUndefined();
+  expect(typist.node.projection.access.named("ann")).toBeUndefined();
 });
 
 test("a token that cannot be sent is no failure of a node", async () => {

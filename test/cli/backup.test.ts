@@ -14,6 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { sized } from "../../src/cli/wording";
 import { noLeader } from "../../src/model/errors";
+import { replacePieces } from "../api/asking";
 import { foldOf, snapshotOf } from "../store/snapshots/snapshot-rig";
 import { Typist } from "./command-line";
 
@@ -27,7 +28,7 @@ describe("backup", () => {
 
   test("a file, whole; and none over another unless it is told so", async () => {
     const typist = new Typist();
-    typist.node.backupPieces = pieces;
+    replacePieces(typist.node, pieces);
     const file = join(folder, "a.backup");
     const told = `${file}: ${sized(whole.length)} at revision 0\n`;
     expect((await typist.type(["backup", file])).out).toBe(told);
@@ -52,7 +53,7 @@ describe("backup", () => {
     for (const place of [pipe, folder]) {
       for (const force of [[], ["--force"]]) {
         const typist = new Typist();
-        typist.node.backupPieces = pieces;
+        replacePieces(typist.node, pieces);
         const { code, err } = await typist.type(["backup", place, ...force]);
         expect(code).toBe(2);
         expect(err).toContain(`${place} is no regular file`);
@@ -68,7 +69,7 @@ describe("backup", () => {
     const typists = [new Typist(), new Typist()];
     const ends = await Promise.all(
       typists.map((typist) => {
-        typist.node.backupPieces = pieces;
+        replacePieces(typist.node, pieces);
         return typist.type(["backup", file, "--force"]);
       }),
     );
@@ -79,7 +80,7 @@ describe("backup", () => {
 
   test("to standard output", async () => {
     const typist = new Typist();
-    typist.node.backupPieces = pieces;
+    replacePieces(typist.node, pieces);
     expect(new Uint8Array((await typist.type(["backup", "-"])).bytes)).toEqual(whole);
   });
 
@@ -115,15 +116,16 @@ describe("backup", () => {
 
   test("one that breaks off leaves nothing behind", async () => {
     const typist = new Typist();
-    typist.node.backupPieces = (function* () {
+    function* breaking() {
       yield new Uint8Array(10);
       throw new Error("the node is gone");
-    })() as unknown as readonly Uint8Array[];
+    }
+    replacePieces(typist.node, breaking());
     const file = join(folder, "b.backup");
     expect((await typist.type(["backup", file])).code).toBe(1);
     expect(existsSync(file)).toBe(false);
     expect(partialOnes()).toEqual([]);
-    typist.node.fault = noLeader("2 voters needed, 1 reachable");
+    typist.node.failWith(noLeader("2 voters needed, 1 reachable"));
     expect((await typist.type(["backup", file, "--timeout", "1s"])).code).toBe(1);
     expect(partialOnes()).toEqual([]);
   });

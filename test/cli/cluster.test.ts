@@ -1,8 +1,27 @@
 /** status, log, members, transfer, snapshot. */
 import { describe, expect, test } from "bun:test";
 import { compacted } from "../../src/model/errors";
-import { logIndex } from "../../src/model/types";
 import { Typist } from "./command-line";
+
+/** Reports a fixed status, so that the table has every kind of cell and does not change. */
+function typistWithStatus() {
+  const typist = new Typist();
+  const common = { voter: true, snapshotIndex: null, installing: null };
+  const own = { id: 1, apiAddress: "127.0.0.1:8081", peerAddress: "127.0.0.1:9081", healthy: true };
+  const other = { id: 2, apiAddress: null, peerAddress: "127.0.0.1:9082", healthy: false };
+  const known = { role: "Follower", term: 3, commitIndex: 9, appliedIndex: 8, lastLogIndex: 10 };
+  const unknown = Object.fromEntries(Object.keys(known).map((name) => [name, null]));
+  typist.node.alter("clusterStatus", {
+    term: 3,
+    leaderId: 2,
+    quorum: { voters: 2, needed: 2, reachable: 1 },
+    nodes: [
+      { ...common, ...own, ...known, lastContactMs: 0 },
+      { ...common, ...other, ...unknown, lastContactMs: null },
+    ],
+  });
+  return typist;
+}
 
 describe("status", () => {
   const table = [
@@ -15,20 +34,19 @@ describe("status", () => {
   ].join("\n");
 
   test("a line and a table, which fit 80 columns", async () => {
-    const { code, out } = await new Typist().type(["status"], { columns: 80 });
+    const { code, out } = await typistWithStatus().type(["status"], { columns: 80 });
     expect(code).toBe(0);
     expect(out).toBe(table);
   });
 
   test("colour where there is any, and the same text without it", async () => {
-    const { out } = await new Typist().type(["status"], { columns: 80, hasColour: true });
+    const { out } = await typistWithStatus().type(["status"], { columns: 80, hasColour: true });
     expect(out).not.toBe(table);
     expect(Bun.stripANSI(out)).toBe(table);
   });
 
   test("whom transactions wait for, and that there is a way back until then", async () => {
-    const typist = new Typist();
-    typist.node.hasHistory = false;
+    const typist = new Typist({ nodes: 3, isOld: true });
     expect((await typist.type(["status"])).out).toEndWith(
       "begin once these nodes are upgraded: 2.\nUntil then you can go back to the older version.\n",
     );
@@ -39,14 +57,16 @@ describe("status", () => {
   });
 
   test("no leader is said first", async () => {
-    const typist = new Typist();
-    typist.node.leaderKnown = false;
-    expect((await typist.type(["status"])).out).toStartWith("No leader in term 3; ");
+    const typist = new Typist({ nodes: 3 });
+    typist.node.isolate();
+    expect((await typist.type(["status"])).out).toStartWith(
+      `No leader in term ${typist.node.term}; `,
+    );
     expect((await typist.json(["status"])).out.leader).toBeNull();
   });
 
   test("--watch looks again until it is told to stop, through what goes wrong", async () => {
-    const typist = new Typist();
+    const typist = typistWithStatus();
     const aborter = new AbortController();
     const pausesMs: number[] = [];
     const endpoints = [1, 2, 3].map((at) => `http://127.0.0.1:808${at}`);
@@ -70,7 +90,7 @@ describe("status", () => {
   });
 
   test("--watch in a pipe moves no cursor, and in JSON it is a document a line", async () => {
-    const typist = new Typist();
+    const typist = typistWithStatus();
     const watch = async (...args: string[]) => {
       const aborter = new AbortController();
       let pauses = 0;
@@ -87,8 +107,7 @@ describe("status", () => {
 
 describe("log", () => {
   const grown = async () => {
-    const typist = new Typist();
-    typist.node.appendEntry("noop");
+    const typist = new Typist({ isOld: true });
     for (let at = 1; at < 30; at++) await typist.type(["set", `k${at}`, `${at}`]);
     return typist;
   };
@@ -99,19 +118,19 @@ describe("log", () => {
     expect(out).toBe(
       [
         "INDEX  TERM  COMMAND  VALUE",
-        '   29     3  SET k28  "28"',
-        '   30     3  SET k29  "29"',
+        '   29     1  SET k28  "28"',
+        '   30     1  SET k29  "29"',
         "",
       ].join("\n"),
     );
     const { items } = (await typist.json(["log"])).out;
     expect(items.length).toBe(20);
     expect(items[0].index).toBe(11);
-    expect((await typist.type(["log", "--from", "1", "--limit", "1"])).out).toEndWith("NOOP\n");
+    expect((await typist.type(["log", "--from", "1", "--limit", "1"])).out).toEndWith("CONFIG\n");
   });
 
   test("marks writes that changed nothing, and those of which the node does not know", async () => {
-    const typist = new Typist();
+    const typist = new Typist({ isOld: true });
     await typist.type(["set", "a", "1"]);
     await typist.type(["set", "a", "2", "--if-revision", "999"]);
     await typist.type(["delete", "b"]);
@@ -119,7 +138,7 @@ describe("log", () => {
       const { out } = await typist.type(["log"]);
       return out
         .split("\n")
-        .slice(1, -1)
+        .slice(2, -1)
         .map((line) => line.slice("INDEX  TERM  ".length));
     };
     expect(await commands()).toEqual([
@@ -127,14 +146,17 @@ describe("log", () => {
       'SET a (condition failed)  "2"',
       "DELETE b (no such key)",
     ]);
-    typist.node.outcomes.beginBehind(logIndex(1));
+    await typist.type(["snapshot"]);
+    typist.network.restartBackend();
     expect((await commands()).at(0)).toStartWith("SET a (effect unknown) ");
   });
 
   test("what is compacted away is not asked for; asked for, it is a failure", async () => {
-    const typist = await grown();
-    typist.node.compactedUpTo = 28;
-    expect((await typist.json(["log"])).out.items.length).toBe(2);
+    const typist = new Typist();
+    await typist.node.truncateLog();
+    await typist.type(["set", "last", "1"]);
+    const { items } = (await typist.json(["log"])).out;
+    expect([items[0].index > 1, items.at(-1).command]).toEqual([true, "SET last"]);
     expect(await typist.json(["log", "--from", "1"])).toMatchObject({
       code: 1,
       err: { code: compacted("").code },
@@ -144,16 +166,18 @@ describe("log", () => {
 
 describe("members", () => {
   test("a table of them, without a word or with `list`", async () => {
-    const typist = new Typist();
+    const typist = new Typist({ nodes: 3 });
+    typist.node.cluster.node(3).kill();
+    typist.network.restartBackend();
     const { out } = await typist.type(["members"], { columns: 80 });
     expect(out).toBe(
       [
-        "As founded",
+        "As of entry 1",
         "",
-        "NODE  STATE  HEALTH       LAST  PEER ADDRESS    API ADDRESS",
-        "   1  voter  healthy        10  127.0.0.1:9081  127.0.0.1:8081",
-        "   2  voter  leads          10  127.0.0.1:9082  127.0.0.1:8082",
-        "   3  voter  unreachable     -  127.0.0.1:9083  -",
+        "NODE  STATE  HEALTH       LAST  PEER ADDRESS  API ADDRESS",
+        "   1  voter  healthy         2  node-1:9080   node-1:8080",
+        "   2  voter  leads           2  node-2:9080   node-2:8080",
+        "   3  voter  unreachable     -  node-3:9080   -",
         "",
       ].join("\n"),
     );
@@ -161,29 +185,37 @@ describe("members", () => {
   });
 
   test("come, are promoted, move and go, for good", async () => {
-    const typist = new Typist();
-    typist.node.membership.settles = true;
-    const told = async (...args: string[]) => (await typist.type(["members", ...args])).out;
-    expect(await told("add", "4", "127.0.0.1:9084")).toBe(
-      "node 4 at 127.0.0.1:9084: not met yet\n",
+    const typist = new Typist({ nodes: 3 });
+    const { node } = typist;
+    node.cluster.addNode().boot();
+    const told = async (...args: string[]) => {
+      node.run(3000);
+      return (await typist.type(["members", ...args])).out;
+    };
+    expect(await told("add", "4", "node-4:9080", "--learner", "--wait")).toBe(
+      "node 4 at node-4:9080: learner\n",
     );
-    expect(await told("add", "5", "127.0.0.1:9085", "--learner", "--wait")).toBe(
-      "node 5 at 127.0.0.1:9085: learner\n",
-    );
-    expect(await told("promote", "5")).toBe("node 5 at 127.0.0.1:9085: voter\n");
-    expect(await told("move", "5", "127.0.0.1:9095")).toBe("node 5 at 127.0.0.1:9095: voter\n");
-    expect(await told("remove", "4")).toBe("node 4 is removed\n");
-    expect(await told("remove", "2", "--force")).toBe("node 2 is removed\n");
-    expect(await told("list")).toEndWith("\nRemoved for good: 4, 2\n");
+    expect(await told("add", "5", "node-5:9080")).toBe("node 5 at node-5:9080: not met yet\n");
+    expect(await told("promote", "4")).toBe("node 4 at node-4:9080: voter\n");
+    expect(await told("move", "4", "node-4:9099")).toBe("node 4 at node-4:9099: voter\n");
+    expect(await told("remove", "5")).toBe("node 5 is removed\n");
+    expect(await told("remove", "4", "--force")).toBe("node 4 is removed\n");
+    expect(await told("list")).toEndWith("\nRemoved for good: 4\n");
+    expect((await typist.type(["members", "promote", "9"])).code).toBe(3);
+    node.cluster.node(3).kill();
+    node.run(3000);
     expect((await typist.json(["members", "remove", "1"])).err.code).toBe("membership_conflict");
     expect(await told("remove", "1", "--force")).toBe(
       "node 1 is removed; it holds once enough of those who are left answer\n",
     );
-    expect((await typist.type(["members", "promote", "9"])).code).toBe(3);
   });
 
   test("a node that cannot be reached at its new address is warned of", async () => {
-    const typist = new Typist();
+    const typist = new Typist({ nodes: 5 });
+    const { cluster } = typist.node;
+    cluster.network.place(1, "127.0.0.1:9991");
+    cluster.node(3).kill();
+    typist.node.run(3000);
     const move = async (id: string) => {
       const { code, err } = await typist.type(["members", "move", id, `127.0.0.1:999${id}`]);
       return [code, err];
@@ -199,12 +231,12 @@ describe("members", () => {
 });
 
 test("transfer and snapshot say what came of them", async () => {
-  const typist = new Typist();
-  expect((await typist.type(["transfer"])).out).toBe("node 1 leads\n");
+  const typist = new Typist({ nodes: 3 });
+  expect((await typist.type(["transfer"])).out).toMatch(/^node [13] leads\n$/);
   expect((await typist.type(["transfer", "3"])).out).toBe("node 3 leads\n");
   expect((await typist.json(["transfer", "2"])).out).toEqual({ leader_id: 2 });
-  expect((await typist.type(["snapshot"])).out).toBe(
-    "node 1 has a snapshot of 1.2 KiB at entry 8 of term 3\n",
+  expect((await typist.type(["snapshot"])).out).toMatch(
+    /^node 1 has a snapshot of \d+ bytes at entry \d+ of term \d+\n$/,
   );
 });
 

@@ -1,5 +1,6 @@
 /** The command line in this process: what it says on either stream, and how it ends. */
 import { runCommandLine } from "../../src/cli/program";
+import type { TestNodeOptions } from "../api/test-node";
 import { FakeNetwork } from "../client/fake-network";
 
 export interface Said {
@@ -38,6 +39,10 @@ export class Typist {
 
   /** Other programs that were run; each ends with 9. */
   readonly commands: { readonly command: readonly string[]; readonly variables: object }[] = [];
+
+  constructor(options: TestNodeOptions = {}) {
+    this.network.backendOptions = options;
+  }
 
   get node() {
     return this.network.backend.node;

@@ -44,7 +44,7 @@ test("lock and elect run a command with the token, and end with its code", async
 test("lock has a code of its own for a lock that another one holds", async () => {
   const typist = new Typist();
   const { lease } = JSON.parse((await typist.type(["lease", "grant", "30s", "--json"])).out);
-  await typist.type(["set", "job/1", "somebody", "--lease", lease]);
+  await typist.type(["set", `job/${lease}`, "somebody", "--lease", lease]);
   const args = ["lock", "job", "--wait", "0ms", "--conflict-code", "5", "--", "true"];
   const { code, err } = await typist.type(args);
   expect([code, err]).toEqual([5, expect.stringContaining("another one holds it")]);

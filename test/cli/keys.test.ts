@@ -116,11 +116,12 @@ describe("get and set", () => {
   test("a stale read says on the other stream how old it may be", async () => {
     const typist = new Typist();
     await typist.type(["set", "name", "balsa"]);
+    typist.node.alter("range", { stalenessMs: 7 });
     expect(await typist.type(["get", "name", "--stale"])).toMatchObject({
       out: "balsa",
       err: "at most 7 ms old",
     });
-    typist.node.stalenessMs = null;
+    typist.node.alter("range", { stalenessMs: null });
     expect(await typist.type(["get", "none", "--stale"])).toMatchObject({
       code: 3,
       err: 'of unknown age\nbalsa: there is no key "none"',
@@ -188,9 +189,7 @@ describe("list", () => {
     expect((await typist.json(["list", "none"])).out).toEqual({ items: [] });
     const one = new Typist();
     await one.type(["set", "k", "v"]);
-    const item = one.node.items.get("k");
-    if (item === undefined) throw new Error("it was set");
-    for (let at = 1; at <= 1_000; at++) one.node.items.set(`k${at}`, { ...item, key: `k${at}` });
+    await one.node.put(Array.from({ length: 1_000 }, (_, at) => [`k${at}`, "v"]));
     expect((await one.json(["list"])).out.items.length).toBe(1_001);
     expect(one.network.asked.filter((line) => line.includes("/v1/kv?")).length).toBe(2);
   });

@@ -189,6 +189,7 @@ describe("time", () => {
 
   test("what takes long by itself has the whole time for one try", async () => {
     const { client, network } = clientOf(A, B);
+    network.backendOptions = { nodes: 3 };
     const calls: readonly ((client: Client) => Promise<unknown>)[] = [
       (client) => client.snapshot(),
       (client) => client.transferLeadership(),

@@ -1,12 +1,14 @@
-/** Every call, against the real routes on a node in a map. */
+/** Every call, against the real routes on a simulated node. */
 import { describe, expect, test } from "bun:test";
 import { ClientError, createClient, type StandardSchema } from "../../src/client";
 import { IDEMPOTENCY_KEY_PATTERN } from "../../src/service/keys";
+import { replacePieces } from "../api/asking";
 import { foldOf, snapshotOf } from "../store/snapshots/snapshot-rig";
 import { FakeNetwork } from "./fake-network";
 
-function clientOnMap() {
+function clientOnNode(options = {}) {
   const network = new FakeNetwork();
+  network.backendOptions = options;
   const client = createClient({
     endpoints: ["127.0.0.1:8081"],
     surroundings: network.surroundings,
@@ -16,12 +18,11 @@ function clientOnMap() {
 
 describe("keys", () => {
   test("set, get, delete, in the API's own words", async () => {
-    const { client } = clientOnMap();
+    const { client, node } = clientOnNode();
     expect(await client.set("name", "balsa")).toEqual({
       key: "name",
       revision: 1,
-      term: 3,
-      index: 1,
+      ...node.position(1),
     });
     expect(await client.get("name")).toEqual({
       key: "name",
@@ -40,7 +41,7 @@ describe("keys", () => {
       readonly users: number;
       readonly note?: string;
     }
-    const { client } = clientOnMap();
+    const { client } = clientOnNode();
     const limits: Limits = { users: 20 };
     await client.set("limits", limits);
     const schema: StandardSchema<Limits> = {
@@ -66,7 +67,7 @@ describe("keys", () => {
   });
 
   test("values come as they went: JSON of every kind, dates in strings, bytes", async () => {
-    const { client } = clientOnMap();
+    const { client } = clientOnNode();
     const bytes = Uint8Array.from({ length: 256 }, (_, at) => at);
     const values = [
       null,
@@ -95,7 +96,7 @@ describe("keys", () => {
   });
 
   test("keys may hold anything, and look like routes", async () => {
-    const { client } = clientOnMap();
+    const { client } = clientOnNode();
     const keys = [
       "a/b",
       "ü ?#%",
@@ -117,7 +118,7 @@ describe("keys", () => {
   });
 
   test("keys that no path can carry are refused here", async () => {
-    const { client, network } = clientOnMap();
+    const { client, network } = clientOnNode();
     for (const key of ["", ".", "..", "\ud800"]) {
       const refusal = { code: "invalid_request", facts: { outcome: "not_applied" } };
       await expect(client.get(key)).rejects.toMatchObject(refusal);
@@ -128,17 +129,18 @@ describe("keys", () => {
   });
 
   test("a stale read says how old it may be, of what is not there, too", async () => {
-    const { client, node } = clientOnMap();
+    const { client, node } = clientOnNode();
     await client.set("name", 1);
+    node.alter("range", { stalenessMs: 7 });
     expect(await client.getStale("name")).toMatchObject({ item: { value: 1 }, staleness_ms: 7 });
-    node.stalenessMs = null;
+    node.alter("range", { stalenessMs: null });
     expect(await client.getStale("none")).toEqual({ item: null, staleness_ms: "unknown" });
     expect(await client.page({ consistency: "stale" })).toMatchObject({ staleness_ms: "unknown" });
     expect(await client.page()).toMatchObject({ staleness_ms: null });
   });
 
   test("a listing goes from page to page", async () => {
-    const { client, network } = clientOnMap();
+    const { client, network } = clientOnNode();
     for (const key of ["b/2", "a", "b/1", "b/3", "c"]) await client.set(key, key);
     const found: unknown[] = [];
     for await (const { key, value } of client.list({ prefix: "b/", limit: 2 })) {
@@ -153,7 +155,7 @@ describe("keys", () => {
 
 describe("writes", () => {
   test("conditions: a revision, and absence", async () => {
-    const { client } = clientOnMap();
+    const { client } = clientOnNode();
     await client.set("name", 1, { ifRevision: 0 });
     const late = client.set("name", 2, { ifRevision: 0 });
     await expect(late).rejects.toMatchObject({
@@ -170,7 +172,7 @@ describe("writes", () => {
   });
 
   test("a condition that is no revision is refused, not left out", async () => {
-    const { client } = clientOnMap();
+    const { client } = clientOnNode();
     await client.set("name", "old");
     for (const ifRevision of [Number.NaN, null as unknown as number, 0n as unknown as number]) {
       const write = client.set("name", "new", { ifRevision });
@@ -180,12 +182,12 @@ describe("writes", () => {
   });
 
   test("each write bears a key of its own, or the one that it is given", async () => {
-    const { client, node } = clientOnMap();
+    const { client, node } = clientOnNode();
     await client.set("a", 1);
     await client.delete("a");
     await client.set("a", 2, { idempotencyKey: "mine" });
     await client.set("a", 2, { idempotencyKey: "mine" });
-    const keys = node.proposed.map(({ command }) => command.idempotencyKey);
+    const keys = node.seen("txn").map(({ command }) => command.idempotencyKey);
     expect(keys).toEqual(["key-1", "key-2", "mine", "mine"]);
     expect(await client.get("a")).toMatchObject({ version: 1, value: 2 });
   });
@@ -203,7 +205,9 @@ describe("writes", () => {
     } finally {
       Object.assign(crypto, { randomUUID });
     }
-    const [one, other] = network.backend.node.proposed.map(({ command }) => command.idempotencyKey);
+    const [one, other] = network.backend.node
+      .seen("txn")
+      .map(({ command }) => command.idempotencyKey);
     expect(one).toMatch(new RegExp(IDEMPOTENCY_KEY_PATTERN));
     expect(one).not.toBe(other ?? null);
   });
@@ -211,44 +215,50 @@ describe("writes", () => {
 
 describe("the cluster", () => {
   test("status, log, snapshot", async () => {
-    const { client, node } = clientOnMap();
-    node.appendEntry("noop");
+    const { client, node } = clientOnNode();
     await client.set("name", "balsa");
-    expect(await client.status()).toMatchObject({ cluster_id: "c0ffee", quorum: { needed: 2 } });
-    const page = await client.log({ from: 1, limit: 2 });
-    expect(page.items.map(({ command }) => command)).toEqual(["NOOP", "SET name"]);
-    expect(page).toMatchObject({ next_from: 3, commit_index: 2 });
+    expect(await client.status()).toMatchObject({ cluster_id: "c0ffee", quorum: { needed: 1 } });
+    const page = await client.log({ from: node.startIndex, limit: 2 });
+    expect(page.items.map(({ command }) => command)).toEqual(["LEVEL", "SET name"]);
+    expect(page).toMatchObject({
+      next_from: node.startIndex + 2,
+      commit_index: node.startIndex + 1,
+    });
     expect(page.items[1]).toMatchObject({ took_effect: true, reason: null });
-    node.compactedUpTo = 1;
+    await node.truncateLog();
     await expect(client.log({ from: 1 })).rejects.toMatchObject({ code: "compacted" });
-    expect(await client.snapshot()).toEqual({ node: 1, index: 8, term: 3, bytes: 1234 });
+    const { appliedIndex: index } = node.projection;
+    expect(await client.snapshot()).toEqual({ node: 1, index, term: 1, bytes: expect.any(Number) });
   });
 
   test("members come, move, are promoted and go; another leads", async () => {
-    const { client, node } = clientOnMap();
+    const { client, node } = clientOnNode({ nodes: 3 });
     const { members } = client;
-    node.membership.settles = true;
-    expect((await members.list()).members.length).toBeGreaterThan(0);
-    expect(await members.add(9, "127.0.0.1:9089", { learner: true, wait: true })).toMatchObject({
-      id: 9,
+    const newcomer = node.cluster.addNode();
+    newcomer.boot();
+    expect((await members.list()).members).toHaveLength(3);
+    expect(await members.add(4, "node-4:9080", { learner: true, wait: true })).toMatchObject({
+      id: 4,
       stays_learner: true,
     });
-    expect(await members.move(9, "127.0.0.1:9099")).toMatchObject({
+    node.run(3000);
+    expect(await members.promote(4)).toMatchObject({ state: "voter" });
+    node.run(300);
+    expect(await members.get(4)).toMatchObject({ id: 4, voter: true });
+    expect(await client.transferLeadership(4)).toEqual({ leader_id: 4 });
+    expect(await members.move(3, "127.0.0.1:9099")).toMatchObject({
       peer_address: "127.0.0.1:9099",
     });
-    expect(await members.promote(9)).toMatchObject({ state: "voter" });
-    expect(await members.get(9)).toMatchObject({ id: 9, voter: true });
-    expect(await client.transferLeadership(9)).toEqual({ leader_id: 9 });
-    expect(await members.remove(9)).toMatchObject({ id: 9, removed: true });
-    await expect(members.get(9)).rejects.toMatchObject({ code: "not_found" });
-    expect((await client.transferLeadership()).leader_id).toBeGreaterThan(0);
+    expect(await members.remove(3)).toMatchObject({ id: 3, removed: true });
+    await expect(members.get(3)).rejects.toMatchObject({ code: "not_found" });
+    expect((await client.transferLeadership()).leader_id).toBeWithin(1, 3);
   });
 
   test("a backup streams, and says its revision", async () => {
-    const { client, node } = clientOnMap();
+    const { client, node } = clientOnNode();
     await client.set("name", 1);
     const { bytes, pieces } = snapshotOf(foldOf(50));
-    node.backupPieces = pieces;
+    replacePieces(node, pieces);
     const { revision, stream } = await client.backup();
     expect(revision).toBe(1);
     expect(await new Response(stream).bytes()).toEqual(bytes);
@@ -277,7 +287,7 @@ describe("what a client is told", () => {
     expect(given([undefined] as never)).toThrow("undefined is not an endpoint");
   });
   test("timeouts from 1 ms to 5 minutes", async () => {
-    const { client } = clientOnMap();
+    const { client } = clientOnNode();
     for (const timeoutMs of [0, -1, Number.NaN, 300_001]) {
       await expect(client.status({ timeoutMs })).rejects.toThrow(RangeError);
       expect(() => createClient({ endpoints: ["a:1"], timeoutMs })).toThrow(RangeError);

@@ -1,7 +1,7 @@
 /** Locks and elections, as programs use them. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
-import { apiOnMap } from "../api/asking";
+import { testApi } from "../api/asking";
 import { FakeNetwork, failure } from "./fake-network";
 
 const [A, B] = ["http://a:1", "http://b:2"];
@@ -118,7 +118,7 @@ test("a lock that ends by itself after its work is a success", async () => {
 });
 
 describe("a lock", () => {
-  const { api, node } = apiOnMap();
+  const { api, node } = testApi();
   const server = Bun.serve({ port: 0, hostname: "127.0.0.1", fetch: api.fetch });
   afterAll(() => server.stop(true));
   const client = createClient({ endpoints: [server.url.origin] });

@@ -77,6 +77,7 @@ describe.each(Object.keys(FAILURES))("when a node %s", (failure) => {
 
   test("the call after one that cannot be repeated starts at another node", async () => {
     const { askedOf, client, network } = clientOf(A, B);
+    network.backendOptions = { nodes: 3 };
     network.tell(A, () => Response.json({ ready: true }), FAILURES[failure](network));
     await network.settle(client.transferLeadership().catch(() => {}));
     await network.settle(client.status());

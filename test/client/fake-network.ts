@@ -1,6 +1,6 @@
-/** Endpoints that behave as told, before real APIs on maps; and time that waits for nobody. */
+/** Endpoints that behave as told, in front of the API of a simulated node, on virtual time. */
 import type { Surroundings } from "../../src/client";
-import { apiOnMap } from "../api/asking";
+import { type TestApiOptions, testApi } from "../api/asking";
 
 /** What becomes of a request. */
 export type Behaviour =
@@ -32,7 +32,9 @@ export class FakeNetwork {
   readonly headersSent: Readonly<Record<string, string>>[] = [];
   /** How long each pause and each try was to last. */
   readonly waitsMs: number[] = [];
-  readonly backend = apiOnMap();
+  /** Set it before the first request. */
+  backendOptions: TestApiOptions = {};
+  private started: ReturnType<typeof testApi> | null = null;
   /** What chance answers. */
   chance = 0.5;
   private readonly queues = new Map<string, Behaviour[]>();
@@ -57,6 +59,16 @@ export class FakeNetwork {
     random: () => this.chance,
     drawIdempotencyKey: () => `key-${++this.keys}`,
   };
+
+  /** The node behind all endpoints, which starts when it is first needed. */
+  get backend() {
+    this.started ??= testApi(this.backendOptions);
+    return this.started;
+  }
+
+  restartBackend(): void {
+    this.started = testApi({ node: this.backend.node.restart() });
+  }
 
   /** The idempotency key that each request bore. */
   get keysSent(): readonly (string | null)[] {

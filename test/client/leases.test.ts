@@ -89,12 +89,12 @@ describe("a registration", () => {
     const network = new FakeNetwork();
     const client = createClient({ endpoints: [A], surroundings: network.surroundings });
     const registration = await network.settle(client.register("web/1", { port: 80 }));
-    return { client, network, registration, items: network.backend.node.items };
+    return { client, network, registration, node: network.backend.node };
   };
 
   test("outlasts an outage, in which no lease ends", async () => {
-    const { client, items, network, registration } = await begin();
-    const lease = items.get("web/1").lease;
+    const { client, network, node, registration } = await begin();
+    const lease = node.items.get("web/1").lease;
     network.tell(A, "refused");
     await network.settle(network.passes(12_000));
     network.tell(A, "up");
@@ -107,37 +107,37 @@ describe("a registration", () => {
       lease: `${lease}`,
     });
     await network.settle(registration.end());
-    expect(items.size).toBe(0);
+    expect(node.items.size).toBe(0);
     await network.settle(network.passes(5_000));
-    expect(items.size).toBe(0);
+    expect(node.items.size).toBe(0);
   });
 
   test("is made anew where its lease has ended, as while the program was stopped", async () => {
-    const { client, items, network, registration } = await begin();
+    const { client, network, node, registration } = await begin();
     const endLease = async () => {
       const [{ lease }] = (await network.settle(client.leases.list())).items;
       await network.settle(client.leases.revoke(lease));
-      expect(items.size).toBe(0);
+      expect(node.items.size).toBe(0);
     };
     await endLease();
     await network.settle(network.passes(5_000));
-    expect(items.get("web/1")).toMatchObject({ version: 1 });
+    expect(node.items.get("web/1")).toMatchObject({ version: 1 });
     await endLease();
     await network.settle(registration.set("new"));
     expect((await network.settle(client.get("web/1")))?.value).toBe("new");
     await network.settle(registration.end());
-    expect(items.size).toBe(0);
+    expect(node.items.size).toBe(0);
   });
 
   test.each([
     ["the client", Number.NaN],
     ["a node", "x".repeat(1_100_000)],
   ])("comes back with its last value after %s has refused another", async (_, port) => {
-    const { client, items, network, registration } = await begin();
+    const { client, network, node, registration } = await begin();
     const value: { port: number | string } = { port: 81 };
     const sets = [registration.set(value), registration.set(Object.assign(value, { port }))];
     const outcomes = await network.settle(Promise.allSettled(sets));
-    await network.settle(client.leases.revoke(`${items.get("web/1").lease}`));
+    await network.settle(client.leases.revoke(`${node.items.get("web/1").lease}`));
     await network.settle(network.passes(5_000));
     expect(await network.settle(client.get("web/1"))).toMatchObject({ value: { port: 81 } });
     expect(outcomes.map(({ status }) => status)).toEqual(["fulfilled", "rejected"]);

@@ -1,7 +1,7 @@
 /** A holder learns that its lock is lost, and cleanup does not hold up a call that has failed. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
-import { apiOnMap } from "../api/asking";
+import { testApi } from "../api/asking";
 import { answerOf, FakeNetwork, failure, problem } from "./fake-network";
 
 const A = "http://a:1";
@@ -13,7 +13,7 @@ const aborted = (signal) =>
   });
 
 describe("a holder's signal", () => {
-  const { api, node } = apiOnMap();
+  const { api, node } = testApi();
   const server = Bun.serve({ port: 0, hostname: "127.0.0.1", fetch: api.fetch });
   afterAll(() => server.stop(true));
   const client = createClient({ endpoints: [server.url.origin] });
@@ -27,7 +27,7 @@ describe("a holder's signal", () => {
     ["lock", "overwritten without its lease", (key) => client.set(key, "data"), 1],
   ])("aborts when the key of %s is %s", async (kind, name, remove, watches) => {
     const work = async (_token, signal, key, lease) => {
-      await until(() => node.watches.count === watches);
+      await until(() => node.watchCount === watches);
       expect(lease.remainingMs()).toBeGreaterThan(HOUR_MS / 2);
       await remove(key);
       await aborted(signal);
@@ -36,7 +36,7 @@ describe("a holder's signal", () => {
     };
     const held = client[kind](name, work, { ttlMs: HOUR_MS });
     await expect(held).rejects.toMatchObject({ code: "lease_not_found" });
-    await until(() => node.watches.count === 0);
+    await until(() => node.watchCount === 0);
   });
 
   test("aborts for each of more locks than are watched", async () => {
@@ -48,7 +48,7 @@ describe("a holder's signal", () => {
     const locks = Array.from({ length: 40 }, (_, n) =>
       client.lock(`many/${n}`, work, { ttlMs: 4_000 }).catch(({ message }) => message),
     );
-    await until(() => holders === 40 && node.watches.count === 32);
+    await until(() => holders === 40 && node.watchCount === 32);
     await client.txn({ then: [{ delete_prefix: "many/" }] });
     for (const message of await Promise.all(locks)) expect(message).toContain("was deleted");
   });

@@ -4,13 +4,13 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as kit from "balsa";
-import { apiOnMap } from "../api/asking";
+import { testApi } from "../api/asking";
 import { projectRoot } from "../architecture/source";
 import { readPage } from "../markdown";
 
 const page = readPage("docs/client.md");
 const [example = ""] = [...page.matchAll(/```ts\n(.*?)```/gs)].map(([, code]) => code ?? "");
-const { api, node } = apiOnMap();
+const { api, node } = testApi();
 const server = Bun.serve({ port: 0, hostname: "127.0.0.1", fetch: api.fetch });
 const folder = mkdtempSync(join(tmpdir(), "balsa-client-"));
 afterAll(async () => {

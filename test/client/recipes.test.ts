@@ -1,7 +1,7 @@
 /** The recipes of docs/coordination.md, run as they stand there. */
 import { afterAll, beforeEach, expect, spyOn, test } from "bun:test";
 import { createClient, isClientError } from "../../src/client";
-import { apiOnMap } from "../api/asking";
+import { testApi } from "../api/asking";
 import { readPage } from "../markdown";
 
 const codes = [
@@ -9,7 +9,7 @@ const codes = [
 ];
 const recipes = new Map(codes.map(([, name = "", code = ""]) => [name, code]));
 
-let { api, node } = apiOnMap();
+let { api, node } = testApi();
 const server = Bun.serve({
   port: 0,
   hostname: "127.0.0.1",
@@ -18,7 +18,7 @@ const server = Bun.serve({
 afterAll(() => server.stop(true));
 const client = createClient({ endpoints: [server.url.origin] });
 beforeEach(() => {
-  ({ api, node } = apiOnMap());
+  ({ api, node } = testApi());
 });
 
 const AsyncFunction = (async () => {}).constructor as FunctionConstructor;

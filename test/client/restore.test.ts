@@ -2,13 +2,12 @@
 import { describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
 import { KnownCluster } from "../../src/client/known-cluster";
-import { apiOnMap } from "../api/asking";
+import { testApi } from "../api/asking";
 import { A, B, C, clientOf } from "./three-endpoints";
 
 /** A cluster whose streams break when it is stopped, and a client that reaches it directly. */
 function clusterOf(id) {
-  const { api, node } = apiOnMap();
-  node.cluster = id;
+  const { api, node } = testApi({ clusterId: id });
   const stopped = new AbortController();
   const behaviour = async (request) => {
     const response = await api.handle(request);

@@ -1,8 +1,7 @@
 /** Other servers behind an endpoint: a log-in page, a gateway, another product, another cluster. */
 import { describe, expect, test } from "bun:test";
 import { type Client, createClient, type Surroundings } from "../../src/client";
-import { apiOnMap } from "../api/asking";
-import { foldOf, snapshotOf } from "../store/snapshots/snapshot-rig";
+import { testApi } from "../api/asking";
 import { answerOf, type Behaviour, FakeNetwork } from "./fake-network";
 import { A, B, C, clientOf, noLeader } from "./three-endpoints";
 
@@ -110,8 +109,7 @@ describe("an answer of another server is no answer of a node", () => {
     const repeatable = ["set", "set of bytes", "delete", "snapshot"];
     for (const [asked, ask] of calls) {
       if (asked in writes && !repeatable.includes(asked)) continue;
-      const { askedOf, client, network, node } = clientOf(A, B);
-      node.backupPieces = snapshotOf(foldOf(3)).pieces;
+      const { askedOf, client, network } = clientOf(A, B);
       network.tell(A, () => answerOf(200, page, html));
       await network.settle(ask(client));
       // A snapshot probes the node first.
@@ -178,11 +176,9 @@ describe("an answer of another server is no answer of a node", () => {
 
 /** The whole API of a node, whose answers `change` may alter. */
 const nodeOf =
-  (cluster: string, change: (response: Response) => void = () => {}) =>
+  (cluster: string, change: (response: Response) => void = () => {}, nodes = 1) =>
   () => {
-    const { api, node } = apiOnMap();
-    node.cluster = cluster;
-    node.backupPieces = snapshotOf(foldOf(3)).pieces;
+    const { api, node } = testApi({ clusterId: cluster, nodes });
     const behaviour = async (request: Request) => {
       const response = await api.handle(request);
       change(response);
@@ -193,7 +189,7 @@ const nodeOf =
 
 describe("nodes of an earlier version, which do not name their cluster", () => {
   test("every call takes their answers", async () => {
-    const old = nodeOf("any", ({ headers }) => headers.delete("x-balsa-cluster"));
+    const old = nodeOf("any", ({ headers }) => headers.delete("x-balsa-cluster"), 3);
     for (const [, ask] of calls) {
       const { client, network } = clientOf(A);
       network.tell(A, old().behaviour);
@@ -225,7 +221,7 @@ describe("a second cluster behind the endpoints", () => {
           },
         });
       }
-      expect(second.node.proposed).toEqual([]);
+      expect(second.node.entries).toEqual([]);
     }
   });
 
@@ -270,7 +266,7 @@ describe("a second cluster behind the endpoints", () => {
     await client.status();
     const error = { code: "wrong_cluster", facts: { outcome: "not_applied" } };
     for (const _ of [1, 2, 3]) await expect(client.set("k", 1)).rejects.toMatchObject(error);
-    expect(first.node.proposed).toEqual([]);
+    expect(first.node.entries).toEqual([]);
     expect(client.clusterId).toBe("second");
   });
 

@@ -10,7 +10,14 @@ export function clientOf(...endpoints: string[]) {
   const { surroundings } = network;
   const client = createClient({ endpoints, surroundings, timeoutMs: 10_000, tryTimeoutMs: 2_000 });
   const askedOf = () => network.asked.map((line) => line.split(" ")[0]);
-  return { network, client, node: network.backend.node, askedOf };
+  return {
+    network,
+    client,
+    askedOf,
+    get node() {
+      return network.backend.node;
+    },
+  };
 }
 
 /** A problem that a node answers. */

@@ -1,4 +1,4 @@
-/** Transactions and history through the client, against the real routes on a node in a map. */
+/** Transactions and history through the client, against the real routes on a simulated node. */
 import { expect, test } from "bun:test";
 import { createClient, isClientError, JsonText } from "../../src/client";
 import { FakeNetwork } from "./fake-network";
@@ -25,7 +25,7 @@ test("a transaction takes and gives values as a program has them", async () => {
       { set: "c", value: new JsonText("1.0") },
     ],
   });
-  expect(first).toMatchObject({ succeeded: true, revision: 1, index: 1 });
+  expect(first).toMatchObject({ succeeded: true, revision: 1, index: expect.any(Number) });
   const second = await client.txn({
     if: [
       { key: "a", value: bytes, gt: { value: "" } },

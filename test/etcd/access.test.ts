@@ -2,12 +2,10 @@
 import { expect, test } from "bun:test";
 import { type CallContext, EtcdError, STATUS } from "../../src/etcd/calls";
 import { METHODS, type MethodPath } from "../../src/etcd/protocol/methods";
-import { OPERATOR } from "../../src/model/access";
 import type { Rights } from "../../src/model/account";
-import { type Key, nodeId } from "../../src/model/types";
-import { AccessService } from "../../src/service/access";
-import { forgetAccounts } from "../api/accounts";
-import { bytes, complete, contextOf, etcdOnMap, textOf } from "./calling";
+import type { Key } from "../../src/model/types";
+import { testNode } from "../api/test-node";
+import { bytes, complete, contextOf, testEtcd, textOf } from "./calling";
 
 const AUTHENTICATE = "/etcdserverpb.Auth/Authenticate";
 const RANGE = "/etcdserverpb.KV/Range";
@@ -38,7 +36,7 @@ const REQUESTS: Partial<Record<MethodPath, object>> = {
   "/etcdserverpb.Cluster/MemberAdd": { peerURLs: ["http://h:1"] },
   "/etcdserverpb.Cluster/MemberRemove": { ID: 1n },
   "/etcdserverpb.Cluster/MemberUpdate": { ID: 1n, peerURLs: ["http://h:1"] },
-  "/etcdserverpb.Cluster/MemberPromote": { ID: 9n },
+  "/etcdserverpb.Cluster/MemberPromote": { ID: 2n },
   "/etcdserverpb.Maintenance/MoveLeader": { targetID: 1n },
   "/etcdserverpb.Watch/Watch": { create_request: app },
   "/v3lockpb.Lock/Lock": lock,
@@ -56,11 +54,17 @@ interface Answer {
   readonly watch_id?: number;
 }
 
-async function guarded(users: Readonly<Record<string, Partial<Rights>>>) {
-  const etcd = etcdOnMap();
-  const learner = { id: nodeId(9), peerAddress: "h:9", stays: true };
-  etcd.node.membership.change({ kind: "add", ...learner }, 1000);
-  const access = new AccessService(etcd.node, { nowMs: () => performance.now() });
+/** With `isUnaware`, calls go to a follower that has not heard of the accounts yet. */
+async function guarded(users: Readonly<Record<string, Partial<Rights>>>, isUnaware = false) {
+  const node = testNode({ nodes: isUnaware ? 3 : 1 });
+  const etcd = testEtcd({ node });
+  const leader = isUnaware ? testEtcd({ node: node.peer(2) }) : etcd;
+  await leader.call("/etcdserverpb.Cluster/MemberAdd", {
+    peerURLs: ["http://h:9"],
+    isLearner: true,
+  });
+  if (isUnaware) node.fallBehind();
+  const { access } = leader;
   const { accounts } = access.of(access.recognise({}));
   for (const [name, rights] of Object.entries(users)) {
     const whole = { read: [], write: [], cluster: "none", ...rights } as const;
@@ -68,7 +72,7 @@ async function guarded(users: Readonly<Record<string, Partial<Rights>>>) {
   }
   await accounts.enable("admin", 1000);
   const signIn = async (name: string): Promise<CallContext> => {
-    const { token = "" } = await etcd.call(AUTHENTICATE, { name, password: "secret" });
+    const { token = "" } = await leader.call(AUTHENTICATE, { name, password: "secret" });
     return { ...contextOf(), metadata: new Map([["token", token]]) };
   };
   /** What a call says that is refused; `passes` for any other. */
@@ -114,7 +118,7 @@ test("every call but those on accounts and health needs an account, and has a ru
 
 test("whether accounts are needed is told, and who manages them", async () => {
   const AUTH_STATUS = "/etcdserverpb.Auth/AuthStatus";
-  expect((await etcdOnMap().call(AUTH_STATUS, {})).enabled).toBeFalse();
+  expect((await testEtcd().call(AUTH_STATUS, {})).enabled).toBeFalse();
   const { call, refusal } = await guarded({});
   expect((await call(AUTH_STATUS, {})).enabled).toBeTrue();
   const elsewhere = "12 etcdserver: accounts are managed by balsa auth";
@@ -134,10 +138,7 @@ test("cancels a quiet watch when its account is removed", async () => {
   expect((await answers?.next())?.value).toMatchObject({ created: true });
   const next = answers?.next();
   await Bun.sleep(1);
-  const { access, index: basis } = node.access;
-  const accounts = access.accounts.filter(({ name }) => name !== "ann");
-  const change = { idempotencyKey: null, basis, access: { ...access, accounts } };
-  await node.changeAccess({ op: "access", ...change }, 1000, OPERATOR);
+  await node.removeAccount("ann");
   const cancel_reason = "etcdserver: permission denied";
   expect((await next)?.value).toMatchObject({ canceled: true, cancel_reason });
 });
@@ -164,12 +165,14 @@ test("a user signs in, reads and writes what the account may, until it is remove
 });
 
 test("a node that does not know of accounts yet signs users in and takes writes", async () => {
-  const { ask, node, signIn } = await guarded({ ann: { read: ["app/"], write: ["app/"] } });
-  forgetAccounts(node);
+  const users = { ann: { read: ["app/"], write: ["app/"] } };
+  const { call } = await guarded(users, true);
+  expect((await call(AUTHENTICATE, { name: "ann", password: "secret" })).token).toBeString();
+  const { ask, node, signIn } = await guarded(users, true);
   const ann = await signIn("ann");
-  forgetAccounts(node);
+  expect(node.projection.access.isEnabled).toBe(false);
   expect(await ask("/etcdserverpb.KV/Put", ann)).toBe("passes");
-  expect(node.projection.size).toBe(1);
+  expect(node.peer(2).items.size).toBe(1);
 });
 
 /** Opens a stream with one request; `aborts` gets the statuses with which the node ends it. */
@@ -184,11 +187,10 @@ async function opened(calls, path, context) {
 }
 
 test("has a client begin a watch again once its node learns of the accounts", async () => {
-  const { calls, node, signIn } = await guarded({ ann: { read: ["app/"] } });
+  const { calls, node, signIn } = await guarded({ ann: { read: ["app/"] } }, true);
   const ann = await signIn("ann");
-  forgetAccounts(node);
   const aborts = await opened(calls, "/etcdserverpb.Watch/Watch", ann);
-  await node.catchUp();
+  node.run(1000);
   expect(aborts).toEqual([STATUS.UNAVAILABLE]);
 });
 
@@ -196,10 +198,7 @@ test("ends a quiet stream of renewals when its account is removed", async () => 
   const { calls, node, signIn } = await guarded({ ann: {} });
   const aborts = await opened(calls, "/etcdserverpb.Lease/LeaseKeepAlive", await signIn("ann"));
   expect(aborts).toEqual([]);
-  const { access, index: basis } = node.access;
-  const accounts = access.accounts.filter(({ name }) => name !== "ann");
-  const change = { idempotencyKey: null, basis, access: { ...access, accounts } };
-  await node.changeAccess({ op: "access", ...change }, 1000, OPERATOR);
+  await node.removeAccount("ann");
   expect(aborts).toEqual([STATUS.UNAUTHENTICATED]);
 });
 

@@ -1,11 +1,11 @@
-/** Calls of etcd's API on a node in a map, with requests as far as a test says them. */
+/** Calls of etcd's API on a simulated node, with requests as far as a test says them. */
 import { type CallContext, type Calls, EtcdError } from "../../src/etcd/calls";
 import type { Draft, MessageName } from "../../src/etcd/protocol/messages";
 import { METHODS } from "../../src/etcd/protocol/methods";
 import { etcdCalls } from "../../src/etcd/service";
 import { decode, encode } from "../../src/grpc/protobuf";
 import { AccessService } from "../../src/service/access";
-import { MapNode } from "../api/map-node";
+import { type TestNode, type TestNodeOptions, testNode } from "../api/test-node";
 
 type Methods = typeof METHODS;
 type RequestOf<M extends keyof Methods> = Draft<Methods[M]["request"]>;
@@ -30,9 +30,9 @@ export const contextOf = (signal = new AbortController().signal): CallContext =>
   abort() {},
 });
 
-export function etcdOnMap() {
-  const node = new MapNode();
-  const access = new AccessService(node, { nowMs: () => performance.now() });
+export function testEtcd(options: TestNodeOptions & { readonly node?: TestNode } = {}) {
+  const node = options.node ?? testNode(options);
+  const access = new AccessService(node.handle, { nowMs: () => performance.now() });
   const calls: Calls = etcdCalls(access);
   const call = async <M extends UnaryPath>(
     path: M,

@@ -17,7 +17,7 @@ import { loginOf } from "../../src/service/secrets";
 import { serve as serveApi } from "../api/serving";
 import { credentialsOf, ours } from "../certificates";
 import { framed, put } from "../grpc/frame-client";
-import { etcdOnMap } from "./calling";
+import { testEtcd } from "./calling";
 
 const TOO_LARGE = "etcdserver: request is too large";
 const NO_USER = "etcdserver: user name is empty";
@@ -28,7 +28,7 @@ afterEach(async () => {
 });
 
 function serve(options: Partial<EtcdPortOptions> = {}) {
-  const etcd = etcdOnMap();
+  const etcd = testEtcd();
   const errors: unknown[] = [];
   const gateway = new Gateway(etcd.access, etcd.calls, (error) => errors.push(error));
   const port = listenEtcd({
@@ -140,7 +140,7 @@ describe("over HTTP/2", () => {
     const [event] = await Promise.all([next(), put("k", "1")]);
     expect(event).toContain('"value":"MQ=="');
     stream.destroy();
-    while (node.watches.count > 0) await Bun.sleep(1);
+    while (node.watchCount > 0) await Bun.sleep(1);
   });
 });
 

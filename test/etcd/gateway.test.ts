@@ -5,7 +5,7 @@ import type { Calls } from "../../src/etcd/calls";
 import { etcdError } from "../../src/etcd/errors";
 import { Gateway } from "../../src/etcd/gateway";
 import { type EtcdPort, listenEtcd } from "../../src/etcd/listen";
-import { etcdOnMap } from "./calling";
+import { testEtcd } from "./calling";
 
 const ports: EtcdPort[] = [];
 afterEach(async () => {
@@ -14,8 +14,8 @@ afterEach(async () => {
 
 const base64 = (text: string) => Buffer.from(text, "latin1").toString("base64");
 
-function serve() {
-  const world = etcdOnMap();
+function serve(options = {}) {
+  const world = testEtcd(options);
   const errors: unknown[] = [];
   const gateway = new Gateway(world.access, world.calls, (error) => errors.push(error));
   const port = listenEtcd({
@@ -34,7 +34,7 @@ function serve() {
 test("keys and values travel in base64, numbers as texts, and zeros not at all", async () => {
   const { ask } = serve();
   await ask("/v3/kv/put", `{"key":"${base64("k")}","value":"${base64("\xff")}"}`);
-  const header = { cluster_id: "12648430", member_id: "1", revision: "2", raft_term: "3" };
+  const header = { cluster_id: "12648430", member_id: "1", revision: "2", raft_term: "1" };
   const item = {
     key: "aw==",
     create_revision: "2",
@@ -87,27 +87,28 @@ test("refusals have their code, their text under both names, and an HTTP status"
 });
 
 test("version and health are told as etcd tells them", async () => {
-  const { fetchAt, node } = serve();
+  const { fetchAt, node } = serve({ nodes: 3 });
   expect(await (await fetchAt("/version")).json()).toMatchObject({ etcdcluster: "3.5.0" });
   expect(await (await fetchAt("/health")).json()).toMatchObject({ health: "true" });
-  node.notReady = "no leader";
+  node.isolate();
   const response = await fetchAt("/health");
   expect([response.status, await response.json()]).toMatchObject([503, { health: "false" }]);
   // A probe of this node alone, which a restart would not give a leader.
   expect((await fetchAt("/health?exclude=NOSPACE&serializable=true")).status).toBe(200);
   expect((await fetchAt("/livez")).status).toBe(200);
   const unready = await fetchAt("/readyz");
-  expect([unready.status, await unready.text()]).toEqual([503, "no leader\n"]);
+  expect([unready.status, await unready.text()]).toEqual([
+    503,
+    expect.stringMatching(/1 reachable.*\n$/),
+  ]);
 });
 
 test("metrics have the node's names, and those of etcd that alerts look for", async () => {
   const { fetchAt, node } = serve();
-  const samples = [{ labels: {}, value: 7 }];
-  node.samples = [{ name: "balsa_commit_index", help: "", type: "gauge", samples }];
   const lines = (await (await fetchAt("/metrics")).text()).split("\n");
   for (const line of [
-    "balsa_commit_index 7",
-    "etcd_server_proposals_committed_total 7",
+    `balsa_commit_index ${node.startIndex}`,
+    `etcd_server_proposals_committed_total ${node.startIndex}`,
     "etcd_server_has_leader 1",
     "etcd_mvcc_db_total_size_in_bytes 0",
   ]) {
@@ -167,9 +168,9 @@ test("each answer of a watch is one chunk and one line", async () => {
     expect(line).toEndWith("}\n");
     expect(JSON.parse(line).result.events).toMatchObject([{ kv: { value: base64(value) } }]);
   }
-  expect(node.watches.count).toBe(1);
+  expect(node.watchCount).toBe(1);
   await chunks.return(undefined);
-  while (node.watches.count > 0) await Bun.sleep(1);
+  while (node.watchCount > 0) await Bun.sleep(1);
 });
 
 test("a keepalive is answered once, and without a time if the lease is gone", async () => {
@@ -190,8 +191,8 @@ test("watches end with their clients, whenever these leave", async () => {
     await response?.text().catch(() => {});
   };
   await Promise.all(Array.from({ length: 60 }, (_, at) => watchFor(at)));
-  for (let turn = 0; turn < 100 && node.watches.count > 0; turn++) await Bun.sleep(10);
-  expect(node.watches.count).toBe(0);
+  for (let turn = 0; turn < 100 && node.watchCount > 0; turn++) await Bun.sleep(10);
+  expect(node.watchCount).toBe(0);
 });
 
 test("a stream that the node aborts ends with the reason", async () => {
@@ -202,7 +203,7 @@ test("a stream that the node aborts ends with the reason", async () => {
     },
   };
   const request = new Request("http://localhost/v3/watch", { method: "POST", body: "{}" });
-  const response = await new Gateway(etcdOnMap().access, calls, () => {}).answer(request);
+  const response = await new Gateway(testEtcd().access, calls, () => {}).answer(request);
   const lines = (await response.text()).trimEnd().split("\n");
   expect(lines.map((line) => JSON.parse(line))).toEqual([
     { result: { created: true } },

@@ -4,10 +4,10 @@ import { UNREAD_ANSWERS_MAX } from "../../src/etcd/watch-stream";
 import { DEFAULT_WINDOW, FRAME } from "../../src/grpc/h2/frames";
 import { NOBODY } from "../../src/model/types";
 import { FrameClient, settle } from "../grpc/frame-client";
-import { complete, contextOf, etcdOnMap } from "./calling";
+import { complete, contextOf, testEtcd } from "./calling";
 
 test("an overlong name or password is refused before the node remembers it", async () => {
-  const { access, refusal } = etcdOnMap();
+  const { access, refusal } = testEtcd();
   await access.of(NOBODY).accounts.enable("admin", 1000);
   const admit = spyOn(access, "admit");
   for (const field of ["name", "password"]) {
@@ -24,7 +24,7 @@ test("requests of a watch stream wait while its client reads no answers", async 
   async function* requests() {
     for (; taken < total; taken++) yield refused;
   }
-  const answers = etcdOnMap().calls["/etcdserverpb.Watch/Watch"]?.(requests(), contextOf());
+  const answers = testEtcd().calls["/etcdserverpb.Watch/Watch"]?.(requests(), contextOf());
   let answered = 0;
   for await (const _ of answers ?? []) {
     if (answered++ > 0) continue;

@@ -1,11 +1,11 @@
 /** Keys and values as etcd's clients expect them, by the numbers and texts of etcd itself. */
 import { describe, expect, test } from "bun:test";
 import { keyOfText } from "../../src/model/key";
-import { bytes, etcdOnMap, kvText, kvTexts } from "./calling";
+import { bytes, kvText, kvTexts, testEtcd } from "./calling";
 
 /** a at revision 2 and 5, b at 3, c at 4. */
 async function filled() {
-  const world = etcdOnMap();
+  const world = testEtcd();
   await world.put("a", "1");
   await world.put("b", "3");
   await world.put("c", "2");
@@ -15,8 +15,8 @@ async function filled() {
 
 describe("a range", () => {
   test("of an empty store is at revision 1, and the first write makes 2", async () => {
-    const { put, range } = etcdOnMap();
-    expect((await range("a")).header).toMatchObject({ revision: 1, member_id: 1n, raft_term: 3 });
+    const { put, range } = testEtcd();
+    expect((await range("a")).header).toMatchObject({ revision: 1, member_id: 1n, raft_term: 1 });
     expect((await put("a")).header?.revision).toBe(2);
     expect(kvTexts((await range("a")).kvs)).toEqual(["a= c2 m2 v1"]);
   });
@@ -96,7 +96,7 @@ describe("a range", () => {
 
 describe("a put", () => {
   test("keeps bytes as they are, and text readable for others", async () => {
-    const { node, put, range } = etcdOnMap();
+    const { node, put, range } = testEtcd();
     for (const value of ["plain", "\xff\0", "\xc3\xa4", "\xef\xbb\xbfmark", ""]) {
       await put("k", value);
       expect(kvText((await range("k")).kvs?.[0])).toStartWith(`k=${value} `);
@@ -106,7 +106,7 @@ describe("a put", () => {
   });
 
   test("answers the previous value, and keeps value or lease where it is told to", async () => {
-    const { call, put, range, refusal } = etcdOnMap();
+    const { call, put, range, refusal } = testEtcd();
     const { ID } = await call("/etcdserverpb.Lease/LeaseGrant", { TTL: 60 });
     expect((await put("k", "1", { lease: ID, prev_kv: true })).prev_kv).toBeNull();
     expect(kvText((await put("k", "2", { ignore_lease: true, prev_kv: true })).prev_kv)).toBe(
@@ -130,14 +130,13 @@ describe("a put", () => {
   });
 
   test("waits until the cluster keeps history", async () => {
-    const { node, range, refusal } = etcdOnMap();
-    node.hasHistory = false;
+    const { range, refusal } = testEtcd({ nodes: 3, isOld: true });
     expect(await refusal("/etcdserverpb.KV/Put", { key: bytes("k") })).toStartWith("14 ");
     expect((await range("k")).count).toBe(0);
   });
 
   test("takes 1.5 MiB and no more", async () => {
-    const { put, range, refusal } = etcdOnMap();
+    const { put, range, refusal } = testEtcd();
     const large = new Uint8Array(1.5 * 1024 * 1024 - 1).fill(255);
     await put("k", "", { value: large });
     expect((await range("k")).kvs?.[0]?.value?.length).toBe(large.length);

@@ -1,14 +1,14 @@
 /** Leases of etcd's API. */
-import { expect, jest, spyOn, test } from "bun:test";
+import { expect, jest, test } from "bun:test";
 import type { Draft } from "../../src/etcd/protocol/messages";
-import { bytes, complete, contextOf, etcdOnMap, textOf } from "./calling";
+import { bytes, complete, contextOf, testEtcd, textOf } from "./calling";
 
 const GRANT = "/etcdserverpb.Lease/LeaseGrant";
 const REVOKE = "/etcdserverpb.Lease/LeaseRevoke";
 const TIME_TO_LIVE = "/etcdserverpb.Lease/LeaseTimeToLive";
 
 test("a lease lasts 2 s at least, and has the number that its client chose", async () => {
-  const { call, refusal } = etcdOnMap();
+  const { call, refusal } = testEtcd();
   expect(await call(GRANT, { TTL: 0, ID: 77n })).toMatchObject({ TTL: 2, ID: 77n });
   expect(await refusal(GRANT, { TTL: 60, ID: 77n })).toBe("9 etcdserver: lease already exists");
   const tooLong = { TTL: 9_000_000_001 };
@@ -18,7 +18,7 @@ test("a lease lasts 2 s at least, and has the number that its client chose", asy
 });
 
 test("a client may choose any number of 64 bits but 0", async () => {
-  const { call, put, range } = etcdOnMap();
+  const { call, put, range } = testEtcd();
   for (const ID of [2n ** 63n - 1n, 2n ** 53n + 1n, -5n]) {
     expect(await call(GRANT, { TTL: 60, ID })).toMatchObject({ ID });
     await put("k", "", { lease: ID });
@@ -30,25 +30,27 @@ test("a client may choose any number of 64 bits but 0", async () => {
 });
 
 test("a lease tells its keys, and ends with all of them at one revision", async () => {
-  const { call, node, put, range, refusal } = etcdOnMap();
+  const { call, node, put, range, refusal } = testEtcd();
   const { ID } = await call(GRANT, { TTL: 60 });
   const names = Array.from({ length: 150 }, (_, at) => `k${at}`);
   for (const name of names) await put(name, "", { lease: ID });
   const lease = await call(TIME_TO_LIVE, { ID, keys: true });
-  expect(lease).toMatchObject({ ID, TTL: 60, grantedTTL: 60 });
+  expect(lease).toMatchObject({ ID, grantedTTL: 60 });
+  // The writes took a fraction of a second.
+  expect(lease.TTL).toBeWithin(59, 61);
   expect(lease.keys?.map(textOf)).toEqual(names);
   // The node that answers may not have applied the end of the lease yet.
-  const vitals = node.vitals();
-  const lagging = spyOn(node, "vitals").mockReturnValue(vitals);
+  const vitals = node.handle.vitals();
+  node.overrides.vitals = () => vitals;
   expect(await call(REVOKE, { ID })).toMatchObject({ header: { revision: 152 } });
-  lagging.mockRestore();
+  delete node.overrides.vitals;
   expect(await range("k", "l")).toMatchObject({ count: 0, header: { revision: 152 } });
   expect(await refusal(REVOKE, { ID })).toBe("5 etcdserver: requested lease not found");
   expect(await call(TIME_TO_LIVE, { ID })).toMatchObject({ ID, TTL: -1 });
 });
 
 test("a keepalive of a lease that is gone is answered without a time", async () => {
-  const { call, calls } = etcdOnMap();
+  const { call, calls } = testEtcd();
   const { ID = 0n } = await call(GRANT, { TTL: 30 });
   async function* requests() {
     for (const one of [ID, 999n]) yield complete("LeaseKeepAliveRequest", { ID: one });
@@ -63,7 +65,7 @@ test("a keepalive of a lease that is gone is answered without a time", async () 
 });
 
 test("a client that demands a leader is sent on by a node that hears none", async () => {
-  const { calls, node } = etcdOnMap();
+  const { calls, node } = testEtcd({ nodes: 3 });
   const metadata = new Map([["hasleader", "true"]]);
   const aborted = Promise.withResolvers<string>();
   const abort = ({ message }: { readonly message: string }) => aborted.resolve(message);
@@ -77,7 +79,7 @@ test("a client that demands a leader is sent on by a node that hears none", asyn
   const answers = calls["/etcdserverpb.Lease/LeaseKeepAlive"]?.(requests(), context);
   await answers?.[Symbol.asyncIterator]().next();
   jest.advanceTimersByTime(10_000);
-  node.leaderKnown = false;
+  node.isolate();
   jest.advanceTimersByTime(2_000);
   jest.useRealTimers();
   const message = "etcdserver: no leader";
@@ -91,17 +93,16 @@ test("a client that demands a leader is sent on by a node that hears none", asyn
 });
 
 test("keepalives of one stream do not wait for each other, and are answered in order", async () => {
-  const { call, calls, node } = etcdOnMap();
+  const { call, calls, node } = testEtcd();
   const leases = await Promise.all([30, 40, 50].map((TTL) => call(GRANT, { TTL })));
   async function* requests() {
     for (const { ID = 0n } of leases) yield complete("LeaseKeepAliveRequest", { ID });
   }
   const all = Promise.withResolvers<void>();
-  const renewal = node.renewLeases.bind(node);
-  const renewing = spyOn(node, "renewLeases").mockImplementation(async (ids) => {
-    if (renewing.mock.calls.length === leases.length) all.resolve();
+  node.on("renew", async (_, proceed) => {
+    if (node.seen("renew").length === leases.length) all.resolve();
     await all.promise;
-    return renewal(ids);
+    return proceed();
   });
   const answers: unknown[] = [];
   const keepAlive = calls["/etcdserverpb.Lease/LeaseKeepAlive"];

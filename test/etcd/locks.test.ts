@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { CallContext } from "../../src/etcd/calls";
 import type { Draft } from "../../src/etcd/protocol/messages";
-import { bytes, complete, contextOf, etcdOnMap, textOf } from "./calling";
+import { bytes, complete, contextOf, testEtcd, textOf } from "./calling";
 
 const LOCK = "/v3lockpb.Lock/Lock";
 const UNLOCK = "/v3lockpb.Lock/Unlock";
@@ -14,7 +14,7 @@ const name = bytes("job");
 
 /** Calls, and leases of 60 s. */
 function world() {
-  const etcd = etcdOnMap();
+  const etcd = testEtcd();
   const grant = async () =>
     (await etcd.call("/etcdserverpb.Lease/LeaseGrant", { TTL: 60 })).ID ?? 0n;
   const until = async (isSo: () => boolean) => {
@@ -110,7 +110,7 @@ test("an observer is told each leader and what it says, until it goes", async ()
   const end = answers?.next();
   client.abort();
   expect((await end)?.done).toBeTrue();
-  await until(() => node.watches.count === 0);
+  await until(() => node.watchCount === 0);
 });
 
 test("an observer that is gone before it is heard leaves nothing behind", async () => {
@@ -122,7 +122,7 @@ test("an observer that is gone before it is heard leaves nothing behind", async 
   const answers: unknown[] = [];
   const observed = calls["/v3electionpb.Election/Observe"]?.(requests(), context);
   for await (const answer of observed ?? []) answers.push(answer);
-  expect([answers.length, node.watches.count]).toEqual([0, 0]);
+  expect([answers.length, node.watchCount]).toEqual([0, 0]);
 });
 
 test("data under a lock's name is not a leader, and Unlock does not delete it", async () => {

@@ -1,9 +1,9 @@
 /** What operators ask of a node by etcd's API. */
 import { expect, test } from "bun:test";
-import { complete, contextOf, etcdOnMap } from "./calling";
+import { complete, contextOf, testEtcd } from "./calling";
 
 test("a probe by gRPC is told that the node serves, and so is one that goes on", async () => {
-  const { call, calls, refusal } = etcdOnMap();
+  const { call, calls, refusal } = testEtcd();
   const CHECK = "/grpc.health.v1.Health/Check";
   expect(await call(CHECK, {})).toEqual({ status: "SERVING" });
   expect(await refusal(CHECK, { service: "other" })).toBe("5 unknown service");
@@ -20,18 +20,19 @@ test("a probe by gRPC is told that the node serves, and so is one that goes on",
 });
 
 test("a hash changes with what is written, and not with the log", async () => {
-  const { call, node, put } = etcdOnMap();
+  const { call, node, put } = testEtcd();
   const hash = async () => (await call("/etcdserverpb.Maintenance/HashKV", {})).hash;
   await put("a", "1");
   const before = await hash();
-  node.appendEntry("noop");
+  await call("/etcdserverpb.Cluster/MemberAdd", { peerURLs: ["http://h:9"], isLearner: true });
+  expect(node.entries).toHaveLength(2);
   expect(await hash()).toBe(before);
   await put("a", "2");
   expect(await hash()).not.toBe(before);
 });
 
 test("members are known by their names and addresses, a new one by the next number", async () => {
-  const { call, refusal } = etcdOnMap();
+  const { call, refusal } = testEtcd();
   const { header, members } = await call("/etcdserverpb.Cluster/MemberList", {});
   expect(header?.revision).toBe(0);
   expect(members?.[0]).toMatchObject({ ID: 1n, name: "node-1" });
@@ -46,6 +47,6 @@ test("members are known by their names and addresses, a new one by the next numb
 });
 
 test("a node names a version that kubeadm takes for an external etcd", async () => {
-  const { version = "" } = await etcdOnMap().call("/etcdserverpb.Maintenance/Status", {});
+  const { version = "" } = await testEtcd().call("/etcdserverpb.Maintenance/Status", {});
   expect(Bun.semver.satisfies(version, ">=3.5.24")).toBeTrue();
 });

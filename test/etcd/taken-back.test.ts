@@ -4,7 +4,7 @@ import { ERROR, FRAME, SETTING } from "../../src/grpc/h2/frames";
 import { encode } from "../../src/grpc/protobuf";
 import { FrameClient, framed, put, setting, settle, uint32 } from "../grpc/frame-client";
 import { seededRandom } from "../seeded-random";
-import { bytes, etcdOnMap } from "./calling";
+import { bytes, testEtcd } from "./calling";
 
 const STEPS = 200;
 const span = { key: bytes("k"), range_end: bytes("l") };
@@ -13,7 +13,7 @@ const renewal = framed(encode("LeaseKeepAliveRequest", { ID: 7n }));
 
 test("calls that are taken back at any moment leave nothing behind", async () => {
   const { below, pick } = seededRandom("calls taken back");
-  const { calls, node, put: write } = etcdOnMap();
+  const { calls, node, put: write } = testEtcd();
   for (const key of ["k1", "k2", "k3"]) await write(key, "v".repeat(5_000));
   const client = new FrameClient(calls);
   const open: number[] = [];
@@ -47,5 +47,5 @@ test("calls that are taken back at any moment leave nothing behind", async () =>
   open.forEach(takeBack);
   client.connection.drain();
   for (let turn = 0; turn < 20 && !client.isEnded; turn++) await settle();
-  expect([client.isEnded, node.watches.count]).toEqual([true, 0]);
+  expect([client.isEnded, node.watchCount]).toEqual([true, 0]);
 });

@@ -1,7 +1,7 @@
 /** Transactions of etcd's API. */
 import { describe, expect, test } from "bun:test";
 import type { Draft } from "../../src/etcd/protocol/messages";
-import { bytes, etcdOnMap, kvTexts } from "./calling";
+import { bytes, kvTexts, testEtcd } from "./calling";
 
 const put = (key: string, value = ""): Draft<"RequestOp"> => ({
   request_put: { key: bytes(key), value: bytes(value) },
@@ -15,7 +15,7 @@ const remove = (key: string, end = ""): Draft<"RequestOp"> => ({
 
 describe("a transaction", () => {
   test("makes one revision, and reads what it has written before", async () => {
-    const { txn } = etcdOnMap();
+    const { txn } = testEtcd();
     const answer = await txn({ success: [range("q"), put("q", "1"), range("q"), remove("x")] });
     expect([answer.succeeded, answer.header?.revision]).toEqual([true, 2]);
     const [before, written, after, removed] = answer.responses ?? [];
@@ -27,7 +27,7 @@ describe("a transaction", () => {
   });
 
   test("compares as etcd does, absent keys as zeros and values never", async () => {
-    const { put: write, txn } = etcdOnMap();
+    const { put: write, txn } = testEtcd();
     await write("k", "b");
     await write("k", "b");
     const holds = async (compare: Draft<"Compare">) =>
@@ -59,7 +59,7 @@ describe("a transaction", () => {
   });
 
   test("is refused whole, in etcd's words", async () => {
-    const { put: write, range: read, refusal } = etcdOnMap();
+    const { put: write, range: read, refusal } = testEtcd();
     await write("k", "before");
     const refused = (request: Draft<"TxnRequest">) => refusal("/etcdserverpb.KV/Txn", request);
     const duplicate = "3 etcdserver: duplicate key given in txn request";
@@ -91,7 +91,7 @@ describe("a transaction", () => {
   });
 
   test("answers more than fits onto a page of keys", async () => {
-    const { call, put: write, txn } = etcdOnMap();
+    const { call, put: write, txn } = testEtcd();
     const value = "v".repeat(1_000_000);
     for (const key of ["k1", "k2", "k3", "k4", "k5"]) await write(key, value);
     const all = range("k", { range_end: bytes("l") });
@@ -105,7 +105,7 @@ describe("a transaction", () => {
   });
 
   test("does what the transactions within it decide", async () => {
-    const { txn } = etcdOnMap();
+    const { txn } = testEtcd();
     const absent = { key: bytes("a"), target: "VERSION" } as const;
     const within = { compare: [absent], success: [put("a")], failure: [range("a")] };
     const request = { success: [{ request_txn: within }, range("a")] };

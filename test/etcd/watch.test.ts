@@ -1,10 +1,10 @@
 /** Watches of etcd's API: what each stream tells, and in which order. */
-import { afterEach, describe, expect, spyOn, test } from "bun:test";
+import { afterEach, describe, expect, test } from "bun:test";
 import type { Draft } from "../../src/etcd/protocol/messages";
 import { WatchedKeys } from "../../src/etcd/watched-keys";
 import { type Key, revision } from "../../src/model/types";
 import type { WatchSink } from "../../src/model/watch";
-import { bytes, complete, contextOf, etcdOnMap, kvText, textOf } from "./calling";
+import { bytes, complete, contextOf, kvText, testEtcd, textOf } from "./calling";
 
 type Answer = Draft<"WatchResponse">;
 const ends = new Set<() => void>();
@@ -14,7 +14,7 @@ afterEach(() => {
 });
 
 /** A stream on a node, whose requests a test sends and whose answers it takes one by one. */
-function streamOn({ calls }: ReturnType<typeof etcdOnMap>) {
+function streamOn({ calls }: ReturnType<typeof testEtcd>) {
   const requests = new TransformStream<Draft<"WatchRequest">>(undefined, undefined, {
     highWaterMark: 1_000,
   });
@@ -46,7 +46,7 @@ const eventText = ({ kv, prev_kv, type }: Draft<"Event">): string =>
 
 describe("a watch", () => {
   test("is created first, and tells what comes after that", async () => {
-    const world = etcdOnMap();
+    const world = testEtcd();
     await world.put("a", "before");
     const stream = streamOn(world);
     await stream.create({ key: bytes("a"), prev_kv: true });
@@ -63,7 +63,7 @@ describe("a watch", () => {
   });
 
   test("goes on from a revision, and tells each revision whole", async () => {
-    const world = etcdOnMap();
+    const world = testEtcd();
     await world.txn({
       success: ["a", "b"].map((key) => ({ request_put: { key: bytes(key), value: bytes("1") } })),
     });
@@ -74,7 +74,7 @@ describe("a watch", () => {
   });
 
   test("that begins in the past claims to have told nothing of it when it is created", async () => {
-    const world = etcdOnMap();
+    const world = testEtcd();
     for (const value of ["1", "2", "3"]) await world.put("a", value);
     const stream = streamOn(world);
     for (const start_revision of [1, 3, 9])
@@ -88,7 +88,7 @@ describe("a watch", () => {
   });
 
   test("from a compacted revision is created and cancelled", async () => {
-    const world = etcdOnMap();
+    const world = testEtcd();
     for (const value of ["1", "2", "3"]) await world.put("a", value);
     await world.call("/etcdserverpb.KV/Compact", { revision: 3 });
     const stream = streamOn(world);
@@ -103,7 +103,7 @@ describe("a watch", () => {
   });
 
   test("hears nothing before the revision that it asked for", async () => {
-    const world = etcdOnMap();
+    const world = testEtcd();
     const stream = streamOn(world);
     await stream.create({ key: bytes("a"), start_revision: 4, progress_notify: true });
     await stream.next();
@@ -112,7 +112,7 @@ describe("a watch", () => {
   });
 
   test("leaves out what its filters name, and nothing is sent for it", async () => {
-    const world = etcdOnMap();
+    const world = testEtcd();
     const stream = streamOn(world);
     await stream.create({ key: bytes("a"), filters: ["NOPUT"] });
     await stream.next();
@@ -122,7 +122,7 @@ describe("a watch", () => {
   });
 
   test("is cancelled on request, and refused where it makes no sense", async () => {
-    const world = etcdOnMap();
+    const world = testEtcd();
     const stream = streamOn(world);
     await stream.create({ key: bytes("a"), watch_id: 7 });
     expect(await stream.next()).toMatchObject({ watch_id: 7, created: true });
@@ -138,31 +138,33 @@ describe("a watch", () => {
     expect(await stream.next()).toMatchObject({ ...refused, cancel_reason: compacted });
     await stream.send({ cancel_request: { watch_id: 7 } });
     expect(await stream.next()).toMatchObject({ watch_id: 7, canceled: true });
-    expect(world.node.watches.count).toBe(0);
+    expect(world.node.watchCount).toBe(0);
   });
 });
 
 describe("progress", () => {
   test("is told for all watches at once, behind everything that they tell", async () => {
-    const world = etcdOnMap();
+    const world = testEtcd();
     for (let at = 0; at < 100; at++) await world.put("a", `${at}`);
     const stream = streamOn(world);
+    const resume = world.node.freeze();
     await stream.create({ key: bytes("a"), start_revision: 2 });
     await stream.create({ key: bytes("b") });
     await stream.send({ progress_request: {} });
     expect([(await stream.next()).created, (await stream.next()).created]).toEqual([true, true]);
+    resume();
     for (let at = 0; at < 100; at++) expect(await stream.told()).toStartWith(`0 at ${at + 2}: PUT`);
     expect(await stream.told()).toBe("-1 at 101: ");
   });
 
   test("never goes back behind what a watch has told, though another one lags", async () => {
-    const world = etcdOnMap();
+    const world = testEtcd();
     const sinks: WatchSink[] = [];
     const watch = { resume() {}, tellProgress() {}, cancel() {} };
-    spyOn(world.node, "watch").mockImplementation(async (_request, _timeoutMs, sink) => {
+    world.node.overrides.watch = async (_request, _timeoutMs, sink) => {
       sinks.push(sink);
       return watch;
-    });
+    };
     const stream = streamOn(world);
     for (const key of ["idle", "busy", "late"]) {
       await stream.create({ key: bytes(key), start_revision: 2 });
@@ -191,7 +193,7 @@ describe("progress", () => {
 });
 
 test("a stream that nobody reads queues little, and misses nothing", async () => {
-  const world = etcdOnMap();
+  const world = testEtcd();
   const stream = streamOn(world);
   await stream.create({ key: bytes("a") });
   await stream.next();
@@ -202,7 +204,7 @@ test("a stream that nobody reads queues little, and misses nothing", async () =>
 });
 
 test("a stream ends once its last watch is cancelled and no request can follow", async () => {
-  const world = etcdOnMap();
+  const world = testEtcd();
   for (const value of ["1", "2", "3"]) await world.put("a", value);
   await world.call("/etcdserverpb.KV/Compact", { revision: 4 });
   const stream = streamOn(world);
@@ -214,7 +216,7 @@ test("a stream ends once its last watch is cancelled and no request can follow",
 });
 
 test("a watch outlives the requests, and ends with its client", async () => {
-  const world = etcdOnMap();
+  const world = testEtcd();
   const stream = streamOn(world);
   await stream.create({ key: bytes("a") });
   await stream.end();
@@ -224,7 +226,7 @@ test("a watch outlives the requests, and ends with its client", async () => {
   const last = stream.next();
   for (const end of ends) end();
   expect(await last).toEqual({});
-  expect(world.node.watches.count).toBe(0);
+  expect(world.node.watchCount).toBe(0);
 });
 
 test("a revision in fragments is told once, also if the watch has to begin anew within it", () => {

@@ -4,7 +4,7 @@ import { HEADER_BYTES_MAX, IDLE_FRAMES_MAX, STREAMS_MAX } from "../../src/grpc/h
 import { HEADER_BLOCK_BYTES_MAX } from "../../src/grpc/h2/frame-reader";
 import { ERROR, FLAG, FRAME, SETTING } from "../../src/grpc/h2/frames";
 import { encode } from "../../src/grpc/protobuf";
-import { etcdOnMap } from "../etcd/calling";
+import { testEtcd } from "../etcd/calling";
 import { FrameClient, framed, put, setting, settle, uint32 } from "./frame-client";
 
 const PUT = "KV/Put";
@@ -123,14 +123,14 @@ describe("a client that breaks the protocol", () => {
 });
 
 test("a watch that is taken back at once leaves nothing behind", async () => {
-  const { calls: served, node } = etcdOnMap();
+  const { calls: served, node } = testEtcd();
   const client = new FrameClient(served);
   client.open(1, "Watch/Watch");
   const create = encode("WatchRequest", { create_request: { key: Buffer.from("k") } });
   client.send(FRAME.DATA, 0, 1, framed(create));
   client.send(FRAME.RST_STREAM, 0, 1, uint32(ERROR.CANCEL));
   await settle();
-  expect(node.watches.count).toBe(0);
+  expect(node.watchCount).toBe(0);
 });
 
 test("calls that are taken back within their request or answer free their places", async () => {

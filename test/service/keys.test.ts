@@ -4,12 +4,12 @@ import { RequestError, type RequestErrorCode } from "../../src/model/errors";
 import { keyOfBytes, keyOfText } from "../../src/model/key";
 import { type Key, revision, type Value } from "../../src/model/types";
 import { KeyService, keyFromText, prefixFromText, type WriteOptions } from "../../src/service/keys";
-import { MapNode } from "../api/map-node";
+import { testNode } from "../api/test-node";
 
-function service() {
-  const node = new MapNode();
+function service(options = {}) {
+  const node = testNode(options);
   const clock = { nowMs: 1_000 };
-  return { clock, keys: new KeyService(node, () => clock.nowMs), node };
+  return { clock, keys: new KeyService(node.handle, () => clock.nowMs), node };
 }
 const write = (options: Partial<WriteOptions> = {}): WriteOptions => ({
   condition: null,
@@ -54,7 +54,7 @@ describe("the key service", () => {
     const bytes = new Uint8Array(1024 * 1024 + 1);
     const large = keys.set(async () => pair(key, { kind: "bytes", bytes }), write());
     expect(await codeOf(large)).toBe("too_large");
-    expect(node.proposed).toEqual([]);
+    expect(node.entries).toEqual([]);
   });
 
   test("proposes with the time that is left, and nothing after the deadline", async () => {
@@ -64,18 +64,17 @@ describe("the key service", () => {
       return pair(key);
     };
     await keys.set(slowly(4_000), write());
-    expect(node.proposed.map(({ timeoutMs }) => timeoutMs)).toEqual([1_000]);
+    expect(node.seen("txn").map(({ timeoutMs }) => timeoutMs)).toEqual([1_000]);
     expect(await codeOf(keys.set(slowly(1_000), write()))).toBe("timeout");
-    expect(node.proposed).toHaveLength(1);
+    expect(node.entries).toHaveLength(1);
   });
 
   test("gives up a write whose client has gone while it waited for room", async () => {
-    const { keys, node } = service();
-    node.admitsWrites = false;
-    node.room = () => Promise.resolve();
+    const { keys, node } = service({ limits: { proposalsMax: 1 } });
+    node.startSlowWrite(100);
     const abandoned = write({ isAbandoned: () => true });
     expect(await codeOf(keys.delete(key, abandoned))).toBe("invalid_request");
-    expect(node.proposed).toEqual([]);
+    expect(node.requests).toEqual([]);
   });
 
   test("tells a condition that does not hold, with the present revision", async () => {

@@ -3,17 +3,17 @@ import { keyOfText } from "../../src/model/key";
 import { revision } from "../../src/model/types";
 import { KeyService } from "../../src/service/keys";
 import { LeaseService } from "../../src/service/leases";
-import { MapNode } from "../api/map-node";
+import { testNode } from "../api/test-node";
 
 const options = { idempotencyKey: null, timeoutMs: 1000 };
 const code = (promise) => promise.then(() => "done").catch((error) => error.code);
 
 function service() {
-  const node = new MapNode();
-  const keys = new KeyService(node, () => 0);
+  const node = testNode();
+  const keys = new KeyService(node.handle, () => 0);
   return {
     node,
-    leases: new LeaseService(node),
+    leases: new LeaseService(node.handle),
     set: (key, lease, condition = null) =>
       keys.set(async () => ({ key: keyOfText(key), value: { kind: "text", text: "1" }, lease }), {
         condition,
@@ -31,11 +31,11 @@ describe("a lease", () => {
     const { id, ttlMs } = await leases.grant({ ttlMs: 10 }, options);
     expect(ttlMs).toBe(2000);
     await set("a", id);
-    node.timeMs += 500;
+    node.run(500);
     expect(await leases.get(id, 1000)).toEqual({
       id,
       ttlMs,
-      expiresInMs: 1500,
+      expiresInMs: expect.closeTo(1500, -2),
       keyCount: 1,
       keys: ["a"],
     });

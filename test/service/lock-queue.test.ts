@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { isLockEntry } from "../../src/service/lock-queue";
 import { LockService } from "../../src/service/locks";
-import { MapNode } from "../api/map-node";
+import { testNode } from "../api/test-node";
 
 const text = (value) => ({ kind: "text", text: value });
 const until = async (isSo) => {
@@ -10,20 +10,15 @@ const until = async (isSo) => {
 };
 
 function service() {
-  const node = new MapNode();
-  const locks = new LockService(node);
+  const node = testNode();
+  const locks = new LockService(node.handle);
   const acquire = (wish = {}, options = {}) =>
     locks.acquire(
       { name: "job", lease: { ttlMs: 5000 }, value: text(""), waitMs: 0, ...wish },
       { idempotencyKey: null, timeoutMs: 1000, signal: new AbortController().signal, ...options },
     );
-  const grant = async (ttlMs = 5000) =>
-    (await node.changeLease({ op: "grant", idempotencyKey: null, lease: 0, ttlMs })).lease;
-  const put = async (key, lease = 0, value = "data") => {
-    const success = [{ op: "put", key, value: text(value), lease, wantsPrevious: false }];
-    const options = { idempotencyKey: null, timeoutMs: 1000 };
-    return (await node.transact({ compares: [], success, failure: [] }, options)).result.revision;
-  };
+  const grant = (ttlMs = 5000) => node.grant(ttlMs);
+  const put = (key, lease = 0, value = "data") => node.put([[key, value]], lease);
   const keys = async () => (await locks.queue("job", 1000)).map(({ key }) => key);
   return { acquire, grant, keys, locks, node, put };
 }
@@ -33,17 +28,11 @@ describe("a waiter", () => {
     const { acquire, grant, node } = service();
     await acquire();
     const id = await grant(30);
-    const renew = node.renewLeases.bind(node);
-    let renewals = 0;
-    node.renewLeases = (...args) => {
-      renewals++;
-      return renew(...args);
-    };
     const waiting = acquire({ lease: { id }, waitMs: Number.POSITIVE_INFINITY });
     await until(() => node.items.size === 2);
     await Bun.sleep(60);
-    expect(renewals).toBe(1);
-    await node.changeLease({ op: "revoke", idempotencyKey: null, leases: [id], isExpiry: false });
+    expect(node.seen("renew")).toHaveLength(1);
+    await node.revoke(id);
     await expect(waiting).rejects.toMatchObject({ code: "lease_not_found" });
   });
 

@@ -3,24 +3,21 @@ import { noLeader } from "../../src/model/errors";
 import { keyOfText } from "../../src/model/key";
 import { KeyService } from "../../src/service/keys";
 import { LockService } from "../../src/service/locks";
-import { MapNode } from "../api/map-node";
+import { testNode } from "../api/test-node";
 
 const NO_VALUE = { kind: "text", text: "" };
 const text = (value) => ({ kind: "text", text: value });
 
 /** The services over one node, and how requests for the lock "job" end. */
 function service() {
-  const node = new MapNode();
-  const locks = new LockService(node);
+  const node = testNode();
+  const locks = new LockService(node.handle);
   const acquire = (wish = {}, options = {}) =>
     locks.acquire(
       { name: "job", lease: { ttlMs: 5000 }, value: NO_VALUE, waitMs: 0, ...wish },
       { idempotencyKey: null, timeoutMs: 1000, signal: new AbortController().signal, ...options },
     );
-  const leaseOf = async (ttlMs) => {
-    const command = { op: "grant", idempotencyKey: null, lease: 0, ttlMs };
-    return (await node.changeLease(command)).lease;
-  };
+  const leaseOf = (ttlMs) => node.grant(ttlMs);
   return { acquire, leaseOf, locks, node };
 }
 
@@ -72,12 +69,10 @@ describe("a lock", () => {
     const id = await leaseOf(60);
     const waiting = codeOf(acquire({ lease: { id }, waitMs: 100 }));
     await until(() => node.items.size === 2);
-    const renewals = () =>
-      node.entries.filter(({ record }) => Buffer.from(record).includes(Buffer.from([2, 4, 0x91])));
     expect(await waiting).toBe("lock_held");
-    expect(renewals()).not.toBeEmpty();
+    expect(node.seen("renew")).not.toBeEmpty();
     expect([...node.items.keys()]).toEqual([holder.key]);
-    expect((await node.lease(id, {})).lease).not.toBeNull();
+    expect(node.projection.leases.get(id)).toBeDefined();
   });
 
   test("is given up where its client has gone, unless it can come again", async () => {
@@ -94,12 +89,7 @@ describe("a lock", () => {
     await locks.release("job", holder.token, 1000);
     const lock = await acquire({}, { idempotencyKey: "k" });
     expect(await acquire({}, { idempotencyKey: "k" })).toEqual(lock);
-    await node.changeLease({
-      op: "revoke",
-      idempotencyKey: null,
-      leases: [lock.lease.id],
-      isExpiry: false,
-    });
+    await node.revoke(lock.lease.id);
     expect(await codeOf(acquire({}, { idempotencyKey: "k" }))).toBe("lease_not_found");
   });
 
@@ -111,10 +101,9 @@ describe("a lock", () => {
     ]) {
       const { acquire, node } = service();
       await acquire();
-      const watch = node.watch.bind(node);
-      node.watch = async () => {
-        node.watch = watch;
-        if (!isBack) node.fault = noLeader("nobody leads");
+      node.overrides.watch = async () => {
+        delete node.overrides.watch;
+        if (!isBack) node.failWith(noLeader("nobody leads"));
         throw noLeader("nobody leads");
       };
       const waiting = acquire({ waitMs: 5000 }, { idempotencyKey });
@@ -190,13 +179,12 @@ describe("a lock", () => {
   test("is granted to a request that was about to give up when it became free", async () => {
     const { acquire, leaseOf, locks, node } = service();
     const holder = await acquire();
-    const transact = node.transact.bind(node);
-    node.transact = async (txn, options) => {
-      if (txn.success[0]?.op !== "delete") return transact(txn, options);
-      node.transact = transact;
+    node.on("txn", async ({ command }, proceed) => {
+      if (command.success[0]?.op !== "delete") return proceed();
+      node.intercept = null;
       await locks.release("job", holder.token, 1000);
-      return transact(txn, options);
-    };
+      return proceed();
+    });
     const { key } = await acquire({ lease: { id: await leaseOf(5000) }, waitMs: 20 });
     expect([...node.items.keys()]).toEqual([key]);
   });
@@ -204,13 +192,12 @@ describe("a lock", () => {
   test("goes to the next one at once, though its lease is being renewed", async () => {
     const { acquire, locks, node } = service();
     const holder = await acquire();
-    const renewLeases = node.renewLeases.bind(node);
     let isRenewing = false;
-    node.renewLeases = (leases, options) => {
-      if (options.isUrgent) return renewLeases(leases, options);
+    node.on("renew", ({ isUrgent }, proceed) => {
+      if (isUrgent) return proceed();
       isRenewing = true;
       return new Promise(() => {});
-    };
+    });
     const next = acquire({ lease: { ttlMs: 2000 }, waitMs: 5000 });
     await until(() => isRenewing);
     await locks.release("job", holder.token, 1000);
@@ -220,7 +207,7 @@ describe("a lock", () => {
   test("lets a former holder write nothing with its token", async () => {
     const { acquire, locks, node } = service();
     const { key, token } = await acquire();
-    const keys = new KeyService(node, () => 0);
+    const keys = new KeyService(node.handle, () => 0);
     const write = () =>
       keys.transact(
         async () => ({
@@ -247,7 +234,7 @@ describe("a lock", () => {
     const id = await leaseOf(30);
     const waiting = codeOf(acquire({ lease: { id }, waitMs: Number.POSITIVE_INFINITY }));
     await until(() => node.items.size === 2);
-    await node.changeLease({ op: "revoke", idempotencyKey: null, leases: [id], isExpiry: false });
+    await node.revoke(id);
     expect(await waiting).toBe("lease_not_found");
   });
 

@@ -10,7 +10,7 @@ import { SESSION_TTL_MS, SessionSigner } from "../../src/service/sessions";
 import { SignInLog, SUMMARY_MS } from "../../src/service/sign-in-log";
 import { simulate } from "../../src/simulation";
 import { guardedApi } from "../api/accounts";
-import { MapNode } from "../api/map-node";
+import { testNode } from "../api/test-node";
 import { bytes, complete, contextOf } from "../etcd/calling";
 
 afterEach(() => {
@@ -24,13 +24,14 @@ const INVALID = "etcdserver: invalid auth token";
 
 /** Each call of `newNode` returns a node with the same accounts and empty caches. */
 async function cluster() {
-  const state = new MapNode();
+  const state = testNode();
+  state.overrides.peerSessionKeys = [];
   const clock = { wallMs: 1_000_000, skippedMs: 0 };
   const log = [];
   const newNode = () => {
     const signer = new SessionSigner();
-    state.peerSessionKeys.push(signer.publicKey);
-    const access = new AccessService(state, {
+    state.overrides.peerSessionKeys.push(signer.publicKey);
+    const access = new AccessService(state.handle, {
       signer,
       nowMs: () => clock.skippedMs,
       wallMs: () => clock.wallMs,
@@ -103,7 +104,7 @@ describe("a session token", () => {
 
   test("is not issued while a member runs a version that cannot read it", async () => {
     const { newNode, state } = await cluster();
-    state.peerSessionKeys.push(null);
+    state.overrides.peerSessionKeys.push(null);
     const token = await newNode().signIn(ANN);
     expect([token, await newNode().read(token)]).toEqual([loginOf(ANN), "ok"]);
 
@@ -120,12 +121,12 @@ describe("a session token", () => {
     const { newNode, state } = await cluster();
     const node = newNode();
     const token = await node.signIn(ANN);
-    const { id } = state.access.named("ann");
+    const { id } = state.projection.access.named("ann");
     const forged = new SessionSigner().issue({ id, expiresMs: 2e12 });
     const extended = token.replace(/\.\d+(?=\.[^.]+$)/, ".2000000000000");
-    state.peerSessionKeys.unshift("unreadable");
+    state.overrides.peerSessionKeys.unshift("unreadable");
     expect(await newNode().read(token)).toBe("ok");
-    const asBob = token.replace(`.${id}.`, `.${state.access.named("bob").id}.`);
+    const asBob = token.replace(`.${id}.`, `.${state.projection.access.named("bob").id}.`);
     for (const wrong of [
       forged,
       extended,

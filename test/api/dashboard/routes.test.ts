@@ -1,7 +1,7 @@
 import { beforeAll, expect, test } from "bun:test";
-import { apiOnMap } from "../asking";
+import { testApi } from "../asking";
 
-const { ask, node } = apiOnMap();
+const { ask } = testApi();
 const PAGE_TYPE = "text/html; charset=utf-8";
 
 /** The files that the document names. */
@@ -35,14 +35,15 @@ test("the page is a document that names files of this node, and nothing else", a
 });
 
 test("the browser is told to ask the members alone, and to run files alone", async () => {
-  node.announced = ["10.0.0.2:8082", "kv.example:8082", "[::1]:8083", 'x"><script>:1'];
+  const apiAddresses = ["10.0.0.2:8082", "kv.example:8082", "[::1]:8083", 'x"><script>:1'];
+  const { ask } = testApi({ apiAddresses });
   const { headers, text } = await ask("GET", "/");
   expect(headers.get("content-security-policy")).toBe(
     "default-src 'none'; script-src 'self'; worker-src 'self'; style-src 'self'; " +
-      "img-src 'self'; connect-src 'self' 10.0.0.2:8082 kv.example:8082 own.example:8080; " +
+      "img-src 'self'; connect-src 'self' 10.0.0.2:8082 kv.example:8082 node-1:8080; " +
       "base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
   );
-  expect(text).toContain('data-members="10.0.0.2:8082 kv.example:8082 own.example:8080"');
+  expect(text).toContain('data-members="10.0.0.2:8082 kv.example:8082 node-1:8080"');
   expect(headers.get("x-content-type-options")).toBe("nosniff");
 });
 

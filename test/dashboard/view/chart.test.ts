@@ -8,10 +8,10 @@ import {
   litStates,
   roundedPath,
 } from "../../../src/dashboard/view/chart";
-import { apiOnMap } from "../../api/asking";
+import { testApi } from "../../api/asking";
 import { moved } from "../samples";
 
-const { ask } = apiOnMap();
+const { ask } = testApi();
 const chartOf = async (machine: string) =>
   (await ask("GET", `/v1/inspect/chart?machine=${machine}`)).json() as Chart;
 const raft = await chartOf("raft");
