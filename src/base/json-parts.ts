@@ -3,42 +3,83 @@
  * and members with names like numbers come first.
  */
 
-/** The texts of the values in an object or list, in order; `text` is well-formed JSON. */
-export function partsOf(text: string): readonly string[] {
-  const parts: string[] = [];
+export interface JsonLayout {
+  /** The text without the white space between tokens. */
+  readonly text: string;
+  /** Where in `text` each value of the outermost object or list begins and ends. */
+  readonly memberEdges: readonly number[];
+  /** The number of members of all objects, counting repeated names. */
+  readonly members: number;
+  readonly depth: number;
+}
+
+/**
+ * Scans well-formed JSON. `onWord` is called at the start of each number, `true`, `false` and
+ * `null`, and returns the position of its last character.
+ */
+export function layoutOf(
+  json: string,
+  onWord?: (json: string, start: number) => number,
+): JsonLayout {
+  const memberEdges: number[] = [];
+  let text = "";
+  /** Everything before it is in `text`. */
+  let start = 0;
+  let members = 0;
   let open = 0;
-  let start = 1;
-  for (let at = 0; at < text.length; at++) {
-    const isOutermost = open === 1;
-    switch (text[at]) {
+  let depth = 0;
+  let isList = false;
+  for (let at = 0; at < json.length; at++) {
+    const edge = text.length + at - start;
+    switch (json[at]) {
       case '"':
-        at = endOfString(text, at);
+        at = endOfString(json, at);
+        break;
+      case ":":
+        members++;
+        if (open === 1) memberEdges.push(edge + 1);
+        break;
+      case ",":
+        if (open === 1) memberEdges.push(edge);
+        if (open === 1 && isList) memberEdges.push(edge + 1);
         break;
       case "{":
       case "[":
-        open++;
-        break;
-      case ":":
-        if (isOutermost) start = at + 1;
+        if (open === 0) isList = json[at] === "[";
+        if (open === 0 && isList) memberEdges.push(edge + 1);
+        depth = Math.max(depth, ++open);
         break;
       case "}":
       case "]":
-        open--;
-        if (isOutermost && at > start) parts.push(text.slice(start, at));
+        if (--open === 0) memberEdges.push(edge);
         break;
-      case ",":
-        if (isOutermost) {
-          parts.push(text.slice(start, at));
-          start = at + 1;
-        }
+      case " ":
+      case "\t":
+      case "\n":
+      case "\r":
+        if (at > start) text += json.slice(start, at);
+        start = at + 1;
         break;
+      default:
+        if (onWord !== undefined) at = onWord(json, at);
     }
+  }
+  return { text: text + json.slice(start), memberEdges, members, depth };
+}
+
+/** The texts of the values in an object or list, in order; `json` is well-formed. */
+export function partsOf(json: string): readonly string[] {
+  const { memberEdges, text } = layoutOf(json);
+  const parts: string[] = [];
+  if (text === "[]") return parts;
+  for (let at = 1; at < memberEdges.length; at += 2) {
+    parts.push(text.slice(memberEdges[at - 1], memberEdges[at]));
   }
   return parts;
 }
 
 /** Where the closing quote of the string that opens at `start` is. */
-export function endOfString(text: string, start: number): number {
+function endOfString(text: string, start: number): number {
   for (let end = text.indexOf('"', start + 1); ; end = text.indexOf('"', end + 1)) {
     let backslashes = 0;
     while (text[end - 1 - backslashes] === "\\") backslashes++;

@@ -4,7 +4,7 @@
  */
 
 import { describeJsonError, describePosition, findRepeatedName } from "../../base/json-errors";
-import { endOfString } from "../../base/json-parts";
+import { type JsonLayout, layoutOf } from "../../base/json-parts";
 import { invalidRequest, refused } from "../../model/errors";
 import { JSON_DEPTH_MAX, TXN_BYTES_MAX } from "../../model/limits";
 
@@ -16,12 +16,8 @@ export type JsonTree =
   | readonly JsonTree[]
   | { readonly [name: string]: JsonTree };
 
-export interface StrictJson {
+export interface StrictJson extends Pick<JsonLayout, "text" | "memberEdges"> {
   readonly parsed: JsonTree;
-  /** The text that was sent, without the white space between tokens. */
-  readonly text: string;
-  /** Where in `text` the value of each member of the outermost object begins and ends. */
-  readonly memberEdges: readonly number[];
 }
 
 /** The largest transaction, plus the syntax of its operations. Units: characters. */
@@ -33,7 +29,7 @@ const STRING_WEIGHT_MAX = 16;
 export function parseStrictJson(sent: string): StrictJson {
   if (sent.length > JSON_STRUCTURE_MAX) assertSmallStructure(sent);
   const parsed = parse(sent);
-  const { depth, memberEdges, members, text } = layoutOf(sent);
+  const { depth, memberEdges, members, text } = layoutOf(sent, endOfWord);
   assertDepth(depth);
   if (membersOf(parsed) !== members) {
     const position = describePosition(sent, findRepeatedName(sent) ?? 0);
@@ -78,53 +74,6 @@ function parse(text: string): JsonTree {
   } catch (error) {
     throw invalidRequest(`the body is not JSON: ${describeJsonError(text) ?? error}`);
   }
-}
-
-/**
- * Walks the tokens of well-formed JSON. `memberEdges` are those of the outermost object.
- * **Errors**: `invalid_request` for a number that a double cannot hold.
- */
-function layoutOf(sent: string) {
-  const memberEdges: number[] = [];
-  let text = "";
-  /** Everything before it is in `text`. */
-  let start = 0;
-  let members = 0;
-  let open = 0;
-  let depth = 0;
-  for (let at = 0; at < sent.length; at++) {
-    const edge = text.length + at - start;
-    switch (sent[at]) {
-      case '"':
-        at = endOfString(sent, at);
-        break;
-      case ":":
-        members++;
-        if (open === 1) memberEdges.push(edge + 1);
-        break;
-      case ",":
-        if (open === 1) memberEdges.push(edge);
-        break;
-      case "{":
-      case "[":
-        depth = Math.max(depth, ++open);
-        break;
-      case "}":
-      case "]":
-        if (--open === 0) memberEdges.push(edge);
-        break;
-      case " ":
-      case "\t":
-      case "\n":
-      case "\r":
-        if (at > start) text += sent.slice(start, at);
-        start = at + 1;
-        break;
-      default:
-        at = endOfWord(sent, at);
-    }
-  }
-  return { text: text + sent.slice(start), memberEdges, members, depth };
 }
 
 /** A number, `true`, `false` or `null`. */

@@ -1,0 +1,14 @@
+import { expect, test } from "bun:test";
+import { partsOf } from "../../src/base/json-parts";
+
+test.each([
+  ["[]", []],
+  ["{}", []],
+  [" [ ] ", []],
+  ["[1.0]", ["1.0"]],
+  ['[[],{"a":[1,2]},-0]', ["[]", '{"a":[1,2]}', "-0"]],
+  ['{"2":"a,\\":]","1":[{}, null]}', ['"a,\\":]"', "[{},null]"]],
+  ['\n[ "a b" ,\ttrue ]', ['"a b"', "true"]],
+])("splits %j into its values as they are written", (json, parts) => {
+  expect(partsOf(json)).toEqual(parts);
+});
