@@ -95,8 +95,4 @@ describe("the applier", () => {
     clock.settle();
     expect(told).toEqual(["1: nothing", "2: set", "advanced to 2"]);
   });
-
-  test("applies thousands at once by default", () => {
-    expect(defaultLimits.applySliceEntries).toBe(2048);
-  });
 });

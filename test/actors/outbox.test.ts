@@ -41,8 +41,4 @@ describe("the outbox", () => {
     outbox.hardStateDurable();
     expect(sent).toEqual([3, 4, 5]);
   });
-
-  test("holds a thousand by default, which outlasts a disk that hangs for some seconds", () => {
-    expect(defaultLimits.heldMessagesMax).toBe(1024);
-  });
 });

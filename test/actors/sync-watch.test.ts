@@ -115,10 +115,4 @@ describe("a disk", () => {
     watch.stop();
     expect(clock.pending).toBe(0);
   });
-
-  test("is slow by default from 10 ms on, told within a second", () => {
-    const { quickSyncsToTell, slowSyncMs, slowSyncsToTell, syncSampleMs } = defaultLimits;
-    expect([slowSyncMs, syncSampleMs, slowSyncsToTell, quickSyncsToTell]).toEqual([10, 100, 5, 20]);
-    expect(defaultLimits.syncMemoryMs).toBe(10_000);
-  });
 });

@@ -35,9 +35,8 @@ describe("a directory that is founded from a backup", () => {
     const { identity, projection, recovered } = rig.open();
     const old = foldOf(30);
     expect(itemsOf(projection)).toEqual(itemsOf(old));
-    expect(RESTORE_STEP).toBe(1_000_000_000);
     expect(projection.revision).toBe((old.revision + RESTORE_STEP) as typeof old.revision);
-    expect(projection.appliedIndex).toBe(logIndex(30 + RESTORE_STEP));
+    expect(projection.appliedIndex).toBe(logIndex(1_000_000_030));
     expect(identity).toMatchObject({
       clusterId: provisionalId(restoredClusterId(backup.info.checksum)),
       restoredFrom: backup.info.checksum,
