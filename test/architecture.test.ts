@@ -11,7 +11,12 @@ import {
   undeclaredImports,
   undocumentedDependencies,
 } from "./architecture/dependencies";
-import { circlesAmong, importsGoDown, xstateStaysInItsRooms } from "./architecture/imports";
+import {
+  ALLOWED_IMPORTS,
+  circlesAmong,
+  importsGoDown,
+  xstateStaysInItsFolders,
+} from "./architecture/imports";
 import { machinesArePure } from "./architecture/purity";
 import {
   functionsAreShort,
@@ -34,7 +39,7 @@ const contributing = readFileSync(join(projectRoot, "CONTRIBUTING.md"), "utf8");
 
 const rules: Readonly<Record<string, Rule>> = {
   "imports go down": importsGoDown,
-  "xstate stays in machines and actors": xstateStaysInItsRooms,
+  "xstate stays in machines and actors": xstateStaysInItsFolders,
   "machines are pure": machinesArePure,
   "the page is of the browser": pageIsOfTheBrowser,
   "the core runs in browsers": coreRunsInBrowsers,
@@ -98,6 +103,13 @@ describe("imports go down", () => {
     ["src/simulation/cluster.ts", "../net/tcp", 1],
     ["src/simulation/cluster.ts", "../actors/node.actor", 0],
     ["src/simulation/cluster.ts", "../api/app", 0],
+    ["src/simulation/cluster.ts", "../client/client", 0],
+    ["src/grpc/grpc.ts", "../etcd/calls", 1],
+    ["src/grpc/grpc.ts", "../model/errors", 1],
+    ["src/etcd/grpc.ts", "../grpc/grpc", 0],
+    ["src/base/addresses.ts", "../model/types", 1],
+    ["src/api/app.ts", "../platform/clock", 1],
+    ["src/api/app.ts", "../actors/node-handles", 1],
     ["src/cli/get.ts", "../client/client", 0],
     ["src/cli/get.ts", "../api/app", 1],
     ["src/client/client.ts", "../cli/get", 1],
@@ -122,6 +134,14 @@ describe("imports go down", () => {
       for (const form of forms) expect(objections(importsGoDown, path, form)).toBe(expected);
     });
   }
+  test("each folder names only folders that are listed after it", () => {
+    const folders = Object.keys(ALLOWED_IMPORTS);
+    for (const [at, folder] of folders.entries()) {
+      for (const allowed of ALLOWED_IMPORTS[folder]) {
+        expect(folders.slice(at + 1), folder).toContain(allowed.split("/")[0]);
+      }
+    }
+  });
   test("a client sees the leaves alone", () => {
     const from = (text: string) => objections(importsGoDown, "src/client/calls.ts", text);
     expect(from('import type { Outcome } from "../model/errors";')).toBe(0);
@@ -143,8 +163,8 @@ describe("imports go down", () => {
   });
   test("xstate outside its rooms", () => {
     const text = `import { setup } from "xstate"; import { g } from "xstate/graph";`;
-    expect(objections(xstateStaysInItsRooms, "src/store/log/segment.ts", text)).toBe(2);
-    expect(objections(xstateStaysInItsRooms, "src/machines/raft/base.ts", text)).toBe(0);
+    expect(objections(xstateStaysInItsFolders, "src/store/log/segment.ts", text)).toBe(2);
+    expect(objections(xstateStaysInItsFolders, "src/machines/raft/base.ts", text)).toBe(0);
   });
 });
 

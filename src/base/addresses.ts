@@ -1,6 +1,4 @@
 /** `host:port`, as flags, `Host` headers and origins write it. IPv6 hosts stand in brackets. */
-import { isIP, isIPv6 } from "node:net";
-import type { Address } from "../model/types";
 
 /** The parts of an address. `host` has no brackets and is in lower case. */
 export interface HostAndPort {
@@ -12,6 +10,18 @@ export interface HostAndPort {
 const NAME = /^[a-z0-9_]([a-z0-9_-]*[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]*[a-z0-9_])?)*\.?$/;
 const PARTS = /^(?:\[([^[\]]+)\]|([^[\]:]+))(?::([0-9]{1,5}))?$/;
 
+const IPV4 = /^((25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(\.(?!$)|$)){4}$/;
+/** The characters of an IPv6 address and of its optional zone, as in `fe80::1%eth0`. */
+const IPV6_CHARACTERS = /^[0-9a-f:.]+(%[0-9a-z.:-]+)?$/i;
+
+const urlOfIPv6 = (host: string): string => `http://[${host.replace(/%.*/, "")}]`;
+
+const isIPv6 = (host: string): boolean =>
+  IPV6_CHARACTERS.test(host) && URL.canParse(urlOfIPv6(host));
+
+/** Whether `host`, without brackets, is an IP address and not a name. */
+export const isIpAddress = (host: string): boolean => IPV4.test(host) || isIPv6(host);
+
 /** Parses `host` or `host:port`; null if it is neither. */
 export function parseHostAndPort(text: string): HostAndPort | null {
   const [, bracketed, plain, digits] = PARTS.exec(text.toLowerCase()) ?? [];
@@ -22,15 +32,21 @@ export function parseHostAndPort(text: string): HostAndPort | null {
   return port > 65_535 ? null : { host, port };
 }
 
+/** Parses `host:port`; null for anything else. Port 0 stands for any free port. */
+export function parseAddress(text: string): { host: string; port: number } | null {
+  const { host, port } = parseHostAndPort(text) ?? { host: "", port: null };
+  return port === null ? null : { host, port };
+}
+
 function isHost(host: string, bracketed: boolean): boolean {
   if (bracketed) return isIPv6(host);
   // Digits and dots alone must be a valid IPv4 address.
-  return /^[0-9.]+$/.test(host) ? isIP(host) === 4 : host.length <= 253 && NAME.test(host);
+  return /^[0-9.]+$/.test(host) ? IPV4.test(host) : host.length <= 253 && NAME.test(host);
 }
 
 /** Writes an address the way `parseHostAndPort` reads it. */
 export function formatAddress(host: string, port: number): string {
-  return isIPv6(host) ? `[${host}]:${port}` : `${host}:${port}`;
+  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
 /** Addresses to listen on that others cannot connect to. */
@@ -38,15 +54,15 @@ const WILDCARDS = ["0.0.0.0", "[::]", "[::ffff:0:0]"];
 
 /** Whether others cannot connect to `host`, however it is spelt. */
 export function isWildcard(host: string): boolean {
-  return WILDCARDS.includes(isIPv6(host) ? new URL(`http://[${host}]`).hostname : host);
+  return WILDCARDS.includes(isIPv6(host) ? new URL(urlOfIPv6(host)).hostname : host);
 }
 
 /**
  * An address that others can connect to, in its canonical form; or what is wrong with it, to follow
  * the address in a sentence.
  */
-export function readReachableAddress(text: string): { readonly address: Address } | string {
-  const { host, port } = parseHostAndPort(text) ?? { host: "", port: null };
+export function readReachableAddress(text: string): { readonly address: string } | string {
+  const { host, port } = parseAddress(text) ?? { host: "", port: null };
   if (port === null) return "is not host:port, such as 127.0.0.1:9081 or [::1]:9081";
   if (isWildcard(host)) return `names no machine: others cannot connect to ${host}`;
   if (port === 0) return "needs a port from 1 to 65535";

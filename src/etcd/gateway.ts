@@ -4,6 +4,7 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { endIfAssertionFailed } from "../base/assert";
+import { MalformedMessage } from "../grpc/schema";
 import { SMALL_BODY_BYTES_MAX } from "../model/limits";
 import { NOBODY } from "../model/types";
 import type { AccessService } from "../service/access";
@@ -14,7 +15,6 @@ import { type CallContext, type Calls, EtcdError, STATUS } from "./calls";
 import { asEtcd, etcdError, etcdErrorOf } from "./errors";
 import { answerProbe, METRICS_PATH } from "./probes";
 import { fromJson, type JsonObject, toJson } from "./protocol/json";
-import { MalformedMessage } from "./protocol/messages";
 import { METHODS, type MethodPath } from "./protocol/methods";
 import { credentialsIn } from "./service";
 

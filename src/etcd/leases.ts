@@ -1,6 +1,6 @@
 /** Leases: keys that end unless somebody renews them. */
 
-import { MessageQueue } from "../grpc/message-stream";
+import { MessageQueue } from "../grpc/message-queue";
 import { LEASE_TTL_MS_MAX, LIST_ITEMS_MAX } from "../model/limits";
 import { NO_LEASE } from "../model/types";
 import type { Services } from "../service/access";

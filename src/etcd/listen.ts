@@ -4,7 +4,7 @@
  */
 import type { Server, Socket, SocketHandler, TCPSocketListener, TLSOptions } from "bun";
 import { formatAddress, type HostAndPort } from "../base/addresses";
-import { type AcceptCall, grpcOf, isGrpc } from "../grpc/grpc";
+import { type AcceptCall, isGrpc } from "../grpc/grpc";
 import { Http2Connection } from "../grpc/h2/connection";
 import { NO_BYTES, PREFACE } from "../grpc/h2/frames";
 import { type HttpHandler, serveHttp } from "../grpc/h2/http-exchange";
@@ -14,6 +14,7 @@ import type { Address } from "../model/types";
 import { endAfterDelivery, type Pipe, RELAY_HOST, Relay, run, waitAtMost } from "../net/sockets";
 import type { Admit } from "./admission";
 import type { Calls } from "./calls";
+import { etcdGrpc } from "./grpc";
 
 export interface EtcdPort {
   /** Where it listens, with the port that the system chose if none was asked for. */
@@ -153,7 +154,7 @@ class Connections {
 
 /** Sends each HTTP/2 stream to gRPC or to the gateway, by its content type. */
 function streamRouter({ admit, calls, gateway }: EtcdPortOptions): AcceptCall {
-  const acceptCall = grpcOf(calls, admit);
+  const acceptCall = etcdGrpc(calls, admit);
   return (stream, fields, certificateName) =>
     fields === null || isGrpc(fields)
       ? acceptCall(stream, fields, certificateName)

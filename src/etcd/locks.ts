@@ -4,7 +4,7 @@
  * Source: `etcdserver/api/v3lock` and `v3election` of etcd-io/etcd.
  */
 
-import { MessageQueue } from "../grpc/message-stream";
+import { MessageQueue } from "../grpc/message-queue";
 import { keyOfBytes } from "../model/key";
 import { type Key, type Revision, revision, type Value } from "../model/types";
 import type { Watch } from "../model/watch";

@@ -1,8 +1,10 @@
 /** Ranges: which keys are read, and what is answered of them. */
+
+import { UNRECOGNIZED } from "../grpc/schema";
 import type { KeyValue } from "../model/types";
 import { etcdError } from "./errors";
 import { bytesOfValue, keyValueOf, toEtcd } from "./mapping";
-import { type Draft, type Message, UNRECOGNIZED } from "./protocol/messages";
+import type { Draft, Message } from "./protocol/messages";
 
 type Request = Message<"RangeRequest">;
 

@@ -1,4 +1,6 @@
 /** Transactions: etcd's conditions, operations and answers as ours. */
+
+import { UNRECOGNIZED } from "../grpc/schema";
 import { RequestError } from "../model/errors";
 import { keyOfBytes } from "../model/key";
 import type {
@@ -14,7 +16,7 @@ import type { Revision } from "../model/types";
 import { assertWrittenOnce } from "../service/txn";
 import { etcdError } from "./errors";
 import { fromEtcd, keyValueOf, leaseOf, NO_KEYS, spanOf, toEtcd, valueFrom } from "./mapping";
-import { type Draft, type Message, UNRECOGNIZED } from "./protocol/messages";
+import type { Draft, Message } from "./protocol/messages";
 import { assertRange, readingOf, selected } from "./range";
 
 /** Of the compares, and of the operations of a branch with those of transactions within. */

@@ -1,5 +1,5 @@
 /** gRPC's header fields: how timeouts and statuses are written. */
-import { type EtcdError, STATUS } from "../etcd/calls";
+import { STATUS, type Status } from "./calls";
 import { encodeHeaders, type HeaderField } from "./h2/hpack";
 
 /** Characters of a status in the header fields. */
@@ -40,7 +40,6 @@ const statusFields = ({ code, message }: Status): readonly HeaderField[] => [
   ...(message === "" ? [] : [{ name: "grpc-message", value: percentEncoded(message) }]),
 ];
 
-export type Status = Pick<EtcdError, "code" | "message">;
 export const SUCCESS: Status = { code: STATUS.OK, message: "" };
 
 /** Precedes the first message of an answer. */

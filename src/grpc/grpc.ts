@@ -3,60 +3,76 @@
  * Source: grpc/grpc, `doc/PROTOCOL-HTTP2.md`.
  */
 import { endIfAssertionFailed } from "../base/assert";
-import type { Admit } from "../etcd/admission";
 import {
   type CallContext,
-  type Calls,
-  EtcdError,
+  GrpcError,
   STATUS,
+  type Status,
   type Streaming,
   type Unary,
-} from "../etcd/calls";
-import { etcdError } from "../etcd/errors";
-import { MalformedMessage, type MessageName } from "../etcd/protocol/messages";
-import { METHODS, type MethodPath } from "../etcd/protocol/methods";
-import {
-  ANSWER,
-  httpStatus,
-  type Status,
-  SUCCESS,
-  statusOnly,
-  timeoutOf,
-  trailers,
-} from "./grpc-fields";
+} from "./calls";
+import { ANSWER, httpStatus, SUCCESS, statusOnly, timeoutOf, trailers } from "./grpc-fields";
 import { DEFAULT_WINDOW } from "./h2/frames";
 import type { RequestFields } from "./h2/request-fields";
 import type { Http2Stream, StreamHandler } from "./h2/stream";
-import { MessageQueue, MessageReader, PREFIX_BYTES, writeLength } from "./message-stream";
-import { decode, encode, TooManyMessages } from "./protobuf";
+import { MessageQueue } from "./message-queue";
+import { MessageReader, PREFIX_BYTES, writeLength } from "./message-stream";
+import { type Protobuf, TooManyMessages } from "./protobuf";
+import { MalformedMessage } from "./schema";
 
 /** Bounds the cost of decoding. Only a transaction nests many, and far fewer than this. */
 export const NESTED_MESSAGES_MAX = 16_384;
 
-/** What a call ends with, whatever was thrown. */
-function statusOf(error: unknown): EtcdError {
+/** Returns null if the call can start at once, else a promise that rejects if it is refused. */
+export type Admit = (
+  path: string,
+  headers: Pick<CallContext, "certificateName" | "metadata">,
+) => Promise<unknown> | null;
+
+/** The names of a method's messages. `streaming` means that either side may send several. */
+export interface MethodSignature {
+  readonly kind: "unary" | "streaming";
+  readonly request: string;
+  readonly answer: string;
+}
+
+/** What a gRPC server offers. */
+export interface GrpcService {
+  readonly protobuf: Protobuf;
+  /** By path, such as `/package.Service/Method`. */
+  readonly methods: Readonly<Record<string, MethodSignature>>;
+  /** The handlers by path. A method without one is answered with UNIMPLEMENTED. */
+  readonly calls: Readonly<Record<string, Unary<never, object> | Streaming<never, object>>>;
+  /** Runs before the messages of a call are decoded. */
+  readonly admit: Admit;
+  /** Ends the streaming calls when the server stops. */
+  readonly stopped: Status;
+  /** Refuses a request with more than `NESTED_MESSAGES_MAX` messages. */
+  readonly tooManyMessages: Status;
+}
+
+/** The status of a call that has thrown `error`. */
+function statusOf(error: unknown, service: GrpcService): Status {
   endIfAssertionFailed(error);
-  if (error instanceof EtcdError) return error;
-  if (error instanceof TooManyMessages) return etcdError("tooManyOperations");
+  if (error instanceof GrpcError) return error;
+  if (error instanceof TooManyMessages) return service.tooManyMessages;
   if (error instanceof MalformedMessage) {
-    return new EtcdError(STATUS.INTERNAL, `grpc: error unmarshalling request: ${error.message}`);
+    return new GrpcError(STATUS.INTERNAL, `grpc: error unmarshalling request: ${error.message}`);
   }
-  return new EtcdError(STATUS.UNKNOWN, error instanceof Error ? error.message : String(error));
+  return new GrpcError(STATUS.UNKNOWN, error instanceof Error ? error.message : String(error));
 }
 
 const OUT_OF_TIME = { code: STATUS.DEADLINE_EXCEEDED, message: "context deadline exceeded" };
 const CANCELLED = { code: STATUS.CANCELLED, message: "context canceled" };
-const STOPPED = { code: STATUS.UNAVAILABLE, message: "etcdserver: server stopped" };
 
-interface MessageNames {
-  readonly request: MessageName;
-  readonly answer: MessageName;
+interface BoundMethod extends MethodSignature {
+  readonly service: GrpcService;
 }
-interface UnaryMethod extends MessageNames {
+interface UnaryMethod extends BoundMethod {
   readonly kind: "unary";
   readonly call: Unary<unknown, object>;
 }
-interface StreamingMethod extends MessageNames {
+interface StreamingMethod extends BoundMethod {
   readonly kind: "streaming";
   readonly call: Streaming<unknown, object>;
 }
@@ -98,17 +114,21 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
 
   onData(bytes: Uint8Array, isLast: boolean): void {
     if (this.isFinished) return;
+    const { request, service } = this.method;
     try {
       for (const message of this.reader.read(bytes)) {
-        this.onMessage(decode(this.method.request, message, NESTED_MESSAGES_MAX), message.length);
+        this.onMessage(
+          service.protobuf.decode(request, message, NESTED_MESSAGES_MAX),
+          message.length,
+        );
       }
       if (isLast && this.reader.isWithinMessage) {
-        throw new EtcdError(STATUS.INTERNAL, "the request ends within a message");
+        throw new GrpcError(STATUS.INTERNAL, "the request ends within a message");
       }
       if (isLast) this.onLast();
       else this.stream.allow(this.reader.missingBytes + this.room());
     } catch (error) {
-      this.finish(statusOf(error));
+      this.fail(error);
     }
   }
 
@@ -134,9 +154,13 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
     if (this.isFinished) return;
     if (!this.hasAnswered) this.stream.headers(ANSWER);
     this.hasAnswered = true;
-    const message = encode(this.method.answer, answer, PREFIX_BYTES);
+    const message = this.method.service.protobuf.encode(this.method.answer, answer, PREFIX_BYTES);
     writeLength(message);
     this.stream.data(message);
+  }
+
+  protected fail(error: unknown): void {
+    this.finish(statusOf(error, this.method.service));
   }
 
   protected finish(status: Status): void {
@@ -160,12 +184,12 @@ class UnaryCall extends GrpcCall<UnaryMethod> {
   }
 
   protected onMessage(message: unknown): void {
-    if (this.request !== null) throw new EtcdError(STATUS.INTERNAL, "more than one request");
+    if (this.request !== null) throw new GrpcError(STATUS.INTERNAL, "more than one request");
     this.request = message;
   }
 
   protected onLast(): void {
-    if (this.request === null) throw new EtcdError(STATUS.INTERNAL, "no request");
+    if (this.request === null) throw new GrpcError(STATUS.INTERNAL, "no request");
     const whenRead = this.stream.whenRead();
     if (whenRead === null) this.answer();
     else void whenRead.then(() => (this.isAborted ? this.finish(CANCELLED) : this.answer()));
@@ -177,7 +201,7 @@ class UnaryCall extends GrpcCall<UnaryMethod> {
         this.send(answer);
         this.finish(SUCCESS);
       },
-      (error: unknown) => this.finish(statusOf(error)),
+      (error: unknown) => this.fail(error),
     );
   }
 
@@ -199,7 +223,7 @@ class StreamingCall extends GrpcCall<StreamingMethod> {
   }
 
   onDrain(): void {
-    this.abort(STOPPED);
+    this.abort(this.method.service.stopped);
   }
 
   override onClose(): void {
@@ -231,7 +255,7 @@ class StreamingCall extends GrpcCall<StreamingMethod> {
       }
       this.finish(SUCCESS);
     } catch (error) {
-      this.finish(statusOf(error));
+      this.fail(error);
     }
   }
 }
@@ -243,6 +267,7 @@ class StreamingCall extends GrpcCall<StreamingMethod> {
 function afterAdmission(
   stream: Http2Stream,
   admission: Promise<unknown>,
+  service: GrpcService,
   start: () => StreamHandler,
 ): StreamHandler {
   const held: ((call: StreamHandler) => void)[] = [];
@@ -252,7 +277,7 @@ function afterAdmission(
     stream.handler = call;
     for (const event of held) event(call);
   };
-  admission.then(onAdmitted, (error: unknown) => stream.end(statusOnly(statusOf(error))));
+  admission.then(onAdmitted, (error: unknown) => stream.end(statusOnly(statusOf(error, service))));
   return {
     onData: (bytes, isLast) => void held.push((call) => call.onData(bytes, isLast)),
     onDrain: () => void held.push((call) => call.onDrain()),
@@ -285,9 +310,9 @@ function refusalOf(fields: RequestFields | null): Uint8Array | null {
 }
 
 /** Why there is no answer at `path`, in the words of Go's servers. */
-function whyUnimplemented(path: string): string {
+function whyUnimplemented(path: string, { methods }: GrpcService): string {
   const [, service = "", method = ""] = path.split("/");
-  const isKnown = Object.keys(METHODS).some((known) => known.startsWith(`/${service}/`));
+  const isKnown = Object.keys(methods).some((known) => known.startsWith(`/${service}/`));
   return isKnown ? `unknown method ${method} for service ${service}` : `unknown service ${service}`;
 }
 
@@ -298,12 +323,12 @@ export type AcceptCall = (
   certificateName: string | null,
 ) => StreamHandler;
 
-/** Has `calls` answered on any connection. */
-export function grpcOf(calls: Calls, admit: Admit = () => null): AcceptCall {
+/** Serves the calls of `service` on any connection. */
+export function serveGrpc(service: GrpcService): AcceptCall {
   const methods = new Map(
-    Object.entries(METHODS).flatMap(([path, method]) => {
-      const call = calls[path as MethodPath];
-      return call === undefined ? [] : [[path, { ...method, call } as Method]];
+    Object.entries(service.methods).flatMap(([path, method]) => {
+      const call = service.calls[path];
+      return call === undefined ? [] : [[path, { ...method, call, service } as Method]];
     }),
   );
   return (stream, fields, certificateName) => {
@@ -315,11 +340,12 @@ export function grpcOf(calls: Calls, admit: Admit = () => null): AcceptCall {
         method.kind === "unary"
           ? new UnaryCall(method, stream, fields, certificateName)
           : new StreamingCall(method, stream, fields, certificateName);
-      const admission = admit(path, { metadata: fields, certificateName });
-      return admission === null ? start() : afterAdmission(stream, admission, start);
+      const admission = service.admit(path, { metadata: fields, certificateName });
+      return admission === null ? start() : afterAdmission(stream, admission, service, start);
     }
     stream.end(
-      refusal ?? statusOnly({ code: STATUS.UNIMPLEMENTED, message: whyUnimplemented(path) }),
+      refusal ??
+        statusOnly({ code: STATUS.UNIMPLEMENTED, message: whyUnimplemented(path, service) }),
     );
     return ignored;
   };

@@ -1,9 +1,9 @@
-/** gRPC's messages in the body of a request: cut out of its parts, and queued for their reader. */
+/** The framing of gRPC messages in the body of a request or response. */
 import { gunzipSync } from "node:zlib";
-import { EtcdError, STATUS } from "../etcd/calls";
+import { GrpcError, STATUS } from "./calls";
 import { uint32 } from "./h2/frame-reader";
 
-/** A request of 1.5 MiB, which is what etcd accepts, with room for what surrounds it. */
+/** Fits 1.5 MiB of keys and values with the fields around them. */
 export const MESSAGE_BYTES_MAX = 2_097_152;
 /** Before each message: a byte that tells whether it is compressed, and its length. */
 export const PREFIX_BYTES = 5;
@@ -29,7 +29,7 @@ export class MessageReader {
 
   /**
    * The messages that are complete with `part`. They share its memory unless they were compressed.
-   * **Errors**: `EtcdError` for one that is too large or can't be decompressed.
+   * **Errors**: `GrpcError` for one that is too large or can't be decompressed.
    */
   read(part: Uint8Array): readonly Uint8Array[] {
     this.parts.push(part);
@@ -54,7 +54,7 @@ export class MessageReader {
 
   private decompressed(message: Uint8Array): Uint8Array {
     if (this.encoding !== "gzip") {
-      throw new EtcdError(STATUS.INTERNAL, "a message is compressed in no announced encoding");
+      throw new GrpcError(STATUS.INTERNAL, "a message is compressed in no announced encoding");
     }
     try {
       return gunzipSync(message, { maxOutputLength: MESSAGE_BYTES_MAX });
@@ -62,11 +62,11 @@ export class MessageReader {
       const isTooLarge =
         error instanceof Error && "code" in error && error.code === "ERR_BUFFER_TOO_LARGE";
       throw isTooLarge
-        ? new EtcdError(
+        ? new GrpcError(
             STATUS.RESOURCE_EXHAUSTED,
             `grpc: received message after decompression larger than max ${MESSAGE_BYTES_MAX}`,
           )
-        : new EtcdError(STATUS.INTERNAL, "grpc: failed to decompress the received message");
+        : new GrpcError(STATUS.INTERNAL, "grpc: failed to decompress the received message");
     }
   }
 }
@@ -74,7 +74,7 @@ export class MessageReader {
 function lengthOf(body: Uint8Array, at: number): number {
   const length = uint32(body, at + 1);
   if (length > MESSAGE_BYTES_MAX) {
-    throw new EtcdError(
+    throw new GrpcError(
       STATUS.RESOURCE_EXHAUSTED,
       `grpc: received message larger than max (${length} vs. ${MESSAGE_BYTES_MAX})`,
     );
@@ -89,54 +89,4 @@ export function writeLength(message: Uint8Array): void {
   message[2] = length >>> 16;
   message[3] = length >>> 8;
   message[4] = length;
-}
-
-/** Messages in the order of their arrival, for one reader. */
-export class MessageQueue<T> implements AsyncIterableIterator<T> {
-  private readonly messages: T[] = [];
-  private isEnded = false;
-  private wake: (() => void) | null = null;
-
-  constructor(
-    /** Called when the reader asks for a message and has taken all before it. */
-    private readonly onEmpty: () => void,
-  ) {}
-
-  get length(): number {
-    return this.messages.length;
-  }
-
-  push(message: T): void {
-    this.messages.push(message);
-    this.wake?.();
-  }
-
-  /** What has arrived before can still be read. */
-  end(): void {
-    this.isEnded = true;
-    this.wake?.();
-  }
-
-  async next(): Promise<IteratorResult<T, undefined>> {
-    for (;;) {
-      const value = this.messages.shift();
-      if (value !== undefined) return { done: false, value };
-      if (this.isEnded) return { done: true, value: undefined };
-      this.onEmpty();
-      await new Promise<void>((resolve) => {
-        this.wake = resolve;
-      });
-    }
-  }
-
-  /** Its reader wants no more. */
-  async return(): Promise<IteratorResult<T, undefined>> {
-    this.messages.length = 0;
-    this.end();
-    return { done: true, value: undefined };
-  }
-
-  [Symbol.asyncIterator](): this {
-    return this;
-  }
 }

@@ -1,14 +1,12 @@
 /** Protobuf's binary form, by the tables of messages. Source: protobuf.dev, "Encoding". */
 import { assert } from "../base/assert";
 import {
-  type Draft,
+  type EnumTables,
   fieldsOf,
   MalformedMessage,
-  type Message,
-  type MessageName,
+  type MessageTables,
   UNRECOGNIZED,
-} from "../etcd/protocol/messages";
-import { ENUMS, MESSAGES } from "../etcd/protocol/tables";
+} from "./schema";
 import { LENGTH_DELIMITED, Reader, TWO_POW_32, VARINT, Writer } from "./wire";
 
 /** Messages within messages: as many as protobuf's own decoders read. */
@@ -68,7 +66,7 @@ const big = (read: (bits: bigint) => bigint) =>
     },
   );
 
-const codecs = new Map<string, Codec>([
+const scalarCodecs = new Map<string, Codec>([
   [
     "bool",
     varint(
@@ -213,47 +211,46 @@ function writeField({ codec, tag }: FieldCodec, writer: Writer, value: unknown):
   }
 }
 
-const messages = new Map(Object.keys(MESSAGES).map((name) => [name, new MessageCodec()]));
-for (const [name, values] of Object.entries(ENUMS)) codecs.set(name, enumCodec(values));
-for (const [message, codecOfMessage] of messages) {
-  codecOfMessage.define(
-    (fieldsOf(message) ?? []).map(({ name, number, type, isRepeated }) => {
-      const codec = messages.get(type) ?? codecs.get(type);
-      assert(codec !== undefined, `${message}.${name} has an unknown type: ${type}`);
-      return { name, tag: (number << 3) | codec.wireType, isRepeated, codec };
-    }),
-  );
-}
+/** Encodes and decodes the messages of one set of tables. */
+export class Protobuf {
+  readonly #messages: ReadonlyMap<string, MessageCodec>;
+  readonly #writer = new Writer();
 
-function codecOf(name: MessageName): MessageCodec {
-  const codec = messages.get(name);
-  assert(codec !== undefined, `there is no message ${name}`);
-  return codec;
-}
+  constructor(tables: MessageTables, enums: EnumTables) {
+    this.#messages = new Map(Object.keys(tables).map((name) => [name, new MessageCodec()]));
+    const codecs = new Map<string, Codec>([...scalarCodecs, ...this.#messages]);
+    for (const [name, values] of Object.entries(enums)) codecs.set(name, enumCodec(values));
+    for (const [message, codecOfMessage] of this.#messages) {
+      codecOfMessage.define(
+        (fieldsOf(tables, message) ?? []).map(({ name, number, type, isRepeated }) => {
+          const codec = codecs.get(type);
+          assert(codec !== undefined, `${message}.${name} has an unknown type: ${type}`);
+          return { name, tag: (number << 3) | codec.wireType, isRepeated, codec };
+        }),
+      );
+    }
+  }
 
-/**
- * Unknown fields are skipped. Values of type `bytes` share memory with the message.
- * **Errors**: `MalformedMessage`.
- */
-export function decode<N extends MessageName>(
-  name: N,
-  bytes: Uint8Array,
-  nestedMessagesMax = Number.POSITIVE_INFINITY,
-): Message<N> {
-  const reader = new Reader(bytes);
-  reader.messagesLeft = nestedMessagesMax;
-  return codecOf(name).readFields(reader) as Message<N>;
-}
+  /**
+   * Unknown fields are skipped. Values of type `bytes` share memory with `bytes`.
+   * **Errors**: `MalformedMessage`.
+   */
+  decode(name: string, bytes: Uint8Array, nestedMessagesMax = Number.POSITIVE_INFINITY): Fields {
+    const reader = new Reader(bytes);
+    reader.messagesLeft = nestedMessagesMax;
+    return this.#codecOf(name).readFields(reader);
+  }
 
-const writer = new Writer();
+  /** The result begins with `reservedBytes` that the caller can fill. */
+  encode(name: string, message: object, reservedBytes = 0): Uint8Array {
+    this.#writer.clear();
+    this.#codecOf(name).writeFields(this.#writer, message as Fields);
+    return this.#writer.written(reservedBytes);
+  }
 
-/** `reservedBytes` in front of the message are left to the caller. */
-export function encode<N extends MessageName>(
-  name: N,
-  message: Draft<N>,
-  reservedBytes = 0,
-): Uint8Array {
-  writer.clear();
-  codecOf(name).writeFields(writer, message);
-  return writer.written(reservedBytes);
+  #codecOf(name: string): MessageCodec {
+    const codec = this.#messages.get(name);
+    assert(codec !== undefined, `there is no message ${name}`);
+    return codec;
+  }
 }

@@ -1,5 +1,5 @@
 /** The wire types of protobuf: varints, and values behind their length. */
-import { MalformedMessage } from "../etcd/protocol/messages";
+import { MalformedMessage } from "./schema";
 
 export const VARINT = 0;
 export const FIXED_64 = 1;

@@ -1,13 +1,13 @@
 /** TCP as Bun gives it, with TLS or without, behind the byte-stream port. */
 import type { X509Certificate } from "node:crypto";
 import type { Socket, SocketHandler, TCPSocketListener } from "bun";
-import { formatAddress, type HostAndPort, parseAddress } from "../actors/address";
 import type {
   ByteStream,
   StreamHandlers,
   StreamListener,
   StreamNetwork,
 } from "../actors/links/stream";
+import { formatAddress, parseAddress } from "../base/addresses";
 import { StartupError } from "../model/errors";
 import type { Address, NodeId } from "../model/types";
 import { withAllFiles } from "../platform/open-files";
@@ -54,7 +54,7 @@ export function tcpNetwork(
       };
       const listener = bind({ address, ...place }, open, tls);
       return {
-        address: formatAddress({ host: place.host, port: listener.port }),
+        address: formatAddress(place.host, listener.port),
         stop: () => listener.stop(),
       };
     },
@@ -190,7 +190,7 @@ async function connect(
 
 /** Rejects if the TCP connection fails; later events go to `stream`. */
 function connectTo(
-  { host, ip, port }: HostAndPort & { readonly ip: string },
+  { host, ip, port }: { readonly host: string; readonly ip: string; readonly port: number },
   stream: TcpStream,
   tls: PeerTls | null,
 ): Promise<unknown> {
@@ -284,7 +284,7 @@ function remoteOf({
 }: Partial<Pick<Socket, "remoteAddress" | "remotePort">>): string {
   return host === undefined || port === undefined
     ? "a connection that was reset"
-    : formatAddress({ host, port });
+    : formatAddress(host, port);
 }
 
 /** Stands in until `accept` has answered; nothing can happen to a stream before. */

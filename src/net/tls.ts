@@ -1,8 +1,7 @@
 /** Checks the other end of a TLS connection: its certificate, and the node that it names. */
 import type { X509Certificate } from "node:crypto";
-import { isIP } from "node:net";
 import type { Socket } from "bun";
-import { parseAddress } from "../actors/address";
+import { isIpAddress, parseAddress } from "../base/addresses";
 import type { Credentials } from "../base/certificates";
 import type { Address, NodeId } from "../model/types";
 import { codeOf } from "./socket-errors";
@@ -87,7 +86,7 @@ export function whyNotNode(
   if (nodes.includes(`node-${node}`)) return null;
   if (nodes.length > 0) return `node ${node} shows the certificate of ${nodes[0]}`;
   const host = parseAddress(address)?.host ?? "";
-  const named = isIP(host)
+  const named = isIpAddress(host)
     ? certificate.checkIP(host)
     : certificate.checkHost(host, { subject: "never" });
   const neither = `the certificate of node ${node} names neither node-${node} nor ${host}`;

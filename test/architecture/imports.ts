@@ -1,46 +1,59 @@
-/** Imports go one way: every arrow between rooms goes down a rank. */
+/** Which folder of `src` may import which, and the search for import cycles. */
 import { posix } from "node:path";
 import { type Rule, type Source, type SyntaxNode, violationAt, walk } from "./source";
 
-/** Rooms from the roof to the ground. Rooms of one rank never see each other. */
-const RANKS: readonly (readonly string[])[] = [
-  ["program"],
-  ["cli", "simulation"],
-  ["client"],
-  ["api", "etcd"],
-  ["service", "observe"],
-  ["actors"],
-  ["machines", "store"],
-  ["codec"],
-  ["leaves"],
-];
+const CORE = ["actors", "machines", "store", "codec"];
+/** The front ends and the service use a node only through its interface. */
+const NODE = ["actors/node-handle", "actors/clock"];
 
-/** The files directly under `src`, and the layer of each. */
-const ROOM_OF_FILE: Readonly<Record<string, string>> = { main: "program", balsa: "program" };
-/** Folders that are checked as a part of another layer. */
-const ROOM_OF_FOLDER: Readonly<Record<string, string>> = {
-  base: "leaves",
-  model: "leaves",
-  dashboard: "api",
-  grpc: "etcd",
-  net: "actors",
-  platform: "actors",
+/**
+ * The folders and files that each folder may import, besides itself, `model` and `base`. A folder
+ * may only name folders that come after it, so imports go one way.
+ */
+export const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
+  program: [
+    "cli",
+    "client",
+    "api",
+    "etcd",
+    "service",
+    "observe",
+    "net",
+    "platform",
+    "grpc",
+    ...CORE,
+  ],
+  simulation: ["client", "api", "etcd", "service", "observe", "grpc/calls", ...CORE],
+  cli: ["client"],
+  dashboard: ["client", "api"],
+  client: [],
+  api: ["service", "observe", "net/sockets", "codec", ...NODE],
+  etcd: ["service", "observe", "net/sockets", "grpc", "codec", ...NODE],
+  net: ["platform", "grpc/h2", "actors/links/stream", "actors/logger"],
+  platform: ["service/cryptography", "actors/clock", "store"],
+  service: NODE,
+  observe: CORE,
+  actors: ["machines", "store", "codec"],
+  machines: [],
+  store: ["codec"],
+  codec: [],
+  model: [],
+  grpc: [],
+  base: [],
 };
 
-const RUNTIME = /^src\/(net|platform)\//;
+/** These know nothing of Balsa's data, so they do not import `model`. */
+const GENERAL_PURPOSE = ["grpc", "base"];
+/** The files outside any folder of `src`. They belong to `program`. */
+const PROGRAM_FILES = ["src/main", "src/balsa", "package.json"];
 
 const withoutEnding = (path: string) => path.replace(/\.tsx?$/, "");
 
-const rankOf = (room: string) => RANKS.findIndex((rank) => rank.includes(room));
-
-/** `src/machines/raft/guards` is in `machines`; null for a place the house does not have. */
-function roomOf(path: string): string | null {
-  // The program tells its version.
-  if (path === "package.json") return "program";
-  const [top, first = "", ...rest] = withoutEnding(path).split("/");
-  if (top !== "src") return null;
-  const room = rest.length > 0 ? (ROOM_OF_FOLDER[first] ?? first) : (ROOM_OF_FILE[first] ?? "");
-  return rankOf(room) >= 0 ? room : null;
+/** `src/machines/raft/guards` is in `machines`. Returns null for a path in no listed folder. */
+function folderOf(path: string): string | null {
+  if (PROGRAM_FILES.includes(withoutEnding(path))) return "program";
+  const [top, folder = "", ...rest] = path.split("/");
+  return top === "src" && rest.length > 0 && folder in ALLOWED_IMPORTS ? folder : null;
 }
 
 /** An import, export-from or dynamic import. */
@@ -89,49 +102,30 @@ export function importsOf(source: Source): readonly ImportArrow[] {
   return arrows;
 }
 
-/** Why a room may not import this target of another room; null where it may. */
-function whyForbidden(source: Source, from: string, target: string): string | null {
-  const to = roomOf(target);
-  if (to === null) return `${target} is in no room of src`;
-  if (target === "src/net/sockets" && (from === "api" || from === "etcd")) return null;
-  if (RUNTIME.test(target) && from !== "program" && !RUNTIME.test(source.path)) {
-    return "only the program imports net and platform; use the interface in actors";
-  }
-  if (from === to) return null;
-  if (rankOf(from) >= rankOf(to)) return `${from} must not see ${to}: imports go downwards only`;
-  if (to === "simulation") return "simulation is a test kit; no other room imports it";
-  if (from === "machines" && to !== "leaves") return "machines import xstate and leaves only";
-  const isFront = from === "api" || from === "etcd" || from === "service";
-  if (isFront && to === "actors" && target !== "src/actors/node-handle") {
-    return `${from} knows a node by actors/node-handle alone`;
-  }
-  if (from === "client" && to !== "leaves") return "a client knows the leaves alone";
-  if (from === "cli" && to !== "client" && to !== "leaves") {
-    return "the command line asks a client";
-  }
-  if (isFront && (to === "machines" || to === "store")) {
-    return `${from} must not see ${to}: ask the node handle`;
-  }
-  return null;
+function mayImport(from: string, target: string): boolean {
+  const to = folderOf(target);
+  if (to === from || to === "base") return true;
+  if (to === "model") return !GENERAL_PURPOSE.includes(from);
+  return (ALLOWED_IMPORTS[from] ?? []).some((allowed) =>
+    `${target}/`.startsWith(`src/${allowed}/`),
+  );
 }
 
-/** No arrow upwards, and none through a side door. */
+/** Every import within `src` is listed in `ALLOWED_IMPORTS`. */
 export const importsGoDown: Rule = (source) => {
   if (!source.path.startsWith("src/")) return [];
-  const from = roomOf(source.path);
-  if (from === null) {
-    return [{ path: source.path, line: 1, message: "is in no room: see architecture/imports.ts" }];
-  }
-  return importsOf(source).flatMap(({ node, target }) => {
-    const reason = target === null ? null : whyForbidden(source, from, target);
-    return reason === null ? [] : [violationAt(source, node, reason)];
-  });
+  const from = folderOf(source.path);
+  const advice = "see ALLOWED_IMPORTS in test/architecture/imports.ts";
+  if (from === null) return [{ path: source.path, line: 1, message: `unknown folder: ${advice}` }];
+  return importsOf(source)
+    .filter(({ target }) => target !== null && !mayImport(from, target))
+    .map(({ node, target }) => violationAt(source, node, `must not import ${target}: ${advice}`));
 };
 
-/** Statecharts live in machines and actors; store, codec and api are event-sourced or thin. */
-export const xstateStaysInItsRooms: Rule = (source) => {
-  const room = roomOf(source.path);
-  if (room === null || room === "machines" || room === "actors") return [];
+/** Only `machines` and `actors` use statecharts. */
+export const xstateStaysInItsFolders: Rule = (source) => {
+  const folder = folderOf(source.path);
+  if (folder === null || folder === "machines" || folder === "actors") return [];
   return importsOf(source)
     .filter(({ specifier }) => specifier === "xstate" || specifier.startsWith("xstate/"))
     .map(({ node }) => violationAt(source, node, "xstate is for machines and actors only"));

@@ -1,5 +1,11 @@
 import { describe, expect, test } from "bun:test";
-import { formatAddress, parseHostAndPort } from "../../src/base/addresses";
+import { isIP } from "node:net";
+import {
+  formatAddress,
+  isIpAddress,
+  parseAddress,
+  parseHostAndPort,
+} from "../../src/base/addresses";
 
 describe("an address", () => {
   const good: readonly (readonly [text: string, host: string, port: number | null])[] = [
@@ -36,4 +42,22 @@ describe("an address", () => {
   for (const text of bad) {
     test(`${text.slice(0, 20)} is none`, () => expect(parseHostAndPort(text)).toBeNull());
   }
+});
+
+test("parseAddress requires a port, and formatAddress reverses it", () => {
+  for (const address of ["node-1.example:1", "[::1]:9081", "[fe80::1%eth0]:65535", "0.0.0.0:0"]) {
+    const { host, port } = parseAddress(address);
+    expect(formatAddress(host, port)).toBe(address);
+  }
+  for (const text of ["", "host", "host:", ":80", "::1:9081", "h:65536", "[::1]", "a b:1"]) {
+    expect(parseAddress(text), text).toBeNull();
+  }
+});
+
+test("isIpAddress agrees with node:net", () => {
+  const hosts =
+    "1.2.3.4 0.0.0.0 255.255.255.255 256.1.1.1 01.2.3.4 1.2.3 1.2.3.4. 1.2.3.4.5 1234 face " +
+    ":: ::1 ::: 1::2::3 ::ffff:1.2.3.4 ::ffff:1.2.3 1:2:3:4:5:6:7:8 1:2:3:4:5:6:7 12345:: " +
+    "FE80::1%eth0 fe80::1% ::1]/x localhost";
+  for (const host of hosts.split(" ")) expect(isIpAddress(host), host).toBe(isIP(host) !== 0);
 });

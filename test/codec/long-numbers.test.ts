@@ -7,10 +7,10 @@ import { MARK } from "../../src/codec/byte-writer";
 import { decodeCommand, encodeCommandOf } from "../../src/codec/commands";
 import { decodePeerMessage, encodePeerMessage } from "../../src/codec/messages";
 import { idOfLease, leaseOf } from "../../src/etcd/mapping";
+import { decode, encode } from "../../src/etcd/protocol/binary";
 import { fromJson, toJson } from "../../src/etcd/protocol/json";
-import { fieldsOf } from "../../src/etcd/protocol/messages";
 import { MESSAGES } from "../../src/etcd/protocol/tables";
-import { decode, encode } from "../../src/grpc/protobuf";
+import { fieldsOf } from "../../src/grpc/schema";
 import { leaseId } from "../../src/model/types";
 import { simulate } from "../../src/simulation";
 import { KvProjection } from "../../src/store/kv/kv-projection";
@@ -121,7 +121,7 @@ test("every 64-bit field of etcd's messages survives protobuf and JSON", () => {
   };
   let checked = 0;
   for (const message of Object.keys(MESSAGES)) {
-    for (const { isRepeated, name, type } of fieldsOf(message)) {
+    for (const { isRepeated, name, type } of fieldsOf(MESSAGES, message)) {
       const values = valuesByType[type] ?? [];
       const fields = isRepeated && values.length > 0 ? [values] : values;
       const read = (json) => fromJson(message, json)[name];

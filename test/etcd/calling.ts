@@ -1,9 +1,9 @@
 /** Calls of etcd's API on a simulated node, with requests as far as a test says them. */
 import { type CallContext, type Calls, EtcdError } from "../../src/etcd/calls";
+import { decode, encode } from "../../src/etcd/protocol/binary";
 import type { Draft, MessageName } from "../../src/etcd/protocol/messages";
 import { METHODS } from "../../src/etcd/protocol/methods";
 import { etcdCalls } from "../../src/etcd/service";
-import { decode, encode } from "../../src/grpc/protobuf";
 import { AccessService } from "../../src/service/access";
 import { type TestNode, type TestNodeOptions, testNode } from "../api/test-node";
 

@@ -2,7 +2,7 @@ import { afterEach, describe, expect, test } from "bun:test";
 import { connect, type SecureClientSessionOptions } from "node:http2";
 import type { Calls } from "../../src/etcd/calls";
 import { type EtcdPort, type EtcdPortOptions, listenEtcd } from "../../src/etcd/listen";
-import { encode } from "../../src/grpc/protobuf";
+import { encode } from "../../src/etcd/protocol/binary";
 import { credentialsOf, ours, theirs } from "../certificates";
 import { framed, put } from "../grpc/frame-client";
 

@@ -1,13 +1,10 @@
 import { describe, expect, test } from "bun:test";
+import { decode, encode } from "../../src/etcd/protocol/binary";
 import { fromJson, toJson } from "../../src/etcd/protocol/json";
-import {
-  type Field,
-  fieldsOf,
-  MalformedMessage,
-  type MessageName,
-} from "../../src/etcd/protocol/messages";
+import type { MessageName } from "../../src/etcd/protocol/messages";
 import { ENUMS, MESSAGES } from "../../src/etcd/protocol/tables";
-import { DEPTH_MAX, decode, encode } from "../../src/grpc/protobuf";
+import { DEPTH_MAX } from "../../src/grpc/protobuf";
+import { type Field, fieldsOf, MalformedMessage } from "../../src/grpc/schema";
 import { type SeededRandom, seededRandom } from "../seeded-random";
 
 const bytes = (text: string) => new Uint8Array(Buffer.from(text));
@@ -51,7 +48,9 @@ function randomMessage(name: string, random: SeededRandom, depth = 0): Record<st
     );
     return elements.filter((element) => element !== null);
   };
-  return Object.fromEntries((fieldsOf(name) ?? []).map((field) => [field.name, value(field)]));
+  return Object.fromEntries(
+    (fieldsOf(MESSAGES, name) ?? []).map((field) => [field.name, value(field)]),
+  );
 }
 
 describe("protobuf", () => {

@@ -1,7 +1,7 @@
 /** Whatever a client asks, leaves unread and takes back, a connection forgets its calls. */
 import { expect, test } from "bun:test";
+import { encode } from "../../src/etcd/protocol/binary";
 import { ERROR, FRAME, SETTING } from "../../src/grpc/h2/frames";
-import { encode } from "../../src/grpc/protobuf";
 import { FrameClient, framed, put, setting, settle, uint32 } from "../grpc/frame-client";
 import { seededRandom } from "../seeded-random";
 import { bytes, testEtcd } from "./calling";

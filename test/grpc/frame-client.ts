@@ -1,11 +1,11 @@
 /** A client of HTTP/2 in memory: sends any frame, and shows every frame that it is answered. */
 import type { Calls } from "../../src/etcd/calls";
+import { etcdGrpc } from "../../src/etcd/grpc";
+import { decode, encode } from "../../src/etcd/protocol/binary";
 import type { MessageName } from "../../src/etcd/protocol/messages";
-import { grpcOf } from "../../src/grpc/grpc";
 import { Http2Connection } from "../../src/grpc/h2/connection";
 import { FLAG, FRAME } from "../../src/grpc/h2/frames";
 import { encodeHeaders, HeaderDecoder } from "../../src/grpc/h2/hpack";
-import { decode, encode } from "../../src/grpc/protobuf";
 
 export interface Frame {
   readonly type: string;
@@ -44,7 +44,7 @@ export class FrameClient {
   private readonly decoder = new HeaderDecoder();
 
   constructor(calls: Calls) {
-    const accept = grpcOf(calls);
+    const accept = etcdGrpc(calls);
     const transport = {
       write: (bytes: Uint8Array) => {
         const taken = Math.min(this.room, bytes.length);

@@ -1,11 +1,11 @@
 import { afterEach, describe, expect, jest, test } from "bun:test";
 import { gzipSync } from "node:zlib";
 import { type CallContext, type Calls, EtcdError, STATUS } from "../../src/etcd/calls";
+import { encode } from "../../src/etcd/protocol/binary";
 import { DEFAULT_WINDOW, FLAG, FRAME, SETTING } from "../../src/grpc/h2/frames";
 import { UNREAD_BYTES_MAX } from "../../src/grpc/h2/sender";
 import { QUEUED_BYTES_MAX } from "../../src/grpc/h2/stream";
 import { MESSAGE_BYTES_MAX } from "../../src/grpc/message-stream";
-import { encode } from "../../src/grpc/protobuf";
 import { FrameClient, framed, put, setting, settle, uint32 } from "./frame-client";
 
 const PUT = "KV/Put";

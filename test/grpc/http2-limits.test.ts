@@ -1,9 +1,9 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import type { Calls } from "../../src/etcd/calls";
+import { encode } from "../../src/etcd/protocol/binary";
 import { HEADER_BYTES_MAX, IDLE_FRAMES_MAX, STREAMS_MAX } from "../../src/grpc/h2/connection";
 import { HEADER_BLOCK_BYTES_MAX } from "../../src/grpc/h2/frame-reader";
 import { ERROR, FLAG, FRAME, SETTING } from "../../src/grpc/h2/frames";
-import { encode } from "../../src/grpc/protobuf";
 import { testEtcd } from "../etcd/calling";
 import { FrameClient, framed, put, setting, settle, uint32 } from "./frame-client";
 

@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, jest, test } from "bun:test";
 import type { Calls } from "../../src/etcd/calls";
+import { encode } from "../../src/etcd/protocol/binary";
 import { ERROR, FLAG, FRAME, SETTING } from "../../src/grpc/h2/frames";
 import { encodeHeaders } from "../../src/grpc/h2/hpack";
 import { PING_ANSWER_MS } from "../../src/grpc/h2/sender";
-import { encode } from "../../src/grpc/protobuf";
 import { FrameClient, framed, put, setting, settle, uint32 } from "./frame-client";
 
 const PUT = "KV/Put";

@@ -1,12 +1,12 @@
 /** Calls of etcd's clients in front of a node that answers at once, without the sockets. */
 
+import { etcdGrpc } from "../../../src/etcd/grpc";
+import { encode } from "../../../src/etcd/protocol/binary";
 import { etcdCalls } from "../../../src/etcd/service";
-import { grpcOf } from "../../../src/grpc/grpc";
 import { Http2Connection } from "../../../src/grpc/h2/connection";
 import { FLAG, FRAME, FrameBuffer, NO_BYTES } from "../../../src/grpc/h2/frames";
 import { encodeHeaders } from "../../../src/grpc/h2/hpack";
 import { PREFIX_BYTES, writeLength } from "../../../src/grpc/message-stream";
-import { encode } from "../../../src/grpc/protobuf";
 import { AccessService } from "../../../src/service/access";
 import type { MicroBenchmark } from "../micro-benchmark";
 import { keyAt, setCommand } from "../sample-data";
@@ -17,7 +17,7 @@ const CALLS = 200;
 const AT_ONCE = 10;
 
 const access = new AccessService(nodeThatAnswers, { nowMs: () => performance.now() });
-const acceptCall = grpcOf(etcdCalls(access));
+const acceptCall = etcdGrpc(etcdCalls(access));
 
 const command = setCommand(0);
 const value =

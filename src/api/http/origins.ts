@@ -2,8 +2,7 @@
  * Refuses requests of foreign web pages, which browsers mark: a page of another site has a foreign
  * `Origin`; one whose name was made to resolve to this node (DNS rebinding) has a foreign `Host`.
  */
-import { isIP } from "node:net";
-import { parseHostAndPort } from "../../base/addresses";
+import { isIpAddress, parseHostAndPort } from "../../base/addresses";
 import { refused } from "../../model/errors";
 import { PREFLIGHT_AGE_SECONDS } from "../../model/limits";
 import type { Address } from "../../model/types";
@@ -53,7 +52,7 @@ export class OriginRule {
 
   private admitHost(text: string, url: string): void {
     const host = parseHostAndPort(text)?.host;
-    if (host !== undefined && (host === "localhost" || isIP(host) !== 0)) {
+    if (host !== undefined && (host === "localhost" || isIpAddress(host))) {
       this.lastLiteralHost = text;
       return;
     }

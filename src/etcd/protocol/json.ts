@@ -4,15 +4,10 @@
  */
 
 import { assert } from "../../base/assert";
+import { fromAnyBase64, toBase64 } from "../../base/bytes";
 import { describeJsonError } from "../../base/json-errors";
-import {
-  type Draft,
-  fieldsOf,
-  MalformedMessage,
-  type Message,
-  type MessageName,
-  UNRECOGNIZED,
-} from "./messages";
+import { fieldsOf, MalformedMessage, UNRECOGNIZED } from "../../grpc/schema";
+import type { Draft, Message, MessageName } from "./messages";
 import { ENUMS, MESSAGES } from "./tables";
 
 export type Json = string | number | boolean | null | readonly Json[] | JsonObject;
@@ -56,13 +51,7 @@ const unsigned = (value: bigint) => BigInt.asUintN(64, value);
  * `name6` would be one.
  */
 function bytesOfBase64(text: string): Uint8Array | undefined {
-  const digits = text
-    .replace(/[\r\n]/g, "")
-    .replace(/={1,2}$/, "")
-    .replaceAll("-", "+")
-    .replaceAll("_", "/");
-  const bytes = new Uint8Array(Buffer.from(digits, "base64"));
-  return bytes.toBase64({ omitPadding: true }) === digits ? bytes : undefined;
+  return fromAnyBase64(text.replace(/[\r\n]/g, "")) ?? undefined;
 }
 
 const spellings = new Map<string, Spelling>([
@@ -86,7 +75,7 @@ const spellings = new Map<string, Spelling>([
     "bytes",
     {
       zero: new Uint8Array(0),
-      toJson: (value: Uint8Array) => value.toBase64(),
+      toJson: (value: Uint8Array) => toBase64(value),
       fromJson: (value) => (typeof value === "string" ? bytesOfBase64(value) : undefined),
     },
   ],
@@ -125,7 +114,7 @@ for (const message of Object.keys(MESSAGES)) {
   });
 }
 for (const message of Object.keys(MESSAGES)) {
-  const spelled = (fieldsOf(message) ?? []).map(({ name, type, isRepeated }) => {
+  const spelled = (fieldsOf(MESSAGES, message) ?? []).map(({ name, type, isRepeated }) => {
     const spelling = spellings.get(type);
     assert(spelling !== undefined, `${message}.${name} has an unknown type: ${type}`);
     const camelCase = name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase());

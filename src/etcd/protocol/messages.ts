@@ -1,8 +1,6 @@
 /** The types of etcd's messages, derived from their tables, as protobuf and JSON are. */
-import { type ENUMS, MESSAGES } from "./tables";
-
-/** What a number outside of its enum is read as. */
-export const UNRECOGNIZED = "UNRECOGNIZED";
+import type { UNRECOGNIZED } from "../../grpc/schema";
+import type { ENUMS, MESSAGES } from "./tables";
 
 /** `int64` and `uint64` are numbers here; identifiers need all 64 bits and are `big`. */
 interface Scalars {
@@ -43,32 +41,3 @@ type WrittenField<T> = T extends `repeated ${string}`
 export type Draft<N> = N extends MessageName
   ? { readonly [F in keyof Messages[N]]?: WrittenField<TypeOf<Messages[N][F]>> | undefined }
   : never;
-
-/** Bytes or JSON that are not the message they should be. */
-export class MalformedMessage extends Error {
-  override readonly name = "MalformedMessage";
-}
-
-/** A field as encoders read it from the tables. */
-export interface Field {
-  readonly name: string;
-  readonly number: number;
-  /** Of one element, if it is repeated. */
-  readonly type: string;
-  readonly isRepeated: boolean;
-}
-
-const tables: Readonly<Record<string, Readonly<Record<string, readonly [number, string]>>>> =
-  MESSAGES;
-
-/** The fields of a message; null for a type that is none. */
-export function fieldsOf(message: string): readonly Field[] | null {
-  const table = tables[message];
-  if (table === undefined) return null;
-  return Object.entries(table).map(([name, [number, type]]) => ({
-    name,
-    number,
-    type: type.replace("repeated ", ""),
-    isRepeated: type.startsWith("repeated "),
-  }));
-}

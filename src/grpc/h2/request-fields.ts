@@ -2,7 +2,7 @@
 import type { HeaderField } from "./hpack";
 
 /**
- * By lower-case name, with `:path` and its like. Of several values the first counts, as in etcd:
+ * By lower-case name, with `:path` and its like. Of several values the first counts:
  * Python's client sends its token twice.
  */
 export type RequestFields = ReadonlyMap<string, string>;

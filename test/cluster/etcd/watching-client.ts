@@ -1,9 +1,9 @@
 /** A client over TCP that opens as many calls as is asked, and reads only if it is told to. */
 
+import { decode } from "../../../src/etcd/protocol/binary";
 import type { MessageName } from "../../../src/etcd/protocol/messages";
 import { DEFAULT_WINDOW, FLAG, FRAME, PREFACE, SETTING } from "../../../src/grpc/h2/frames";
 import { encodeHeaders } from "../../../src/grpc/h2/hpack";
-import { decode } from "../../../src/grpc/protobuf";
 import { framed, setting, uint32 } from "../../grpc/frame-client";
 
 const frame = (type: number, flags: number, stream: number, payload: Uint8Array): Buffer =>

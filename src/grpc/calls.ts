@@ -1,0 +1,64 @@
+/** The interface between a gRPC transport and the handlers of its calls. */
+
+export interface CallContext {
+  /** Header fields by lower-case name. */
+  readonly metadata: ReadonlyMap<string, string>;
+  /** Aborts when the client cancels or disconnects, at its deadline, and when the server stops. */
+  readonly signal: AbortSignal;
+  /** The client's deadline, by `performance.now()`; null if it has none. */
+  readonly deadlineMs: number | null;
+  /** The common name of the client's certificate; null without one. */
+  readonly certificateName: string | null;
+  /** Ends the call at once with this status. */
+  abort(status: Status): void;
+}
+
+export type Unary<Q, A> = (request: Q, context: CallContext) => Promise<A>;
+
+/**
+ * Responses are sent as they are yielded, and the next one is pulled when the client can take it.
+ * The call ends when the iteration returns or throws. The handler must return when `signal`
+ * aborts, or its resources are never freed.
+ */
+export type Streaming<Q, A> = (
+  requests: AsyncIterable<Q>,
+  context: CallContext,
+) => AsyncIterable<A>;
+
+/** The statuses of gRPC. Source: grpc/grpc, `doc/statuscodes.md`. */
+export const STATUS = {
+  OK: 0,
+  CANCELLED: 1,
+  UNKNOWN: 2,
+  INVALID_ARGUMENT: 3,
+  DEADLINE_EXCEEDED: 4,
+  NOT_FOUND: 5,
+  ALREADY_EXISTS: 6,
+  PERMISSION_DENIED: 7,
+  RESOURCE_EXHAUSTED: 8,
+  FAILED_PRECONDITION: 9,
+  ABORTED: 10,
+  OUT_OF_RANGE: 11,
+  UNIMPLEMENTED: 12,
+  INTERNAL: 13,
+  UNAVAILABLE: 14,
+  DATA_LOSS: 15,
+  UNAUTHENTICATED: 16,
+} as const;
+
+export interface Status {
+  /** One of `STATUS`. */
+  readonly code: number;
+  readonly message: string;
+}
+
+/** Ends a call with a status other than OK. Clients compare both the code and the message. */
+export class GrpcError extends Error implements Status {
+  override readonly name = "GrpcError";
+  constructor(
+    readonly code: number,
+    message: string,
+  ) {
+    super(message);
+  }
+}
