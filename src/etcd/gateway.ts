@@ -4,6 +4,8 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { endIfAssertionFailed } from "../base/assert";
+import { concatBytes, utf8Bytes } from "../base/bytes";
+import { BodyWriter } from "../base/streams";
 import { MalformedMessage } from "../grpc/schema";
 import { SMALL_BODY_BYTES_MAX } from "../model/limits";
 import { NOBODY } from "../model/types";
@@ -140,20 +142,23 @@ export class Gateway {
         return { error: streamError(this.#errorOf(error)) };
       }
     };
-    return new ReadableStream({
-      async pull(controller) {
+    const writer: BodyWriter = new BodyWriter({
+      bufferBytes: 1,
+      async pull() {
         const line = await next();
-        if (line === null) controller.close();
-        else controller.enqueue(encoder.encode(`${JSON.stringify(line)}\n`));
-        if (line !== null && "error" in line) controller.close();
+        if (line === null) return writer.end();
+        const bytes = utf8Bytes(`${JSON.stringify(line)}\n`);
+        if ("error" in line) writer.end(bytes);
+        else writer.write(bytes);
         await nextTurn();
       },
-      cancel() {
+      release() {
         client.abort();
-        // What waits for the next one to be asked for hears of no signal.
+        // A generator that is suspended at a `yield` does not see the signal.
         void iterator.return?.();
       },
     });
+    return writer.body;
   }
 
   #errorOf(error: unknown): EtcdError {
@@ -185,7 +190,7 @@ async function readBody({ body }: Request, bytesMax: number): Promise<string> {
     throw new MalformedMessage("the body ended before it was complete");
   }
   if (bytes > bytesMax) throw etcdError("tooLarge");
-  const text = new TextDecoder().decode(Buffer.concat(parts));
+  const text = new TextDecoder().decode(concatBytes(parts));
   const item = /[{[,]/g;
   for (let count = 1; item.test(text); count++) {
     if (count > GATEWAY_BODY_ITEMS_MAX) throw etcdError("tooLarge");
@@ -203,7 +208,6 @@ async function* only<Item>(item: Item): AsyncGenerator<Item> {
   yield item;
 }
 
-const encoder = new TextEncoder();
 const JSON_TYPE = { "content-type": "application/json" };
 
 const json = (status: number, body: JsonObject): Response =>

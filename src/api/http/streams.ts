@@ -1,6 +1,10 @@
 /** Bodies that are made while they are sent: large answers in pieces, and server-sent events. */
-import { endIfAssertionFailed } from "../../base/assert";
+import { utf8Bytes } from "../../base/bytes";
+import { BodyWriter } from "../../base/streams";
 import type { Said, Subscription } from "../../observe/watchers";
+import { endEventText, eventText, HEARTBEAT } from "./server-events";
+
+export { EVENT_STREAM, EVENTS } from "./server-events";
 
 let lastTurn: Promise<void> = Promise.resolve();
 
@@ -19,44 +23,23 @@ export interface Pieces {
   readonly release: () => void;
 }
 
-/** Makes each piece when the client has taken the one before, each in its own turn. */
+/** Produces each piece when the client has taken the previous one, each in its own turn. */
 export function pieceStream({ pieces, release }: Pieces): ReadableStream<Uint8Array> {
-  let isOver = false;
-  const end = () => {
-    isOver = true;
-    release();
-  };
-  return new ReadableStream({
-    async pull(controller) {
+  const writer: BodyWriter = new BodyWriter({
+    bufferBytes: 1,
+    async pull() {
       await nextTurn();
-      // The client may have gone meanwhile.
-      if (isOver) return;
-      let isMore = false;
-      try {
-        const next = pieces.next();
-        if (next.done) controller.close();
-        else controller.enqueue(next.value);
-        isMore = !next.done;
-      } catch (error) {
-        endIfAssertionFailed(error);
-        throw error;
-      } finally {
-        // After an error, too: the stream then calls `cancel` no more.
-        if (!isMore) end();
-      }
+      if (writer.isClosed) return;
+      const next = pieces.next();
+      if (next.done) writer.end();
+      else writer.write(next.value);
     },
-    cancel: end,
+    release,
   });
+  return writer.body;
 }
 
-export const EVENT_STREAM = "text/event-stream";
-/** Of an answer that streams events. The header has nginx pass them on without gathering them. */
-export const EVENTS = { type: EVENT_STREAM, headers: { "X-Accel-Buffering": "no" } } as const;
-
-const REVOKED = { kind: "end", code: "forbidden", says: "the account has ended" } as const;
-
-/** A comment, which readers skip. */
-const SIGN_OF_LIFE = ": beat\n\n";
+const REVOKED = endEventText({ code: "forbidden", says: "the account has ended" });
 
 /**
  * Sends the events of a subscription while the client reads and is allowed to. A slow client fills
@@ -66,58 +49,42 @@ export function eventStream(
   subscribe: (onNews: () => void) => Subscription,
   whileAllowed: (end: () => void) => () => void,
 ): ReadableStream<Uint8Array> {
-  const encoder = new TextEncoder();
-  let controller: ReadableStreamDefaultController<Uint8Array> | null = null;
-  let stopLooking = () => {};
-  const end = () => {
-    controller = null;
-    subscription.cancel();
-    stopLooking();
-  };
   /** Returns whether anything was sent. */
   const send = (): boolean => {
-    if (controller === null) return false;
-    // A client that has stopped reading is sent the end all the same, which frees its place.
-    if ((controller.desiredSize ?? 0) <= 0 && !subscription.isLost) return false;
-    const said = subscription.take();
-    if (said.length === 0) return false;
-    const sink = controller;
-    const isLast = said.at(-1)?.kind === "end";
-    // Before `enqueue`, because a waiting reader takes the text at once and asks for more.
-    if (isLast) end();
-    sink.enqueue(encoder.encode(said.map(textOf).join("")));
-    if (isLast) sink.close();
+    // A client that has stopped reading still gets the end, which frees its slot.
+    if (writer.isClosed || !(writer.isWritable || subscription.isLost)) return false;
+    const events = subscription.take();
+    if (events.length === 0) return false;
+    const bytes = utf8Bytes(events.map(textOf).join(""));
+    if (events.at(-1)?.kind === "end") writer.end(bytes);
+    else writer.write(bytes);
     return true;
   };
-  const subscription = subscribe(send);
-  stopLooking = whileAllowed(() => {
-    const sink = controller;
-    end();
-    sink?.enqueue(encoder.encode(textOf(REVOKED)));
-    sink?.close();
-  });
-  return new ReadableStream<Uint8Array>({
-    start(started) {
-      controller = started;
-      // Headers are sent with the first byte of the body, so a quiet node must send one at once.
-      if (!send()) started.enqueue(encoder.encode(SIGN_OF_LIFE));
+  let stopChecking = () => {};
+  let isStarted = false;
+  const subscription = subscribe(() => isStarted && send());
+  const writer = new BodyWriter({
+    bufferBytes: 1,
+    pull: () => void send(),
+    release() {
+      subscription.cancel();
+      stopChecking();
     },
-    pull: () => {
-      send();
-    },
-    cancel: end,
   });
+  isStarted = true;
+  stopChecking = whileAllowed(() => writer.end(utf8Bytes(REVOKED)));
+  // Headers are sent with the first byte of the body, so a quiet node must send one at once.
+  if (!send()) writer.write(utf8Bytes(HEARTBEAT));
+  return writer.body;
 }
 
 function textOf(said: Said): string {
   switch (said.kind) {
     case "beat":
-      return SIGN_OF_LIFE;
+      return HEARTBEAT;
     case "end":
-      return `event: end\ndata: ${JSON.stringify({ code: said.code, says: said.says })}\n\n`;
-    case "event": {
-      const id = said.id === undefined ? "" : `id: ${said.id}\n`;
-      return `${id}event: ${said.event}\ndata: ${said.data}\n\n`;
-    }
+      return endEventText({ code: said.code, says: said.says });
+    case "event":
+      return eventText(said.event, said.data, said.id);
   }
 }

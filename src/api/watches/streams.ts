@@ -1,7 +1,10 @@
 /** Watches as server-sent events: one a revision, whose `id` says where any node can go on. */
+import { utf8Bytes } from "../../base/bytes";
+import { BodyWriter } from "../../base/streams";
 import { overloaded } from "../../model/errors";
 import { WATCH_STREAM_BYTES_MAX, WATCH_STREAMS_MAX } from "../../model/limits";
 import type { Watch, WatchMessage } from "../../model/watch";
+import { endEventText, eventText } from "../http/server-events";
 import { changeJson, keyValueJson } from "../keys/json";
 
 interface WatchStreamOptions<Message> {
@@ -26,46 +29,35 @@ export class WatchStreams {
       throw overloaded(`${WATCH_STREAMS_MAX} streams watch this node already`, null);
     }
     this.#open++;
-    let controller: ReadableStreamDefaultController<Uint8Array> | null = null;
     let watch: Watch | null = null;
-    const end = () => {
-      if (controller !== null) this.#open--;
-      controller = null;
-      watch?.cancel();
-    };
-    const body = new ReadableStream<Uint8Array>(
-      {
-        start: (started) => {
-          controller = started;
-        },
-        pull: () => watch?.resume(),
-        cancel: end,
+    const writer = new BodyWriter({
+      bufferBytes: WATCH_STREAM_BYTES_MAX,
+      pull: () => watch?.resume(),
+      release: () => {
+        this.#open--;
+        watch?.cancel();
       },
-      new ByteLengthQueuingStrategy({ highWaterMark: WATCH_STREAM_BYTES_MAX }),
-    );
+    });
     try {
       watch = await begin((message) => {
-        const sink = controller;
-        if (sink === null) return false;
-        if (message.kind === "end") end();
-        sink.enqueue(encode(message));
-        if (message.kind === "end") sink.close();
-        return (sink.desiredSize ?? 0) > 0;
+        if (writer.isClosed) return false;
+        if (message.kind === "end") writer.end(encode(message));
+        else writer.write(encode(message));
+        return writer.isWritable;
       });
     } catch (error) {
-      end();
+      writer.end();
       throw error;
     }
-    return body;
+    return writer.body;
   }
 }
 
 /** A message to many watches is the same object for all of them, and is worded once. */
 const known = new WeakMap<WatchMessage, Uint8Array>();
-const encoder = new TextEncoder();
 
 export function encodedMessage(message: WatchMessage, wantsPrevious = false): Uint8Array {
-  const bytes = known.get(message) ?? encoder.encode(textOf(message, wantsPrevious));
+  const bytes = known.get(message) ?? utf8Bytes(textOf(message, wantsPrevious));
   known.set(message, bytes);
   return bytes;
 }
@@ -79,39 +71,38 @@ function textOf(message: WatchMessage, wantsPrevious: boolean): string {
         if (!wantsPrevious) return change;
         return `${change.slice(0, -1)},"previous":${previous && keyValueJson(previous)}}`;
       });
-      // Without an id before the last part, a client that resumes gets the whole revision again.
-      const id = more ? "" : `id: ${revision}\n`;
       const rest = more ? ',"more":true' : "";
       const data = `{"revision":${revision},"events":[${events.join(",")}]${rest}}`;
-      return `${id}event: change\ndata: ${data}\n\n`;
+      // Without an id before the last part, a client that resumes gets the whole revision again.
+      return eventText("change", data, more ? undefined : revision);
     }
     case "progress": {
       const { revision } = message;
-      return `id: ${revision}\nevent: progress\ndata: {"revision":${revision}}\n\n`;
+      return eventText("progress", `{"revision":${revision}}`, revision);
     }
     case "end":
-      return `event: end\ndata: ${endJson(message)}\n\n`;
+      return endEventText(endReason(message));
   }
 }
 
-function endJson(message: Extract<WatchMessage, { kind: "end" }>): string {
+function endReason(message: Extract<WatchMessage, { kind: "end" }>) {
   const { reason: code } = message;
   switch (code) {
     case "compacted": {
       const { compactedRevision } = message;
       const says = `what comes next is not kept: begin from revision ${compactedRevision} or later`;
-      return JSON.stringify({ code, says, compacted_revision: compactedRevision });
+      return { code, says, compacted_revision: compactedRevision };
     }
     case "too_slow":
-      return JSON.stringify({ code, says: "nothing was taken for too long; begin again" });
+      return { code, says: "nothing was taken for too long; begin again" };
     case "lagging":
-      return JSON.stringify({ code, says: "this node lags behind the leader; use another node" });
+      return { code, says: "this node lags behind the leader; use another node" };
     case "forbidden":
-      return JSON.stringify({
+      return {
         code,
         says: "the right to read this has ended, or accounts are needed now: begin again",
-      });
+      };
     case "shutting_down":
-      return JSON.stringify({ code, says: "this node is shutting down; ask another" });
+      return { code, says: "this node is shutting down; ask another" };
   }
 }
