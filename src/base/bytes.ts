@@ -4,6 +4,7 @@
  * On Bun they use `Buffer`, which is several times faster. The portable versions are exported as
  * `portable`, so that a test can compare the two.
  */
+import { type BunBuffer, bunBuffer } from "./bun";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 type ReadText = (bytes: Uint8Array, start?: number, end?: number) => string;
@@ -59,20 +60,19 @@ export const portable: Conversions = {
   },
 };
 
-/** Only Bun's `Buffer.prototype.toString` accepts a plain `Uint8Array`; that of Node 20 throws. */
-const native: Conversions = {
-  readUtf8: (bytes, start, end) => Buffer.prototype.toString.call(bytes, "utf8", start, end),
-  readLatin1: (bytes, start, end) => Buffer.prototype.toString.call(bytes, "latin1", start, end),
-  utf8Bytes: (text) => Buffer.from(text),
-  latin1Bytes: (text) => Buffer.from(text, "latin1"),
-  utf8Length: (text) => Buffer.byteLength(text),
-  toBase64: (bytes) => Buffer.prototype.toString.call(bytes, "base64"),
+const native = (buffer: BunBuffer): Conversions => ({
+  readUtf8: (bytes, start, end) => buffer.prototype.toString.call(bytes, "utf8", start, end),
+  readLatin1: (bytes, start, end) => buffer.prototype.toString.call(bytes, "latin1", start, end),
+  utf8Bytes: (text) => buffer.from(text, "utf8"),
+  latin1Bytes: (text) => buffer.from(text, "latin1"),
+  utf8Length: (text) => buffer.byteLength(text),
+  toBase64: (bytes) => buffer.prototype.toString.call(bytes, "base64"),
   fromBase64(text) {
-    const bytes = Buffer.from(text, "base64");
-    return bytes.toString("base64") === text ? new Uint8Array(bytes) : null;
+    const bytes = buffer.from(text, "base64");
+    return toBase64(bytes) === text ? new Uint8Array(bytes) : null;
   },
-  compareBytes: (left, right) => Buffer.compare(left, right),
-};
+  compareBytes: (left, right) => buffer.compare(left, right),
+});
 
 export const {
   compareBytes,
@@ -83,7 +83,7 @@ export const {
   toBase64,
   utf8Bytes,
   utf8Length,
-} = typeof Bun === "undefined" || typeof Buffer === "undefined" ? portable : native;
+}: Conversions = bunBuffer === undefined ? portable : native(bunBuffer);
 
 /** Base64 with the URL-safe alphabet and without padding. */
 export const toBase64Url = (bytes: Uint8Array): string =>

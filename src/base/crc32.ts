@@ -4,6 +4,8 @@
  * Bun's native one takes 56 ns for a 300-byte record, `node:zlib`'s 61 ns and the table below
  * 695 ns, so Bun's is used where it exists and the table in a browser.
  */
+import { bun } from "./bun";
+
 const table = Uint32Array.from({ length: 256 }, (_, byte) => {
   let remainder = byte;
   for (let bit = 0; bit < 8; bit++) {
@@ -29,4 +31,4 @@ export function crc32ByTable(bytes: Uint8Array, before = 0): number {
  * may discard optimized code again and again in which `getUint32` or `setUint32` meets a large one.
  */
 export const crc32: (bytes: Uint8Array, before?: number) => number =
-  typeof Bun === "undefined" ? crc32ByTable : Bun.hash.crc32;
+  bun?.hash.crc32 ?? crc32ByTable;

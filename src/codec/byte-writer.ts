@@ -8,6 +8,7 @@
  * Source of msgpack: https://github.com/msgpack/msgpack/blob/master/spec.md
  */
 import { assert } from "../base/assert";
+import { bunBuffer } from "../base/bun";
 import { crc32 } from "../base/crc32";
 import type { Key } from "../model/types";
 
@@ -268,9 +269,9 @@ type CopyBytes = (source: Extent, target: Uint8Array, at: number) => void;
 /** As browsers do it. Bun's `Buffer` needs no view of the bytes and takes half the time. */
 export const copyBytesByView: CopyBytes = ({ bytes, end, start }, target, at) =>
   target.set(bytes.subarray(start, end), at);
-const hasBuffer = typeof Buffer !== "undefined";
+const nativeCopy = bunBuffer?.prototype.copy;
 
 /** Copies an extent to a place where there is room. */
-export const copyBytes: CopyBytes = hasBuffer
-  ? ({ bytes, end, start }, target, at) => Buffer.prototype.copy.call(bytes, target, at, start, end)
+export const copyBytes: CopyBytes = nativeCopy
+  ? ({ bytes, end, start }, target, at) => nativeCopy.call(bytes, target, at, start, end)
   : copyBytesByView;

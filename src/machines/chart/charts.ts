@@ -5,6 +5,7 @@ import { connectionMachine } from "../links/connection.machine";
 import { raftMachine } from "../raft/raft.machine";
 import { type Transition, transitions } from "../raft/replicator";
 import { compactionMachine } from "../snapshots/compaction.machine";
+import { groupBy } from "./definition";
 
 type Row = readonly Transition<never>[];
 type Leaf = readonly [state: string, events: Readonly<Record<string, Row>>];
@@ -35,13 +36,13 @@ function boxOf([first, ...others]: readonly Leaf[]) {
   return { on: on(shared), initial: states[0]?.[0], states: Object.fromEntries(states) };
 }
 
-const boxes = Object.entries(Object.groupBy(leaves, ([path]) => path.split(".")[0] ?? path));
+const boxes = [...groupBy(leaves, ([path]) => path.split(".")[0] ?? path)];
 
 /** A peer's progress is no XState machine, so its chart is made from its table, to be drawn. */
 const replicatorChart = createMachine({
   id: "replicator",
   initial: "probe",
-  states: Object.fromEntries(boxes.map(([name, inside = []]) => [name, boxOf(inside)])),
+  states: Object.fromEntries(boxes.map(([name, inside]) => [name, boxOf(inside)])),
 });
 
 export const charts: Readonly<Record<string, AnyStateMachine>> = {

@@ -4,7 +4,14 @@
  * drawn between the boxes, and its words say where it starts and ends.
  */
 import type { AnyStateMachine, AnyStateNode } from "xstate";
-import { allTransitions, namesOf, statesOf, type Transition, transitionsOf } from "./definition";
+import {
+  allTransitions,
+  groupBy,
+  namesOf,
+  statesOf,
+  type Transition,
+  transitionsOf,
+} from "./definition";
 
 interface Arrow {
   readonly transition: Transition;
@@ -47,7 +54,7 @@ function drawState(state: AnyStateNode, arrows: readonly Arrow[], indent: string
 /** One line for each pair of states, with the words of all its arrows. */
 function arrowsWithin(box: AnyStateNode, arrows: readonly Arrow[]): readonly string[] {
   const here = arrows.filter(({ from }) => from.parent === box);
-  const pairs = Map.groupBy(here, ({ from, to }) => `${idOf(from)} --> ${idOf(to)}`);
+  const pairs = groupBy(here, ({ from, to }) => `${idOf(from)} --> ${idOf(to)}`);
   return [...pairs].map(([pair, same]) => {
     const words = new Set(same.map((arrow) => wordsOf(arrow, same)));
     return `${pair}: ${[...words].join("<br>")}`;

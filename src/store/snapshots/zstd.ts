@@ -4,6 +4,7 @@
  *
  * Source: https://www.rfc-editor.org/rfc/rfc8878
  */
+import { bun } from "../../base/bun";
 
 /** The fastest one: it packs text to a third, at some 250 MB/s. */
 const LEVEL = 1;
@@ -16,7 +17,7 @@ const BLOCK_HEAD_BYTES = 3;
 const BLOCK_BYTES_MAX = 128 * 1024;
 
 export const compress = (bytes: Uint8Array): Uint8Array =>
-  typeof Bun === "undefined" ? store(bytes) : Bun.zstdCompressSync(bytes, { level: LEVEL });
+  bun === undefined ? store(bytes) : bun.zstdCompressSync(bytes, { level: LEVEL });
 
 /**
  * The `byteLength` bytes that were compressed; null where `packed` holds anything else. No more is
@@ -24,9 +25,9 @@ export const compress = (bytes: Uint8Array): Uint8Array =>
  */
 export function decompress(packed: Uint8Array, byteLength: number): Uint8Array | null {
   if (contentLength(packed) !== byteLength) return null;
-  if (typeof Bun === "undefined") return unpackStored(packed, byteLength);
+  if (bun === undefined) return unpackStored(packed, byteLength);
   try {
-    const bytes = Bun.zstdDecompressSync(packed);
+    const bytes = bun.zstdDecompressSync(packed);
     return bytes.length === byteLength ? bytes : null;
   } catch {
     // Its errors speak of its internals: what matters is that these are not the bytes.
