@@ -25,7 +25,7 @@ export const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   ],
   simulation: ["client", "api", "etcd", "service", "observe", "grpc/calls", ...CORE],
   cli: ["client"],
-  dashboard: ["client", "api"],
+  dashboard: ["client"],
   client: [],
   api: ["service", "observe", "net/sockets", "codec", ...NODE],
   etcd: ["service", "observe", "net/sockets", "grpc", "codec", ...NODE],
