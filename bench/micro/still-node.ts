@@ -1,8 +1,12 @@
 /** A node that has the answer at once: what is left is the cost of its front ends. */
 
-import type { NodeHandle } from "../../src/actors/node-handle";
+import type { ExecutingNode } from "../../src/actors/node-handle";
 import { NO_ACCESS } from "../../src/model/access";
 import { clusterId, logIndex, nodeId, revision, term } from "../../src/model/types";
+import { RequestMetrics } from "../../src/observe/requests";
+import { bunClock } from "../../src/platform/clock";
+import { createCryptography } from "../../src/platform/cryptography";
+import { Service } from "../../src/service/service";
 import { keyAt, setCommand } from "./sample-data";
 
 const command = setCommand(0);
@@ -20,12 +24,20 @@ const vitals = {
   term: term(1),
   revision: revision(1),
 };
+const decision = { revision: revision(1), term: term(1), index: logIndex(1) };
+const written = { kind: "txn", succeeded: true, nested: [], changes: 1, results: [], ...decision };
+const found = { items: [item], count: 1, more: false, revision: revision(1), stalenessMs: null };
 const unasked = () => {
   throw new Error("nobody asks that of this node");
 };
 
-export const nodeThatAnswers: NodeHandle = {
+export const nodeThatAnswers: ExecutingNode = {
   vitals: () => vitals,
+  // The benchmarks send only sets and gets.
+  execute: (request, _, done) =>
+    (done as (response: object) => void)(request.kind === "txn" ? written : found),
+  openWatch: unasked,
+  admit: unasked,
   access: NO_ACCESS,
   leaderJudgesOperators: true,
   peerSessionKeys: [],
@@ -76,3 +88,12 @@ export const nodeThatAnswers: NodeHandle = {
   memberSettled: unasked,
   transferLeadership: unasked,
 };
+
+export const stillService = new Service(nodeThatAnswers, {
+  clock: bunClock,
+  cryptography: createCryptography(),
+  requests: new RequestMetrics(),
+  onInternalError: (error) => {
+    throw error;
+  },
+});

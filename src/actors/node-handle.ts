@@ -248,5 +248,7 @@ export interface ExecutingNode extends NodeHandle {
     context: RequestContext,
     done: Done<ResponseOf<Kind>>,
   ): void;
+  /** Waits for capacity for a write, before its body is read. Call the result when it has ended. */
+  admit(bodyBytes: number, timeoutMs: number, done: Done<() => void>): void;
   openWatch(request: WatchRequest, timeoutMs: number, sink: WatchSink, done: Done<Watch>): void;
 }

@@ -1,20 +1,18 @@
-/** The HTTP interface of a node: reads requests, calls the service or node, words the answers. */
+/** The REST API. It translates HTTP requests into calls of the service, and the results back. */
 import { Elysia } from "elysia";
-import type { NodeHandle } from "../actors/node-handle";
-import { endIfAssertionFailed } from "../base/assert";
-import { notEnabled, type RequestError, shuttingDown } from "../model/errors";
-import { type Address, NOBODY } from "../model/types";
+import { type RequestError, shuttingDown } from "../model/errors";
+import type { Address } from "../model/types";
 import type { Observatory } from "../observe/observatory";
-import type { AccessService, Caller } from "../service/access";
+import type { Service } from "../service/service";
 import { accessRoutes } from "./accounts/routes";
 import { clusterRoutes } from "./cluster/routes";
 import { storageRoutes } from "./cluster/storage-routes";
 import { leaseRoutes } from "./coordination/lease-routes";
 import { lockRoutes } from "./coordination/lock-routes";
 import { dashboardRoutes } from "./dashboard/routes";
-import { type CertificateName, credentialsOf, isOpen } from "./http/callers";
+import { type CertificateName, isOpen, RequestCredentials } from "./http/callers";
 import { type AllowedOrigins, allowOrigin, OriginRule, pathOf } from "./http/origins";
-import { internalError, invalidPart, requestErrorIn } from "./http/problem";
+import { invalidPart, requestErrorIn } from "./http/problem";
 import { Replies } from "./http/replies";
 import {
   assertCluster,
@@ -36,22 +34,14 @@ import { watchRoutes } from "./watches/routes";
 import { WatchStreams } from "./watches/streams";
 
 export interface ApiOptions {
-  readonly access: AccessService;
   /** `host:port` under which this node's own API is known, besides what members announce. */
   readonly apiAddresses: readonly Address[];
   /** Absent where no client shows a certificate. */
   readonly certificateName?: CertificateName;
   /** What an operator allows besides; nothing where absent. */
   readonly allowed?: AllowedOrigins;
-  /**
-   * Called with every unexpected error, whose text is kept from the client. A failed assertion also
-   * ends the process.
-   */
-  readonly onInternalError: (error: unknown, request: Request) => void;
   /** Called with every operating error that is answered. */
   readonly onRefused?: (error: RequestError, request: Request) => void;
-  /** A monotonic clock in ms. */
-  readonly nowMs: () => number;
   readonly observatory: Observatory;
 }
 
@@ -63,27 +53,17 @@ interface RequestContext {
 }
 
 /**
- * Whether a request did nothing, for want of an account. The log calls that `forbidden` where the
- * node did not know that its caller needs one.
- */
-const wantsAccount = ({ code, facts }: RequestError, caller: Caller): boolean =>
-  facts.outcome !== "unknown" &&
-  (code === "unauthenticated" || (code === "forbidden" && caller === NOBODY));
-
-/** A body can be read only once, so the client has to send it again. */
-const ADMITTED_LATE = "this node has only just learnt of the accounts; send the request again";
-
-/**
- * The API of `node`. Hooks are synchronous, because an asynchronous one delays every request.
+ * Hooks are synchronous, because an asynchronous one delays every request.
  * Destructure the context in the parameter list of hooks and handlers: Elysia reads their source to
  * see what to prepare, and prepares everything for a context that is passed on whole.
  */
-export function createApi(node: NodeHandle, options: ApiOptions) {
+export function createApi(service: Service, options: ApiOptions) {
+  const { clock, node } = service;
   const replies = new Replies(node);
   const unrouted = new Unrouted(replies);
-  const { access, certificateName, observatory } = options;
-  const metrics = new HttpMetrics(observatory.requests, observatory.certificates);
-  const keys = new KeyAnswers(access, replies);
+  const { observatory } = options;
+  const metrics = new HttpMetrics(observatory.certificates);
+  const keys = new KeyAnswers(service, replies);
   const streams = new WatchStreams();
   const addresses = () => [...options.apiAddresses, ...node.announcedApiAddresses()];
   const origins = new OriginRule(addresses, options.allowed);
@@ -92,87 +72,82 @@ export function createApi(node: NodeHandle, options: ApiOptions) {
   const received = new WeakMap<Request, Request>();
   const keepOpen = (request: Request) =>
     served.server?.timeout(received.get(request) ?? request, 0);
-  const credentialsIn = (request: Request) =>
-    credentialsOf(
-      request,
-      certificateName && (() => certificateName(received.get(request) ?? request)),
-    );
-
-  /**
-   * Tries once more to recognise a refused caller: a token may be newer than this node's copy,
-   * and a password takes a while. Returns null where the request is to be handled again.
-   */
-  const admitLate = (refused: RequestError, request: Request): Promise<RequestError | null> => {
-    const credentials = credentialsIn(request);
-    const admitted =
-      refused.code === "forbidden" ? access.admitAgain(credentials) : access.admit(credentials);
-    return admitted.then(
-      () => (request.bodyUsed ? notEnabled(ADMITTED_LATE) : null),
-      (reason) => requestErrorIn(reason) ?? refused,
-    );
-  };
+  const certificateName = (request: Request) =>
+    options.certificateName?.(received.get(request) ?? request) ?? null;
 
   const finish = (context: RequestContext, response: Response): Response => {
     const { method, origin, route = "none", startedAtMs } = context;
-    const seconds = (options.nowMs() - startedAtMs) / 1_000;
-    metrics.observe(method, route, { status: response.status, seconds });
+    const seconds = (clock.nowMs() - startedAtMs) / 1_000;
+    metrics.observe(method, route, response.status, seconds);
     return origin === null ? response : allowOrigin(response, origin);
   };
+
+  const refuse = (context: RequestContext, request: Request, error: unknown): Response => {
+    const refusal = service.hide(error);
+    if (refusal.code !== "internal") options.onRefused?.(refusal, request);
+    return finish(context, replies.problem(refusal, request));
+  };
+
+  /** Nothing of the request has been read or run yet, so it simply starts over. */
+  const resume = (context: RequestContext, request: Request, authenticated: Promise<unknown>) =>
+    authenticated.then(
+      (): Promise<Response> => served.handle(request),
+      (error) => refuse(context, request, error),
+    );
 
   const served = new Elysia({ normalize: false, strictPath: true });
   const app = served
     .decorate(requestState)
     .onRequest((context) => {
       const { request } = context;
-      context.startedAtMs = options.nowMs();
+      context.startedAtMs = clock.nowMs();
       context.origin = origins.admit(request);
       if (node.stopping && pathOf(request.url) !== "/livez") throw shuttingDown();
       assertCluster(request.headers, node);
       // Only Bun's server replaces bytes; requests made in this process keep their URL.
       if (served.server !== null) assertUtf8Url(request.url);
       assertPlainQuery(request.url);
-      const isKnown = access.hasAccounts && !isOpen(request);
-      context.caller = isKnown ? access.recognise(credentialsIn(request)) : NOBODY;
+      const sent = new RequestCredentials(request, certificateName);
+      const isChecked = node.access.index > 0 && !isOpen(request);
+      const credentials = isChecked ? service.authenticate(sent) : sent;
+      // Elysia makes a hook asynchronous if its source has a call after the keyword below.
+      let response: Promise<Response> | undefined;
+      if (credentials instanceof Promise) {
+        const { origin, startedAtMs } = context;
+        response = resume({ method: request.method, origin, startedAtMs }, request, credentials);
+      } else context.credentials = credentials;
+      return response;
     })
     .onAfterHandle(({ request, route, startedAtMs, origin, responseValue }) => {
       if (responseValue instanceof Response) {
         finish({ method: request.method, route, startedAtMs, origin }, responseValue);
       }
     })
-    .onError(async ({ caller, code, error, request, route, set, startedAtMs, origin }) => {
+    .onError(async ({ code, error, request, route, set, startedAtMs, origin }) => {
       // Elysia would put 500 in place of the 200 of a request that is handled again.
       set.status = 200;
       const failed = { method: request.method, route, startedAtMs, origin };
-      let refused = requestErrorIn(error);
-      if (refused !== null && wantsAccount(refused, caller)) {
-        refused = await admitLate(refused, request);
-        if (refused === null) return served.handle(request);
-      }
       if (code === "NOT_FOUND") {
         const found = withFullUrl(request) ?? unrouted.withKeyEscaped(request);
         if (found === null) return finish(failed, unrouted.answer(request));
         received.set(found, received.get(request) ?? request);
         return served.handle(found);
       }
-      const expected = refused ?? (code === "VALIDATION" ? invalidPart(error) : null);
-      if (expected === null) {
-        endIfAssertionFailed(error);
-        options.onInternalError(error, request);
-      } else options.onRefused?.(expected, request);
-      return finish(failed, replies.problem(expected ?? internalError(), request));
+      const expected = requestErrorIn(error) ?? (code === "VALIDATION" ? invalidPart(error) : null);
+      return refuse(failed, request, expected ?? error);
     })
-    .use(basicRoutes(access, keys, replies))
+    .use(basicRoutes(service, keys, replies))
     .use(kvRoutes(keys))
     .use(historyRoutes(keys))
-    .use(leaseRoutes(access, replies))
-    .use(lockRoutes({ access, keepOpen, replies, streams }))
-    .use(watchRoutes(access, streams, replies))
-    .use(clusterRoutes(access, replies))
-    .use(accessRoutes(access, replies))
-    .use(storageRoutes(access, replies))
-    .use(inspectionRoutes(observatory, access, replies))
+    .use(leaseRoutes(service, replies))
+    .use(lockRoutes({ service, keepOpen, replies, streams }))
+    .use(watchRoutes(service, streams, replies))
+    .use(clusterRoutes(service, replies))
+    .use(accessRoutes(service, replies))
+    .use(storageRoutes(service, replies))
+    .use(inspectionRoutes(observatory, service, replies))
     .use(dashboardRoutes(addresses, replies))
-    .use(healthRoutes(node, { access, metrics, replies }));
+    .use(healthRoutes(service, metrics, replies));
   const described = app.use(openApiRoutes(app, replies));
   unrouted.learn(described.routes);
   return described;

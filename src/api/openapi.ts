@@ -5,7 +5,7 @@
 import { toOpenAPISchema } from "@elysiajs/openapi/openapi";
 import type { TSchema } from "@sinclair/typebox";
 import { type AnyElysia, Elysia } from "elysia";
-import { IDEMPOTENCY_KEY_PATTERN } from "../service/keys";
+import { IDEMPOTENCY_KEY_PATTERN } from "../service/validation";
 import { embedded } from "./dashboard/assets";
 import type { Replies } from "./http/replies";
 import { IF_MATCH_PATTERN, IF_NONE_MATCH_PATTERN } from "./http/requests";

@@ -1,7 +1,7 @@
 /** What a node serves to clients: its API and, where it is asked for, etcd's. */
 
 import type { Logger } from "../actors/logger";
-import type { NodeHandle } from "../actors/node-handle";
+import type { ExecutingNode } from "../actors/node-handle";
 import { createApi } from "../api/app";
 import { type ApiSecurity, listenApi } from "../api/listen";
 import {
@@ -12,11 +12,13 @@ import {
   parseHostAndPort,
 } from "../base/addresses";
 import { escapeControls } from "../base/control-characters";
+import type { Cryptography } from "../base/cryptography";
 import { admit } from "../etcd/admission";
 import { Gateway } from "../etcd/gateway";
 import { type EtcdPort, listenEtcd } from "../etcd/listen";
 import { etcdCalls } from "../etcd/service";
 import { OPERATOR } from "../model/access";
+import { type Outcome, RequestError } from "../model/errors";
 import type { Address, NodeId } from "../model/types";
 import type { CertificateFiles } from "../net/certificate-files";
 import { limitConnections } from "../net/client-connections";
@@ -25,8 +27,9 @@ import type { Observatory } from "../observe/observatory";
 import { describeExposure, type Reachability } from "../observe/why/exposure";
 import { bunClock } from "../platform/clock";
 import { AccessService } from "../service/access";
-import type { Audit } from "../service/audited-node";
-import type { SessionSigner } from "../service/sessions";
+import { catchUp } from "../service/auth/catch-up";
+import { issueSession } from "../service/auth/sessions";
+import { type Audit, Service } from "../service/service";
 import type { Config } from "./config";
 import { describeEnd } from "./exit";
 import { badFlag } from "./flags";
@@ -58,32 +61,37 @@ interface Surroundings {
   readonly certificate: CertificateFiles | null;
   readonly logger: Logger;
   readonly observatory: Observatory;
-  readonly signer: SessionSigner;
+  readonly cryptography: Cryptography;
 }
 
 /** **Errors**: `StartupError`. */
 export function serveClients(
   config: Config,
-  node: NodeHandle,
-  { certificate, logger, observatory, signer }: Surroundings,
+  node: ExecutingNode,
+  { certificate, cryptography, logger, observatory }: Surroundings,
 ): FrontEnds {
   const onInternalError = (error: unknown) =>
     logger("error", "a request failed", { error: describeEnd(error) });
   const audit = config.auditLog === null ? null : auditTo(config.auditLog, config.nodeId);
+  const service = new Service(node, {
+    clock: bunClock,
+    cryptography,
+    requests: observatory.requests,
+    audit,
+    onInternalError,
+    onFailedSignIns: (facts) => logger("warn", "sign-in failed", facts),
+  });
   const access = new AccessService(node, {
     ...bunClock,
     audit,
-    signer,
+    signer: { publicKey: cryptography.publicKey, issue: (one) => issueSession(cryptography, one) },
     onFailedSignIns: (facts) => logger("warn", "sign-in failed", facts),
   });
-  const api = createApi(node, {
-    access,
+  const api = createApi(service, {
     apiAddresses: [apiAddressOf(config)],
     allowed: config.allowed,
-    onInternalError,
     onRefused: ({ code, message }, { method }) =>
       logger("debug", "refused a request", { method, code, detail: message }),
-    nowMs: bunClock.nowMs,
     observatory,
     certificateName: (request) => server.visitorOf(request)?.name ?? null,
   });
@@ -105,17 +113,20 @@ export function serveClients(
 /** Once this node knows the accounts, turns them off if it is told to, and warns if it is open. */
 async function prepareAccess(
   config: Config,
-  node: NodeHandle,
+  node: ExecutingNode,
   { audit, logger }: { readonly audit: Audit | null; readonly logger: Logger },
 ): Promise<void> {
-  await node.catchUp(EXPOSURE_MS).catch(() => {});
+  await catchUp(node, EXPOSURE_MS);
   if (config.disablesAccounts && node.access.isEnabled) {
     const { access, index: basis } = node.access;
     const open = { ...access, isEnabled: false };
     const command = { op: "access", idempotencyKey: null, basis, access: open } as const;
-    const outcome = await node.changeAccess(command, EXPOSURE_MS, OPERATOR).then(
-      ({ kind }) => (kind === "accessChanged" ? "applied" : "not_applied"),
-      () => "unknown" as const,
+    const context = { account: OPERATOR, timeoutMs: EXPOSURE_MS };
+    const outcome = await new Promise<Outcome>((resolve) =>
+      node.execute({ kind: "access", command }, context, (end) => {
+        if (end instanceof RequestError) resolve("unknown");
+        else resolve(end.kind === "accessChanged" ? "applied" : "not_applied");
+      }),
     );
     audit?.({ account: null, action: "disable accounts", of: [], outcome });
     const done = "nobody needs an account any more, as --disable-accounts says";

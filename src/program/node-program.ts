@@ -21,8 +21,8 @@ import { logLines } from "../observe/log-lines";
 import { Observatory } from "../observe/observatory";
 import { tellStart } from "../observe/start-lines";
 import { bunClock } from "../platform/clock";
+import { createCryptography } from "../platform/cryptography";
 import { backupFile, DataDirectory } from "../platform/files";
-import { SessionSigner } from "../service/sessions";
 import { IDENTITY_FILE, noteMove } from "../store/directory/identity";
 import { openStore } from "../store/directory/open-store";
 import { BufferingLog } from "../store/log/buffering-log";
@@ -55,20 +55,25 @@ async function run(config: Config): Promise<void> {
   const certificates = openCertificates(config, { logger, wallMs: bunClock.wallMs });
   const removal = Promise.withResolvers<string>();
   const directory = new DataDirectory(config.dataDirectory);
-  const signer = new SessionSigner();
+  const cryptography = createCryptography();
   const { node, observatory } = createNode(config, {
     directory,
     logger,
     network: tcpNetwork(certificates.peer, config),
     certificates: Object.values(certificates).filter((one) => one !== null),
     beginning: await beginningOf(config, directory, { certificates, logger }),
-    sessionKey: signer.publicKey,
+    sessionKey: cryptography.publicKey,
     onRemoved: removal.resolve,
   });
   await node.start();
   observatory.start();
   const certificate = certificates.api;
-  const server = serveClients(config, node.handle, { certificate, logger, observatory, signer });
+  const server = serveClients(config, node.handle, {
+    certificate,
+    cryptography,
+    logger,
+    observatory,
+  });
   const stop = stopOnSignals({ node, observatory, server, logger });
   stop(await removal.promise);
 }

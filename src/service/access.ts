@@ -73,7 +73,7 @@ export interface AccessOptions {
   /** Is told of every request that may change something; null where nobody asks for that. */
   readonly audit?: Audit | null;
   /** Its public key must be the one that the node announces to its peers. */
-  readonly signer?: SessionSigner;
+  readonly signer?: Pick<SessionSigner, "issue" | "publicKey">;
   /** Called at a limited rate. */
   readonly onFailedSignIns?: ReportFailedSignIns;
 }
@@ -90,7 +90,7 @@ export class AccessService {
    */
   readonly #verified = new Map<string, AccountId>();
   readonly #sessions: ActiveSessions;
-  readonly #signer: SessionSigner;
+  readonly #signer: Pick<SessionSigner, "issue" | "publicKey">;
   readonly #passwords: PasswordChecker;
   readonly #failures: SignInLog;
   readonly #signingIn = new Map<string, Promise<void>>();

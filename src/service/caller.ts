@@ -128,7 +128,7 @@ export class Caller {
   ): Promise<ResponseOf<Kind>> {
     return new Promise((resolve, reject) =>
       this.environment.node.execute<Kind>(request, { account, timeoutMs }, (end) =>
-        end instanceof RequestError ? reject(end) : resolve(end),
+        end instanceof Error ? reject(end) : resolve(end),
       ),
     );
   }

@@ -166,22 +166,20 @@ export class Service {
   }
 
   /** Waits until the node has capacity for the write. Returns how to give it back. */
-  async #admit(options: CallOptions, startMs: number): Promise<() => void> {
-    const { node } = this.#environment;
+  #admit(options: CallOptions, startMs: number): Promise<() => void> {
     const { bodyBytes = 0, connection } = options;
     const leftMs = this.#timeLeftMs(options, startMs);
     // A large write that starts after half of its timeout could hardly be committed in time.
-    const release =
-      bodyBytes > SMALL_BODY_BYTES_MAX ? await node.awaitMemory(bodyBytes, leftMs / 2) : () => {};
-    try {
-      if (!node.admitsWrites) await node.awaitAdmission(this.#timeLeftMs(options, startMs));
-      if (connection?.signal.aborted)
-        throw invalidRequest("the connection broke while the write waited");
-    } catch (error) {
-      release();
-      throw error;
-    }
-    return release;
+    const waitMs = bodyBytes > SMALL_BODY_BYTES_MAX ? leftMs / 2 : leftMs;
+    return new Promise((resolve, reject) =>
+      this.#environment.node.admit(bodyBytes, waitMs, (end) => {
+        if (end instanceof RequestError) reject(end);
+        else if (connection?.signal.aborted) {
+          end();
+          reject(invalidRequest("the connection broke while the write waited"));
+        } else resolve(end);
+      }),
+    );
   }
 
   /** Throws if no time is left, because a write proposed then would have an unknown outcome. */

@@ -5,7 +5,8 @@ import { Gateway } from "../etcd/gateway";
 import { etcdCalls } from "../etcd/service";
 import { Observatory } from "../observe/observatory";
 import { AccessService } from "../service/access";
-import type { Audit } from "../service/audited-node";
+import { type Audit, Service } from "../service/service";
+import { seededCryptography } from "./cryptography";
 import type { SimulatedNode } from "./node";
 
 export interface FrontEndOptions {
@@ -27,15 +28,18 @@ export function frontEndsOf(node: SimulatedNode, options: FrontEndOptions) {
   const observatory =
     options.observatory ??
     new Observatory({ identity, recovered, files: null, clock, logger: () => {}, look });
-  const service = new AccessService(actor.handle, { ...clock, audit });
-  const api = createApi(actor.handle, {
-    access: service,
-    apiAddresses: [`node-${node.id}:8080`],
+  const cryptography = seededCryptography(`${identity.diskId}:${clock.wallMs()}:${clock.nowMs()}`);
+  const { requests } = observatory;
+  const service = new Service(actor.handle, {
+    clock,
+    cryptography,
+    requests,
+    audit,
     onInternalError,
-    nowMs: clock.nowMs,
-    observatory,
   });
-  const etcd = etcdCalls(service);
-  const gateway = new Gateway(service, etcd, onInternalError);
+  const api = createApi(service, { apiAddresses: [`node-${node.id}:8080`], observatory });
+  const access = new AccessService(actor.handle, { ...clock, audit });
+  const etcd = etcdCalls(access);
+  const gateway = new Gateway(access, etcd, onInternalError);
   return { service, api, etcd, gateway, observatory };
 }

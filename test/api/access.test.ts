@@ -226,8 +226,7 @@ test("keeps secrets out of its answers and of the log", async () => {
 test("a node that does not know of accounts yet refuses no valid token for good", async () => {
   const writing = await unawareApi();
   const set = () => writing.ask("PUT", "/v1/kv/a", { ...writing.admin, body: "1" });
-  expect((await set()).json()).toMatchObject({ retryable: true, outcome: "not_applied" });
-  expect((await set()).status).toBe(200);
+  expect((await set()).json()).toMatchObject({ key: "a", revision: 1 });
 
   const { admin, ask, askLeader } = await unawareApi();
   await askLeader("PUT", "/v1/kv/a", { ...admin, body: "1" });

@@ -6,8 +6,9 @@ import type { CertificateName } from "../../src/api/http/callers";
 import type { AllowedOrigins } from "../../src/api/http/origins";
 import { TxnAnswer } from "../../src/api/keys/txn-schemas";
 import { Problem } from "../../src/api/schemas";
-import { AccessService } from "../../src/service/access";
-import type { Audit } from "../../src/service/audited-node";
+import { bunClock } from "../../src/platform/clock";
+import { createCryptography } from "../../src/platform/cryptography";
+import { type Audit, Service } from "../../src/service/service";
 import { stillObservatory } from "../observe/still-situation";
 import { type TestNode, type TestNodeOptions, testNode } from "./test-node";
 
@@ -47,13 +48,17 @@ export function testApi({ audit, msPerLook = 0, ...options }: TestApiOptions = {
     nowMs += msPerLook;
     return nowMs;
   };
-  const api = createApi(node.handle, {
-    access: new AccessService(node.handle, { nowMs: readClock, ...(audit && { audit }) }),
+  const service = new Service(node.handle, {
+    clock: { ...bunClock, nowMs: readClock },
+    cryptography: createCryptography(),
+    requests: observatory.requests,
+    audit,
+    onInternalError: (error) => internalErrors.push(error),
+  });
+  const api = createApi(service, {
     apiAddresses: ["own.example:8080"],
     ...options,
-    onInternalError: (error) => internalErrors.push(error),
     onRefused: ({ code }) => refused.push(code),
-    nowMs: readClock,
     observatory,
   });
   const ask: Ask = async (method, path, asked = {}) => {
@@ -69,7 +74,7 @@ export function testApi({ audit, msPerLook = 0, ...options }: TestApiOptions = {
   const elapse = (ms: number) => {
     nowMs += ms;
   };
-  return { node, api, ask, clock, elapse, internalErrors, observatory, refused };
+  return { node, api, ask, clock, elapse, internalErrors, observatory, refused, service };
 }
 
 /** Of each answer: who gave it; of each refusal: a problem that is one. */

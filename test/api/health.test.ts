@@ -90,12 +90,13 @@ describe("metrics", () => {
       'balsa_http_requests_total{method="GET",route="none",status="404"} 1',
       'balsa_http_requests_total{method="PATCH",route="none",status="404"} 1',
       "# TYPE balsa_http_request_duration_seconds histogram",
-      // The clock of these tests ticks once a look.
+      // The clock of these tests advances 1 ms per reading, and the service reads it twice.
       `balsa_http_request_duration_seconds_bucket{${get},le="0.0005"} 0`,
-      `balsa_http_request_duration_seconds_bucket{${get},le="0.001"} 3`,
+      `balsa_http_request_duration_seconds_bucket{${get},le="0.001"} 1`,
+      `balsa_http_request_duration_seconds_bucket{${get},le="0.005"} 3`,
       `balsa_http_request_duration_seconds_bucket{${get},le="10"} 3`,
       `balsa_http_request_duration_seconds_bucket{${get},le="+Inf"} 3`,
-      `balsa_http_request_duration_seconds_sum{${get}} 0.003`,
+      `balsa_http_request_duration_seconds_sum{${get}} 0.007`,
       `balsa_http_request_duration_seconds_count{${get}} 3`,
     ]) {
       expect(lines).toContain(line);

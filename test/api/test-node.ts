@@ -171,7 +171,7 @@ export class TestNode {
         if (name in this.overrides) return this.overrides[name];
         const member = real[name];
         if (typeof member !== "function") return member;
-        if (name === "execute" || name === "openWatch") {
+        if (name === "execute" || name === "openWatch" || name === "admit") {
           return (request, context, ...rest) => {
             const done = rest.pop();
             const seen = name === "execute" ? { ...request, ...context } : undefined;

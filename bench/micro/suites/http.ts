@@ -1,24 +1,14 @@
 /** The HTTP routes in front of a node that answers at once. */
 import { createApi } from "../../../src/api/app";
-import { AccessService } from "../../../src/service/access";
 import { keep, type MicroBenchmark } from "../micro-benchmark";
 import { keyAt, setCommand } from "../sample-data";
-import { nodeThatAnswers } from "../still-node";
+import { stillService } from "../still-node";
 import { stillObservatory } from "../still-observatory";
 
 const REQUESTS = 200;
 const requests = Array.from({ length: REQUESTS }, (_, at) => at);
 
-const nowMs = () => performance.now();
-const api = createApi(nodeThatAnswers, {
-  access: new AccessService(nodeThatAnswers, { nowMs }),
-  apiAddresses: ["localhost"],
-  onInternalError: (error) => {
-    throw error;
-  },
-  nowMs,
-  observatory: stillObservatory,
-});
+const api = createApi(stillService, { apiAddresses: ["localhost"], observatory: stillObservatory });
 
 const asked = (name: string, request: (at: number) => Request): MicroBenchmark => ({
   name,

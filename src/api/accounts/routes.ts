@@ -1,12 +1,12 @@
 /** Accounts and their rights. */
 import { Elysia } from "elysia";
 import { invalidRequest } from "../../model/errors";
-import type { AccessService } from "../../service/access";
-import type { Made, ShownAccount, WantedProof } from "../../service/accounts";
-import { prefixFromText } from "../../service/keys";
+import type { AccountInfo, NewAccount, NewProof } from "../../model/service-request";
+import type { Service } from "../../service/service";
+import { prefixFromText } from "../../service/validation";
 import { readJsonBody, readOptionalJsonBody } from "../http/bodies";
 import type { Replies } from "../http/replies";
-import { readTimeoutMs, requestState } from "../http/requests";
+import { callOptions, requestState } from "../http/requests";
 import { shownKey } from "../keys/json";
 import { NoQuery, TimeoutQuery } from "../request-schemas";
 import { answerJson, anyProblems, changeProblems, Problem } from "../schemas";
@@ -26,17 +26,15 @@ import {
 
 const tags = ["Access"];
 
-export const accessRoutes = (access: AccessService, replies: Replies) =>
+export const accessRoutes = (service: Service, replies: Replies) =>
   new Elysia({ normalize: false })
     .decorate(requestState)
     .get(
       "/v1/auth",
-      ({ caller }) => {
-        const { accounts, node } = access.of(caller);
-        const account = accounts.own && accountFacts(accounts.own);
-        return replies.json(
-          answerJson(OwnAccessAnswer, { enabled: node.access.isEnabled, account }),
-        );
+      async ({ credentials }) => {
+        const own = await service.call(credentials, { kind: "ownAccount" }, callOptions({}));
+        const facts = { enabled: service.node.access.isEnabled, account: own && accountFacts(own) };
+        return replies.json(answerJson(OwnAccessAnswer, facts));
       },
       {
         query: NoQuery,
@@ -46,9 +44,13 @@ export const accessRoutes = (access: AccessService, replies: Replies) =>
     )
     .post(
       "/v1/auth/enable",
-      async ({ body: { administrator = "admin" }, caller, query }) => {
-        const { accounts } = access.of(caller);
-        const made = await accounts.enable(administrator, readTimeoutMs(query.timeout));
+      async ({ body: { administrator = "admin" }, credentials, query }) => {
+        const request = { kind: "enableAuth", administrator } as const;
+        const { administrator: made } = await service.call(
+          credentials,
+          request,
+          callOptions(query),
+        );
         const facts = { enabled: true, administrator: made && madeFacts(made) };
         return replies.json(answerJson(EnabledAnswer, facts));
       },
@@ -66,8 +68,8 @@ export const accessRoutes = (access: AccessService, replies: Replies) =>
     )
     .post(
       "/v1/auth/disable",
-      async ({ caller, query }) => {
-        await access.of(caller).accounts.disable(readTimeoutMs(query.timeout));
+      async ({ credentials, query }) => {
+        await service.call(credentials, { kind: "disableAuth" }, callOptions(query));
         return replies.json(answerJson(OwnAccessAnswer, { enabled: false, account: null }));
       },
       {
@@ -77,18 +79,17 @@ export const accessRoutes = (access: AccessService, replies: Replies) =>
         detail: { summary: "Let everybody do everything; the accounts stay", tags },
       },
     )
-    .use(accountRoutes(access, replies))
-    .use(passwordRoutes(access, replies));
+    .use(accountRoutes(service, replies))
+    .use(passwordRoutes(service, replies));
 
-const accountRoutes = (access: AccessService, replies: Replies) =>
+const accountRoutes = (service: Service, replies: Replies) =>
   new Elysia({ normalize: false })
     .decorate(requestState)
     .get(
       "/v1/auth/accounts",
-      async ({ caller, query }) => {
-        const { accounts } = access.of(caller);
-        const { accounts: all, isEnabled } = await accounts.all(readTimeoutMs(query.timeout));
-        const facts = { enabled: isEnabled, items: all.map(accountFacts) };
+      async ({ credentials, query }) => {
+        const all = await service.call(credentials, { kind: "accounts" }, callOptions(query));
+        const facts = { enabled: all.isEnabled, items: all.accounts.map(accountFacts) };
         return replies.json(answerJson(AccountsAnswer, facts));
       },
       {
@@ -99,12 +100,11 @@ const accountRoutes = (access: AccessService, replies: Replies) =>
     )
     .post(
       "/v1/auth/accounts",
-      async ({ body, caller, query }) => {
+      async ({ body, credentials, query }) => {
         const { cluster = "none", name, read = [], write = [] } = body;
         const rights = readRights({ cluster, read, write });
-        const { accounts } = access.of(caller);
-        const timeoutMs = readTimeoutMs(query.timeout);
-        const made = await accounts.add(name, rights, proofIn(body), timeoutMs);
+        const request = { kind: "addAccount", name, rights, proof: proofIn(body) } as const;
+        const made = await service.call(credentials, request, callOptions(query));
         return replies.json(answerJson(MadeAccountAnswer, madeFacts(made)));
       },
       {
@@ -117,11 +117,14 @@ const accountRoutes = (access: AccessService, replies: Replies) =>
     )
     .put(
       "/v1/auth/accounts/:account",
-      async ({ body, caller, params, query }) => {
-        const { accounts } = access.of(caller);
-        const timeoutMs = readTimeoutMs(query.timeout);
-        const changed = await accounts.grant(params.account, readRights(body), timeoutMs);
-        return replies.json(answerJson(AccountAnswer, accountFacts(changed)));
+      async ({ body, credentials, params, query }) => {
+        const request = {
+          kind: "setRights",
+          name: params.account,
+          rights: readRights(body),
+        } as const;
+        const { account } = await service.call(credentials, request, callOptions(query));
+        return replies.json(answerJson(AccountAnswer, accountFacts(account)));
       },
       {
         parse: ({ request }) => readJsonBody(request),
@@ -134,8 +137,8 @@ const accountRoutes = (access: AccessService, replies: Replies) =>
     )
     .delete(
       "/v1/auth/accounts/:account",
-      async ({ caller, params: { account: name }, query }) => {
-        await access.of(caller).accounts.remove(name, readTimeoutMs(query.timeout));
+      async ({ credentials, params: { account: name }, query }) => {
+        await service.call(credentials, { kind: "removeAccount", name }, callOptions(query));
         return replies.json(answerJson(RemovedAccountAnswer, { name, removed: true }));
       },
       {
@@ -146,14 +149,17 @@ const accountRoutes = (access: AccessService, replies: Replies) =>
       },
     );
 
-const passwordRoutes = (access: AccessService, replies: Replies) =>
+const passwordRoutes = (service: Service, replies: Replies) =>
   new Elysia({ normalize: false }).decorate(requestState).put(
     "/v1/auth/accounts/:account/password",
-    async ({ body, caller, params, query }) => {
-      const { accounts } = access.of(caller);
-      const timeoutMs = readTimeoutMs(query.timeout);
-      const changed = await accounts.setPassword(params.account, body.password, timeoutMs);
-      return replies.json(answerJson(AccountAnswer, accountFacts(changed)));
+    async ({ body, credentials, params, query }) => {
+      const request = {
+        kind: "setPassword",
+        name: params.account,
+        password: body.password,
+      } as const;
+      const { account } = await service.call(credentials, request, callOptions(query));
+      return replies.json(answerJson(AccountAnswer, accountFacts(account)));
     },
     {
       parse: ({ request }) => readJsonBody(request),
@@ -172,7 +178,7 @@ const readRights = ({ cluster, read, write }: typeof RightsBody.static) => ({
 });
 
 /** How the new account is to show itself. **Errors**: `invalid_request`. */
-function proofIn(body: typeof AccountBody.static): WantedProof {
+function proofIn(body: typeof AccountBody.static): NewProof {
   const { certificate, expires_at: expiresAt, password } = body;
   const given = [certificate, expiresAt, password].filter((one) => one !== undefined);
   if (given.length > 1) {
@@ -185,7 +191,7 @@ function proofIn(body: typeof AccountBody.static): WantedProof {
   return { kind: "token", expiresMs };
 }
 
-const accountFacts = ({ cluster, expiresMs, kind, name, read, write }: ShownAccount) => ({
+const accountFacts = ({ cluster, expiresMs, kind, name, read, write }: AccountInfo) => ({
   name,
   proof: kind,
   read: read.map(shownKey),
@@ -194,4 +200,4 @@ const accountFacts = ({ cluster, expiresMs, kind, name, read, write }: ShownAcco
   expiresAt: expiresMs === null ? null : new Date(expiresMs).toISOString(),
 });
 
-const madeFacts = ({ account, token }: Made) => ({ ...accountFacts(account), token });
+const madeFacts = ({ account, token }: NewAccount) => ({ ...accountFacts(account), token });

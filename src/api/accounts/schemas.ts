@@ -3,7 +3,11 @@ import { Type } from "@sinclair/typebox";
 import { t } from "elysia";
 import { CLUSTER_RIGHTS } from "../../model/account";
 import { ACCOUNT_PREFIXES_MAX, PASSWORD_LENGTH_MAX } from "../../model/limits";
-import { ACCOUNT_NAME_PATTERN, ACCOUNT_NAME_RULE, PASSWORD_RULE } from "../../service/accounts";
+import {
+  ACCOUNT_NAME_PATTERN,
+  ACCOUNT_NAME_RULE,
+  PASSWORD_RULE,
+} from "../../service/handlers/accounts";
 import { closed, named, OneOf, OrNull } from "../schemas";
 
 const Name = Type.String({

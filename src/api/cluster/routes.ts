@@ -1,11 +1,11 @@
 /** The members of the cluster and its leader. */
 import { Elysia } from "elysia";
-import type { MemberStatus, Members } from "../../actors/node-handle";
+import type { MemberStatus, Members } from "../../model/cluster-status";
 import { nodeId } from "../../model/types";
-import type { AccessService } from "../../service/access";
+import type { Service } from "../../service/service";
 import { readJsonBody, readOptionalJsonBody } from "../http/bodies";
 import type { Replies } from "../http/replies";
-import { readTimeoutMs, requestState } from "../http/requests";
+import { callOptions, requestState } from "../http/requests";
 import {
   AddMemberBody,
   AddMemberQuery,
@@ -28,14 +28,14 @@ import {
 
 const tags = ["Cluster"];
 
-export const clusterRoutes = (access: AccessService, replies: Replies) =>
+export const clusterRoutes = (service: Service, replies: Replies) =>
   new Elysia({ normalize: false })
     .decorate(requestState)
     .get(
       "/v1/cluster/members",
-      async ({ caller, query }) => {
-        const { node } = access.of(caller);
-        return replies.json(membersJson(await node.members(readTimeoutMs(query.timeout))));
+      async ({ credentials, query }) => {
+        const members = await service.call(credentials, { kind: "members" }, callOptions(query));
+        return replies.json(membersJson(members));
       },
       {
         query: TimeoutQuery,
@@ -45,9 +45,9 @@ export const clusterRoutes = (access: AccessService, replies: Replies) =>
     )
     .get(
       "/v1/cluster/members/:id",
-      async ({ caller, params, query }) => {
-        const { members } = access.of(caller);
-        const member = await members.get(nodeId(params.id), readTimeoutMs(query.timeout));
+      async ({ credentials, params, query }) => {
+        const request = { kind: "member", id: nodeId(params.id) } as const;
+        const member = await service.call(credentials, request, callOptions(query));
         return replies.json(memberJson(member));
       },
       {
@@ -57,13 +57,15 @@ export const clusterRoutes = (access: AccessService, replies: Replies) =>
         detail: { summary: "One member, and where it stands", tags },
       },
     )
-    .use(changeRoutes(access, replies))
+    .use(changeRoutes(service, replies))
     .post(
       "/v1/cluster/transfer-leadership",
-      async ({ body: { to }, caller, query }) => {
-        const { node } = access.of(caller);
-        const successor = to === undefined ? null : nodeId(to);
-        const leaderId = await node.transferLeadership(successor, readTimeoutMs(query.timeout));
+      async ({ body: { to }, credentials, query }) => {
+        const request = {
+          kind: "transferLeadership",
+          to: to === undefined ? null : nodeId(to),
+        } as const;
+        const leaderId = await service.call(credentials, request, callOptions(query));
         return replies.json(`{"leader_id":${leaderId}}`);
       },
       {
@@ -78,17 +80,15 @@ export const clusterRoutes = (access: AccessService, replies: Replies) =>
       },
     );
 
-const changeRoutes = (access: AccessService, replies: Replies) =>
+const changeRoutes = (service: Service, replies: Replies) =>
   new Elysia({ normalize: false })
     .decorate(requestState)
     .post(
       "/v1/cluster/members",
-      async ({ body: { id, peer_address: peerAddress }, caller, query }) => {
-        const { members } = access.of(caller);
-        const { isSettled, member } = await members.add(
-          { id: nodeId(id), peerAddress, stays: query.learner === true },
-          { timeoutMs: readTimeoutMs(query.timeout), waits: query.wait === true },
-        );
+      async ({ body: { id, peer_address: peerAddress }, credentials, query }) => {
+        const { learner: stays = false, wait: waits = false } = query;
+        const request = { kind: "addMember", id: nodeId(id), peerAddress, stays, waits } as const;
+        const { isSettled, member } = await service.call(credentials, request, callOptions(query));
         return replies.body(memberJson(member), {
           type: "application/json",
           status: isSettled ? 200 : 202,
@@ -112,11 +112,16 @@ const changeRoutes = (access: AccessService, replies: Replies) =>
     )
     .put(
       "/v1/cluster/members/:id",
-      async ({ caller, params, body: { learner, peer_address: peerAddress }, query }) => {
-        const { members } = access.of(caller);
-        const timeoutMs = readTimeoutMs(query.timeout);
-        const update = { learner, peerAddress };
-        return replies.json(memberJson(await members.update(nodeId(params.id), update, timeoutMs)));
+      async ({ credentials, params, body: { learner, peer_address: peerAddress }, query }) => {
+        const request = {
+          kind: "updateMember",
+          id: nodeId(params.id),
+          learner,
+          peerAddress,
+        } as const;
+        return replies.json(
+          memberJson(await service.call(credentials, request, callOptions(query))),
+        );
       },
       {
         parse: ({ request }) => readJsonBody(request),
@@ -133,11 +138,10 @@ const changeRoutes = (access: AccessService, replies: Replies) =>
     )
     .delete(
       "/v1/cluster/members/:id",
-      async ({ caller, params: { id }, query }) => {
-        const { node } = access.of(caller);
+      async ({ credentials, params: { id }, query }) => {
         const change = { kind: "remove", id: nodeId(id), force: query.force === true } as const;
-        const timeoutMs = readTimeoutMs(query.timeout);
-        const { index, isPending } = await node.changeMembers(change, timeoutMs);
+        const request = { kind: "changeMembers", change } as const;
+        const { index, isPending } = await service.call(credentials, request, callOptions(query));
         return replies.body(
           JSON.stringify({ id, removed: true, index, ...(isPending && { committed: false }) }),
           { type: "application/json", status: isPending ? 202 : 200 },

@@ -1,32 +1,31 @@
 /** A node's committed log, its snapshots, and backups. */
 
 import { Elysia } from "elysia";
-import type { EntryOutcome, LogPage } from "../../actors/node-handle";
 import { decodeCommandIn } from "../../codec/entries";
 import { LOG_BYTES_MAX, LOG_ITEMS_DEFAULT } from "../../model/limits";
+import type { EntryOutcome, LogPage } from "../../model/request";
 import { singleWriteOf } from "../../model/single-key";
 import { type LogEntry, logIndex } from "../../model/types";
-import type { AccessService } from "../../service/access";
+import type { Service } from "../../service/service";
 import type { Replies } from "../http/replies";
-import { readTimeoutMs, requestState } from "../http/requests";
+import { callOptions, requestState } from "../http/requests";
 import { nextTurn, pieceStream } from "../http/streams";
 import { keyMember, shownKey, valueMembers } from "../keys/json";
 import { LogQuery, TimeoutQuery } from "../request-schemas";
 import { anyProblems, LogAnswer, Problem, readProblems, SnapshotAnswer } from "../schemas";
 
-export const storageRoutes = (access: AccessService, replies: Replies) =>
+export const storageRoutes = (service: Service, replies: Replies) =>
   new Elysia({ normalize: false })
     .decorate(requestState)
     .get(
       "/v1/log",
-      async ({ caller, query }) => {
-        const { node } = access.of(caller);
-        // Only checked, because the answer is ready at once.
-        readTimeoutMs(query.timeout);
+      async ({ credentials, query }) => {
+        const options = callOptions(query);
         // A page may have 4 MiB.
         await nextTurn();
         const from = query.from === undefined ? null : logIndex(query.from);
-        return replies.json(logJson(node.log(from, query.limit ?? LOG_ITEMS_DEFAULT)));
+        const request = { kind: "log", from, limit: query.limit ?? LOG_ITEMS_DEFAULT } as const;
+        return replies.json(logJson(await service.call(credentials, request, options)));
       },
       {
         query: LogQuery,
@@ -36,11 +35,10 @@ export const storageRoutes = (access: AccessService, replies: Replies) =>
     )
     .post(
       "/v1/snapshot",
-      async ({ caller, query }) => {
-        const { node } = access.of(caller);
-        const snapshot = await node.takeSnapshot(readTimeoutMs(query.timeout));
+      async ({ credentials, query }) => {
+        const snapshot = await service.call(credentials, { kind: "snapshot" }, callOptions(query));
         const { byteLength: bytes, lastIndex: index, lastTerm: term } = snapshot;
-        return replies.json(JSON.stringify({ node: node.vitals().id, index, term, bytes }));
+        return replies.json(JSON.stringify({ node: service.node.vitals().id, index, term, bytes }));
       },
       {
         query: TimeoutQuery,
@@ -56,9 +54,8 @@ export const storageRoutes = (access: AccessService, replies: Replies) =>
     )
     .get(
       "/v1/backup",
-      async ({ caller, query }) => {
-        const { node } = access.of(caller);
-        const backup = await node.backup(readTimeoutMs(query.timeout));
+      async ({ credentials, query }) => {
+        const backup = await service.call(credentials, { kind: "backup" }, callOptions(query));
         const name = `balsa-${backup.revision}.backup`;
         return replies.body(pieceStream(backup), {
           type: "application/octet-stream",

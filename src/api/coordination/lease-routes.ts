@@ -2,13 +2,14 @@
 import { Elysia } from "elysia";
 import { parseDurationMs } from "../../base/durations";
 import type { LeaseStatus } from "../../model/lease";
-import { LEASES_ITEMS_MAX } from "../../model/limits";
-import { NO_LEASE } from "../../model/types";
-import type { AccessService } from "../../service/access";
-import type { GrantedLease } from "../../service/leases";
+import { LEASE_KEYS_SHOWN, LEASES_ITEMS_MAX } from "../../model/limits";
+import type { GrantedLease } from "../../model/service-request";
+import { type LeaseId, NO_LEASE } from "../../model/types";
+import { leaseNotFound } from "../../service/handlers/leases";
+import type { Service } from "../../service/service";
 import { readJsonBody } from "../http/bodies";
 import type { Replies } from "../http/replies";
-import { readLease, readTimeoutMs, requestState } from "../http/requests";
+import { callOptions, readLease, requestState } from "../http/requests";
 import { keyMember } from "../keys/json";
 import { LeaseParams, LeasesQuery, TimeoutQuery } from "../request-schemas";
 import { keyReadProblems, Problem, writeProblems } from "../schemas";
@@ -25,18 +26,22 @@ import {
 const tags = ["Coordination"];
 const { 412: _, 413: __, 422: mismatch, ...leaseProblems } = writeProblems;
 
-export const leaseRoutes = (access: AccessService, replies: Replies) =>
+export const leaseRoutes = (service: Service, replies: Replies) =>
   new Elysia({ normalize: false })
     .decorate(requestState)
-    .use(renewalRoutes(access, replies))
+    .use(renewalRoutes(service, replies))
     .post(
       "/v1/leases",
-      async ({ body, caller, query, request }) => {
-        const { leases } = access.of(caller);
+      async ({ body, credentials, query, request }) => {
         const ttlMs = parseDurationMs(body.ttl) ?? 0;
         const idempotencyKey = request.headers.get("idempotency-key");
-        const options = { idempotencyKey, timeoutMs: readTimeoutMs(query.timeout) };
-        return replies.json(`{${grantedMembers(await leases.grant({ ttlMs }, options))}}`);
+        const command = { op: "grant", idempotencyKey, lease: NO_LEASE, ttlMs } as const;
+        const lease = await service.call(
+          credentials,
+          { kind: "grant", command },
+          callOptions(query),
+        );
+        return replies.json(`{${grantedMembers(lease)}}`);
       },
       {
         parse: ({ request }) => readJsonBody(request),
@@ -48,11 +53,11 @@ export const leaseRoutes = (access: AccessService, replies: Replies) =>
     )
     .get(
       "/v1/leases",
-      async ({ caller, query }) => {
-        const { leases } = access.of(caller);
-        const { after, limit = LEASES_ITEMS_MAX, timeout } = query;
-        const range = { after: after === undefined ? NO_LEASE : readLease(after), limit };
-        const page = await leases.list(range, readTimeoutMs(timeout));
+      async ({ credentials, query }) => {
+        const { limit = LEASES_ITEMS_MAX } = query;
+        const after = query.after === undefined ? NO_LEASE : readLease(query.after);
+        const range = { kind: "leases", consistency: "linearizable", after, limit } as const;
+        const page = await service.call(credentials, range, callOptions(query));
         const items = page.leases.map(statusJson);
         const last = page.more ? page.leases.at(-1) : undefined;
         const next = last === undefined ? null : `"${last.id}"`;
@@ -69,14 +74,10 @@ export const leaseRoutes = (access: AccessService, replies: Replies) =>
     )
     .get(
       "/v1/leases/:lease",
-      async ({ caller, params, query }) =>
-        replies.json(
-          statusJson(
-            await access
-              .of(caller)
-              .leases.get(readLease(params.lease), readTimeoutMs(query.timeout)),
-          ),
-        ),
+      async ({ credentials, params, query }) => {
+        const read = readRequest(readLease(params.lease));
+        return replies.json(statusJson(await service.call(credentials, read, callOptions(query))));
+      },
       {
         params: LeaseParams,
         query: TimeoutQuery,
@@ -86,10 +87,12 @@ export const leaseRoutes = (access: AccessService, replies: Replies) =>
     )
     .delete(
       "/v1/leases/:lease",
-      async ({ caller, params, query }) => {
-        const { leases } = access.of(caller);
-        const timeoutMs = readTimeoutMs(query.timeout);
-        const { changes } = await leases.revoke(readLease(params.lease), timeoutMs);
+      async ({ credentials, params, query }) => {
+        const { changes } = await service.call(
+          credentials,
+          revokeRequest(readLease(params.lease)),
+          callOptions(query),
+        );
         return replies.json(`{"lease":"${params.lease}","deleted":${changes}}`);
       },
       {
@@ -100,15 +103,15 @@ export const leaseRoutes = (access: AccessService, replies: Replies) =>
       },
     );
 
-const renewalRoutes = (access: AccessService, replies: Replies) =>
+const renewalRoutes = (service: Service, replies: Replies) =>
   new Elysia({ normalize: false })
     .decorate(requestState)
     .put(
       "/v1/leases/:lease",
-      async ({ caller, params, query }) => {
-        const { leases } = access.of(caller);
-        const timeoutMs = readTimeoutMs(query.timeout);
-        const lease = await leases.renew(readLease(params.lease), { timeoutMs });
+      async ({ credentials, params, query }) => {
+        const id = readLease(params.lease);
+        const [lease] = await service.call(credentials, renewRequest([id]), callOptions(query));
+        if (lease === undefined) throw leaseNotFound(id);
         return replies.json(`{${grantedMembers(lease)}}`);
       },
       {
@@ -121,11 +124,9 @@ const renewalRoutes = (access: AccessService, replies: Replies) =>
     )
     .post(
       "/v1/leases/renew",
-      async ({ body, caller, query }) => {
-        const { leases } = access.of(caller);
+      async ({ body, credentials, query }) => {
         const ids = body.leases.map(readLease);
-        const timeoutMs = readTimeoutMs(query.timeout);
-        const renewed = await leases.renewAll(ids, { timeoutMs });
+        const renewed = await service.call(credentials, renewRequest(ids), callOptions(query));
         return replies.json(
           `{"renewed":[${renewed.map((lease) => `{${grantedMembers(lease)}}`)}]}`,
         );
@@ -138,6 +139,22 @@ const renewalRoutes = (access: AccessService, replies: Replies) =>
         detail: { summary: "Renew many leases: give each its whole time again", tags },
       },
     );
+
+const readRequest = (lease: LeaseId) =>
+  ({ kind: "lease", lease, consistency: "linearizable", keysMax: LEASE_KEYS_SHOWN }) as const;
+
+const revokeRequest = (lease: LeaseId) =>
+  ({
+    kind: "revoke",
+    command: { op: "revoke", idempotencyKey: null, leases: [lease], isExpiry: false },
+  }) as const;
+
+const renewRequest = (leases: readonly LeaseId[]) =>
+  ({
+    kind: "renew",
+    command: { op: "renew", idempotencyKey: null, leases },
+    isUrgent: false,
+  }) as const;
 
 /** Numbers of leases go as text: other clients of the same cluster may choose longer ones. */
 export const grantedMembers = ({ id, ttlMs }: GrantedLease): string =>

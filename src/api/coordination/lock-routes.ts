@@ -1,13 +1,12 @@
 /** Locks, and elections: locks whose holder says something of itself. */
 import { Elysia } from "elysia";
+import type { LeaderMessage, LockEntry } from "../../model/service-request";
 import { revision } from "../../model/types";
-import type { AccessService, Caller } from "../../service/access";
-import { keyFromText } from "../../service/keys";
-import type { LockPlace } from "../../service/lock-queue";
-import type { LeaderMessage } from "../../service/locks";
+import type { Credentials, Service } from "../../service/service";
+import { keyFromText } from "../../service/validation";
 import { readLockBody, readProclaimBody } from "../http/bodies";
 import type { Replies } from "../http/replies";
-import { readTimeoutMs, readWaitMs, requestState, wantsType } from "../http/requests";
+import { callOptions, readWaitMs, requestState, wantsType } from "../http/requests";
 import { EVENT_STREAM, EVENTS } from "../http/streams";
 import { keyMember, valueMembers } from "../keys/json";
 import { LockParams, LockQuery, ReleaseQuery, TimeoutQuery } from "../request-schemas";
@@ -32,53 +31,55 @@ const WAITS =
   "you pass while you wait. The node renews a lease that it grants for `ttl` until it responds.";
 
 interface Wish {
-  readonly caller: Caller;
+  readonly credentials: Credentials;
   readonly request: Request;
   readonly params: (typeof LockParams)["static"];
   readonly query: (typeof LockQuery)["static"];
 }
 
 export interface LockRouteParts {
-  readonly access: AccessService;
+  readonly service: Service;
   readonly replies: Replies;
   readonly streams: WatchStreams;
   /** Has the connection of a request stay, however long nothing is sent on it. */
   readonly keepOpen: (request: Request) => void;
 }
 
-export const lockRoutes = ({ access, keepOpen, replies, streams }: LockRouteParts) => {
-  const acquire = async ({ caller, params: { name }, query, request }: Wish) => {
+export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRouteParts) => {
+  const acquire = async ({ credentials, params: { name }, query, request }: Wish) => {
     const waitMs = readWaitMs(query.wait);
-    const timeoutMs = readTimeoutMs(query.timeout);
-    const wish = { name: keyFromText(name), waitMs, ...(await readLockBody(request)) };
+    const options = { ...callOptions(query), connection: request };
+    const idempotencyKey = request.headers.get("idempotency-key");
+    const lock = { kind: "lock", name: keyFromText(name), waitMs, idempotencyKey } as const;
+    const body = await readLockBody(request);
     keepOpen(request);
-    const { key, lease, token } = await access.of(caller).locks.acquire(wish, {
-      idempotencyKey: request.headers.get("idempotency-key"),
-      timeoutMs,
-      signal: request.signal,
-    });
+    const { key, lease, token } = await service.call(credentials, { ...lock, ...body }, options);
     const members = `${nameMember(name)},${keyMember(key)},"token":${token}`;
     return replies.json(`{${members},${grantedMembers(lease)}}`);
   };
   const release = async (
-    caller: Caller,
+    credentials: Credentials,
     { name }: (typeof LockParams)["static"],
     { timeout, token }: (typeof ReleaseQuery)["static"],
   ) => {
-    const { locks } = access.of(caller);
-    await locks.release(keyFromText(name), revision(token), readTimeoutMs(timeout));
+    const unlock = { kind: "unlock", name: keyFromText(name), token: revision(token) } as const;
+    await service.call(credentials, unlock, callOptions({ timeout }));
     return replies.json(`{${nameMember(name)},"token":${token}}`);
   };
-  const queueOf = (caller: Caller, name: string, timeout: string | undefined) =>
-    access.of(caller).locks.queue(keyFromText(name), readTimeoutMs(timeout));
+  const queueOf = (credentials: Credentials, name: string, timeout: string | undefined) =>
+    service.call(
+      credentials,
+      { kind: "lockQueue", name: keyFromText(name) },
+      callOptions({ timeout }),
+    );
 
   return new Elysia({ normalize: false })
     .decorate(requestState)
     .post("/v1/locks/:name", acquire, acquiring("Take a lock"))
     .get(
       "/v1/locks/:name",
-      async ({ caller, params: { name }, query }) => {
-        const [holder = null, ...waiting] = await queueOf(caller, name, query.timeout);
+      async ({ credentials, params: { name }, query }) => {
+        const [holder = null, ...waiting] = await queueOf(credentials, name, query.timeout);
         const members = `"holder":${placeJson(holder)},"waiting":[${waiting.map(placeJson)}]`;
         return replies.json(`{${nameMember(name)},${members}}`);
       },
@@ -89,18 +90,21 @@ export const lockRoutes = ({ access, keepOpen, replies, streams }: LockRoutePart
         detail: { summary: "Who holds a lock, and who waits for it", tags },
       },
     )
-    .delete("/v1/locks/:name", ({ caller, params, query }) => release(caller, params, query), {
-      ...releasing,
-      detail: { summary: "Release a lock, or give up waiting for it", tags },
-    })
+    .delete(
+      "/v1/locks/:name",
+      ({ credentials, params, query }) => release(credentials, params, query),
+      {
+        ...releasing,
+        detail: { summary: "Release a lock, or give up waiting for it", tags },
+      },
+    )
     .post("/v1/elections/:name", acquire, acquiring("Stand for election, and be elected"))
     .put(
       "/v1/elections/:name",
-      async ({ caller, params: { name }, query, request }) => {
+      async ({ credentials, params: { name }, query, request }) => {
         const { token, value } = await readProclaimBody(request);
-        const wanted = { token: revision(token), value };
-        const { locks } = access.of(caller);
-        await locks.proclaim(keyFromText(name), wanted, readTimeoutMs(query.timeout));
+        const entry = { name: keyFromText(name), token: revision(token), value };
+        await service.call(credentials, { kind: "proclaim", ...entry }, callOptions(query));
         return replies.json(`{${nameMember(name)},"token":${token}}`);
       },
       {
@@ -114,11 +118,11 @@ export const lockRoutes = ({ access, keepOpen, replies, streams }: LockRoutePart
     )
     .get(
       "/v1/elections/:name",
-      async ({ caller, params: { name }, query, request }) => {
+      async ({ credentials, params: { name }, query, request }) => {
         if (wantsType(request, EVENT_STREAM)) {
-          return observe(caller, { name, timeout: query.timeout }, request);
+          return observe(credentials, { name, timeout: query.timeout }, request);
         }
-        const [leader = null] = await queueOf(caller, name, query.timeout);
+        const [leader = null] = await queueOf(credentials, name, query.timeout);
         return replies.json(leaderJson(name, leader));
       },
       {
@@ -134,21 +138,25 @@ export const lockRoutes = ({ access, keepOpen, replies, streams }: LockRoutePart
         },
       },
     )
-    .delete("/v1/elections/:name", ({ caller, params, query }) => release(caller, params, query), {
-      ...releasing,
-      detail: { summary: "Resign", tags },
-    });
+    .delete(
+      "/v1/elections/:name",
+      ({ credentials, params, query }) => release(credentials, params, query),
+      {
+        ...releasing,
+        detail: { summary: "Resign", tags },
+      },
+    );
 
   async function observe(
-    caller: Caller,
+    credentials: Credentials,
     { name, timeout }: { readonly name: string; readonly timeout: string | undefined },
     request: Request,
   ) {
     const key = keyFromText(name);
-    const timeoutMs = readTimeoutMs(timeout);
+    const options = callOptions({ timeout });
     if (request.method === "HEAD") return replies.body(null, EVENTS);
     const body = await streams.open<LeaderMessage>({
-      begin: (sink) => access.of(caller).locks.observe(key, timeoutMs, sink),
+      begin: (sink) => service.call(credentials, { kind: "observe", name: key, sink }, options),
       encode: (message) =>
         message.kind === "leader"
           ? encoder.encode(`event: leader\ndata: ${leaderJson(name, message.leader)}\n\n`)
@@ -174,10 +182,10 @@ const releasing = {
 
 const nameMember = (name: string): string => `"name":${JSON.stringify(name)}`;
 
-const leaderJson = (name: string, leader: LockPlace | null): string =>
+const leaderJson = (name: string, leader: LockEntry | null): string =>
   `{${nameMember(name)},"leader":${placeJson(leader)}}`;
 
-function placeJson(place: LockPlace | null): string {
+function placeJson(place: LockEntry | null): string {
   if (place === null) return "null";
   const { key, lease, token, value } = place;
   const ends = lease === undefined ? "" : `,"lease":"${lease}"`;

@@ -4,10 +4,10 @@ import { type TypeCheck, TypeCompiler } from "@sinclair/typebox/compiler";
 import { parseDurationMs } from "../../base/durations";
 import { invalidRequest, refused } from "../../model/errors";
 import { LOCK_TTL_MS_DEFAULT, SMALL_BODY_BYTES_MAX } from "../../model/limits";
+import type { LockRequest } from "../../model/service-request";
 import type { Txn } from "../../model/txn";
-import type { Value } from "../../model/types";
-import { type KeyAndValue, keyFromText } from "../../service/keys";
-import type { LockWish } from "../../service/lock-attempt";
+import type { Key, LeaseId, Value } from "../../model/types";
+import { keyFromText } from "../../service/validation";
 import { LockBody, ProclaimBody } from "../coordination/schemas";
 import { bytesOfBase64 } from "../keys/json";
 import { readTxn } from "../keys/txn-body";
@@ -36,6 +36,12 @@ const setBody = TypeCompiler.Compile(SetBody);
 const lockBody = TypeCompiler.Compile(LockBody);
 const proclaimBody = TypeCompiler.Compile(ProclaimBody);
 
+export interface KeyAndValue {
+  readonly key: Key;
+  readonly value: Value;
+  readonly lease?: LeaseId | undefined;
+}
+
 /** Reads the body of `POST /set`. **Errors**: `invalid_request`. */
 export async function readSetBody(request: Request): Promise<KeyAndValue> {
   const { body, value } = parseWithValue(await readBytes(request), setBody);
@@ -43,7 +49,9 @@ export async function readSetBody(request: Request): Promise<KeyAndValue> {
 }
 
 /** Reads what a request for a lock says, which may be nothing. **Errors**: `invalid_request`. */
-export async function readLockBody(request: Request): Promise<Pick<LockWish, "lease" | "value">> {
+export async function readLockBody(
+  request: Request,
+): Promise<Pick<LockRequest, "lease" | "value">> {
   const { body, value: written } = parseWithValue(await readBytes(request), lockBody, "{}");
   const { encoding, lease, ttl } = body;
   const value = encoding === undefined ? written : bytesIn(written);

@@ -1,5 +1,5 @@
 /** Who sends an HTTP request, as its headers show it. */
-import type { Credentials } from "../../service/access";
+import type { Credentials } from "../../service/service";
 import { ASSET_PATH } from "../dashboard/assets";
 import { pathOf } from "./origins";
 
@@ -16,11 +16,24 @@ export type CertificateName = (request: Request) => string | null;
 /** Source: RFC 6750 for tokens, RFC 7617 for names with passwords. */
 const AUTHORIZATION = /^(?:bearer|basic) +(\S+)$/i;
 
-/** What a request shows of who sends it. */
-export function credentialsOf(request: Request, certificateName?: CertificateName): Credentials {
-  const sent = request.headers.get("authorization");
-  const token = sent === null ? undefined : AUTHORIZATION.exec(sent)?.[1];
-  // A token counts more, and to find a connection's certificate takes a while.
-  if (token !== undefined) return { token };
-  return { certificate: certificateName?.(request), isUnreadable: sent !== null };
+/** Reads the credentials on first use, because most clusters never look at them. */
+export class RequestCredentials implements Credentials {
+  constructor(
+    private readonly request: Request,
+    private readonly certificateName: CertificateName | undefined,
+  ) {}
+
+  get token(): string | undefined {
+    const header = this.request.headers.get("authorization");
+    return header === null ? undefined : AUTHORIZATION.exec(header)?.[1];
+  }
+
+  /** A token takes precedence, and looking up a connection's certificate is slow. */
+  get certificate(): string | null | undefined {
+    return this.token === undefined ? this.certificateName?.(this.request) : undefined;
+  }
+
+  get isUnreadable(): boolean {
+    return this.token === undefined && this.request.headers.has("authorization");
+  }
 }

@@ -79,14 +79,6 @@ function legible(detail: string): string {
   });
 }
 
-/** Stands for an unexpected error, whose own text may hold secrets. */
-export const internalError = (): RequestError =>
-  new RequestError("internal", {
-    detail: "this node met an error of its own; its log says more",
-    outcome: "unknown",
-    retryable: false,
-  });
-
 /** The part of Elysia's ValidationError that is used here. */
 interface ValidationFault {
   readonly type: string;

@@ -1,10 +1,11 @@
 /** Builds all answers, so that they carry the same headers. */
 
-import type { NodeHandle, NodeVitals } from "../../actors/node-handle";
+import type { NodeVitals } from "../../actors/node-handle";
 import { isProvisional } from "../../model/cluster-id";
 import type { RequestError } from "../../model/errors";
 import type { Revision } from "../../model/types";
 import { challengeFor } from "../../service/challenge";
+import type { NodeFacts } from "../../service/service";
 import { problemOf } from "./problem";
 
 export interface ReplyFacts {
@@ -34,7 +35,7 @@ export class Replies {
   /** The leadership that `common` names. */
   private shown: NodeVitals | null = null;
 
-  constructor(private readonly node: NodeHandle) {}
+  constructor(private readonly node: NodeFacts) {}
 
   /** Adds a line break, for `curl` in a terminal. */
   json(text: string, facts: ReplyFacts = JSON_PARTS): Response {

@@ -1,6 +1,5 @@
 /** Reads what URLs and headers say; names and forms of queries are in `request-schemas.ts`. */
 
-import type { NodeHandle, ReadOptions } from "../../actors/node-handle";
 import { parseDurationMs } from "../../base/durations";
 import { isProvisional } from "../../model/cluster-id";
 import { invalidRequest, noLeader } from "../../model/errors";
@@ -11,10 +10,17 @@ import {
   TIMEOUT_MS_MIN,
   TXN_CONDITIONS_MAX,
 } from "../../model/limits";
-import { type LeaseId, leaseId, NOBODY, type Revision, revision } from "../../model/types";
-import type { Caller } from "../../service/access";
-import type { WriteOptions } from "../../service/keys";
-import type { Comparison } from "../../service/txn";
+import type { Consistency } from "../../model/request";
+import {
+  ALWAYS,
+  IF_ABSENT,
+  IF_PRESENT,
+  ifRevision,
+  type Precondition,
+  unlessRevision,
+} from "../../model/single-key";
+import { type LeaseId, leaseId, type Revision, revision } from "../../model/types";
+import type { CallOptions, Credentials, NodeFacts } from "../../service/service";
 import {
   LEASE_RULE,
   REVISION_RULE,
@@ -25,11 +31,15 @@ import {
 import { pathOf } from "./origins";
 
 /** What the hooks remember of each request; Elysia copies it for each. */
-export const requestState: { startedAtMs: number; origin: string | null; caller: Caller } = {
+export const requestState: {
+  startedAtMs: number;
+  origin: string | null;
+  credentials: Credentials;
+} = {
   /** By the monotonic clock of the API. */
   startedAtMs: 0,
   origin: null,
-  caller: NOBODY,
+  credentials: {},
 };
 
 /** U+FFFD as Bun puts it into a URL: escaped, or as it is where the request has no `Host`. */
@@ -111,6 +121,10 @@ export function readTimeoutMs(timeout: string | undefined): number {
   return timeoutMs;
 }
 
+export const callOptions = (query: { readonly timeout?: string | undefined }): CallOptions => ({
+  timeoutMs: readTimeoutMs(query.timeout),
+});
+
 /** Reads how long a request may wait for a lock. **Errors**: `invalid_request`. */
 export function readWaitMs(wait = "0ms"): number {
   const waitMs = parseDurationMs(wait);
@@ -132,23 +146,21 @@ export function readLease(digits: string): LeaseId {
   throw invalidRequest(LEASE_RULE);
 }
 
-/** **Errors**: `invalid_request`. */
-export function readOptions(query: Partial<(typeof ReadQuery)["static"]>): ReadOptions {
-  return {
-    consistency: query.consistency ?? "linearizable",
-    timeoutMs: readTimeoutMs(query.timeout),
-    ...(query.revision !== undefined && {
-      revision: revision(readWholeNumber(query.revision, REVISION_RULE)),
-    }),
-  };
-}
+type ReadQueryValues = Partial<(typeof ReadQuery)["static"]>;
+
+export const readConsistency = (query: ReadQueryValues): Consistency =>
+  query.consistency ?? "linearizable";
+
+/** Returns null for the current revision. **Errors**: `invalid_request`. */
+export const readRevision = (query: ReadQueryValues): Revision | null =>
+  query.revision === undefined ? null : revision(readWholeNumber(query.revision, REVISION_RULE));
 
 /**
  * Refuses a request whose `X-Balsa-Cluster` names another cluster, because a client that mixes the
  * endpoints of two clusters would write to both. **Errors**: `invalid_request`; `no_leader` while
  * a restored node does not know the final id of its cluster.
  */
-export function assertCluster(headers: Headers, node: Pick<NodeHandle, "vitals">): void {
+export function assertCluster(headers: Headers, node: NodeFacts): void {
   const wanted = headers.get("x-balsa-cluster");
   if (wanted === null) return;
   const { clusterId } = node.vitals();
@@ -194,20 +206,15 @@ export function hasTag({ headers }: Request, tag: string): boolean {
 }
 
 export interface WriteRequest {
-  readonly caller: Caller;
+  readonly credentials: Credentials;
   readonly request: Request;
   readonly query: { readonly timeout?: string | undefined };
-  /** When the request arrived: its timeout counts from then. */
-  readonly startedAtMs: number;
 }
 
-/** Reads the headers and the timeout of a write. **Errors**: `invalid_request`. */
-export const writeOptions = ({ request, query, startedAtMs }: WriteRequest): WriteOptions => ({
-  condition: readCondition(request.headers),
-  idempotencyKey: request.headers.get("idempotency-key"),
-  deadlineMs: startedAtMs + readTimeoutMs(query.timeout),
+export const writeOptions = ({ query, request }: WriteRequest): CallOptions => ({
+  timeoutMs: readTimeoutMs(query.timeout),
   bodyBytes: Number(request.headers.get("content-length")),
-  isAbandoned: () => request.signal.aborted,
+  connection: request,
 });
 
 /** A key's `mod_revision` in quotes, as `ETag` gives it. */
@@ -222,32 +229,19 @@ const ifMatchForm = new RegExp(IF_MATCH_PATTERN);
 const ifNoneMatchForm = new RegExp(IF_NONE_MATCH_PATTERN);
 
 /** **Source**: RFC 9110, sections 13.1.1 and 13.1.2. */
-function readCondition(headers: Headers): WriteOptions["condition"] {
+export function readCondition(headers: Headers): Precondition {
   const ifMatch = headers.get("if-match");
   const ifNoneMatch = headers.get("if-none-match");
   if (ifMatch !== null && ifNoneMatch !== null) {
     throw invalidRequest("If-Match and If-None-Match exclude each other");
   }
   if (ifNoneMatch !== null) {
-    if (ifNoneMatch === "*") return { kind: "keyIsAbsent" };
-    const revisions = readTags("If-None-Match", ifNoneMatch, ifNoneMatchForm);
-    return { kind: "anyOf", alternatives: [revisions.map((at) => isAt("notEqual", at))] };
+    if (ifNoneMatch === "*") return IF_ABSENT;
+    return unlessRevision(...readTags("If-None-Match", ifNoneMatch, ifNoneMatchForm));
   }
-  if (ifMatch === null) return null;
-  if (ifMatch === "*") return { kind: "anyOf", alternatives: [[IS_PRESENT]] };
-  const revisions = readTags("If-Match", ifMatch, ifMatchForm);
-  const [first, ...others] = revisions;
-  return first !== undefined && others.length === 0
-    ? { kind: "revisionIs", revision: first }
-    : { kind: "anyOf", alternatives: revisions.map((at) => [isAt("equal", at)]) };
+  if (ifMatch === null) return ALWAYS;
+  return ifMatch === "*" ? IF_PRESENT : ifRevision(...readTags("If-Match", ifMatch, ifMatchForm));
 }
-
-const IS_PRESENT: Comparison = { target: "version", relation: "greater", operand: 0 };
-const isAt = (relation: "equal" | "notEqual", operand: Revision): Comparison => ({
-  target: "mod",
-  relation,
-  operand,
-});
 
 function readTags(header: string, tags: string, form: RegExp): readonly Revision[] {
   const numbers = form.test(tags) ? (tags.match(/[0-9]+/g) ?? []).map(Number) : [];

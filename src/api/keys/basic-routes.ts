@@ -1,10 +1,10 @@
 /** The three basic routes: get a key, set a key, and the state of the cluster. */
 import { Elysia } from "elysia";
-import type { ClusterStatus } from "../../actors/node-handle";
-import type { AccessService, Caller } from "../../service/access";
+import type { ClusterStatus } from "../../model/cluster-status";
+import type { CallOptions, Credentials, Service } from "../../service/service";
 import { readSetBody } from "../http/bodies";
 import type { Replies } from "../http/replies";
-import { readTimeoutMs, requestState } from "../http/requests";
+import { callOptions, requestState } from "../http/requests";
 import { KeyParams, ReadQuery, SetBody, TimeoutQuery } from "../request-schemas";
 import {
   answerJson,
@@ -18,16 +18,20 @@ import {
 } from "../schemas";
 import type { KeyAnswers } from "./responses";
 
-export const basicRoutes = (access: AccessService, keys: KeyAnswers, replies: Replies) => {
-  const status = async (caller: Caller, timeoutMs: number) =>
+export const basicRoutes = (service: Service, keys: KeyAnswers, replies: Replies) => {
+  const status = async (credentials: Credentials, options: CallOptions) =>
     replies.json(
-      answerJson(StatusAnswer, statusFacts(await access.of(caller).node.status(timeoutMs))),
+      answerJson(
+        StatusAnswer,
+        statusFacts(await service.call(credentials, { kind: "clusterStatus" }, options)),
+      ),
     );
   return new Elysia({ normalize: false })
     .decorate(requestState)
     .get(
       "/get/:key",
-      ({ caller, request, params, query }) => keys.get({ caller, request, params, query }),
+      ({ credentials, request, params, query }) =>
+        keys.get({ credentials, request, params, query }),
       {
         params: KeyParams,
         query: ReadQuery,
@@ -37,8 +41,8 @@ export const basicRoutes = (access: AccessService, keys: KeyAnswers, replies: Re
     )
     .post(
       "/set",
-      ({ caller, request, query, startedAtMs }) =>
-        keys.set({ caller, request, query, startedAtMs }, () => readSetBody(request)),
+      ({ credentials, request, query }) =>
+        keys.set({ credentials, request, query }, () => readSetBody(request)),
       {
         // Read by the handler: a plain `curl -d` names another content type, and Elysia's parsers
         // touch `request.body`, which makes Bun create a stream.
@@ -49,7 +53,7 @@ export const basicRoutes = (access: AccessService, keys: KeyAnswers, replies: Re
         detail: { summary: "Set a key", tags: ["Keys"] },
       },
     )
-    .get("/cluster/status", ({ caller, query }) => status(caller, readTimeoutMs(query.timeout)), {
+    .get("/cluster/status", ({ credentials, query }) => status(credentials, callOptions(query)), {
       query: TimeoutQuery,
       response: { 200: StatusAnswer, ...anyProblems },
       detail: { summary: "What this node knows of every node", tags: ["Cluster"] },

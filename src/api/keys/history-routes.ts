@@ -2,7 +2,7 @@
 import { Elysia } from "elysia";
 import { revision } from "../../model/types";
 import { readJsonBody, readTxnBody } from "../http/bodies";
-import { readTimeoutMs, requestState } from "../http/requests";
+import { callOptions, requestState } from "../http/requests";
 import { CompactBody, HistoryQuery, TimeoutQuery } from "../request-schemas";
 import { CompactAnswer, changeProblems, keyReadProblems, Problem, writeProblems } from "../schemas";
 import { HistoryAnswer } from "./history-schemas";
@@ -17,8 +17,8 @@ export const historyRoutes = (keys: KeyAnswers) =>
     .decorate(requestState)
     .post(
       "/v1/txn",
-      ({ caller, request, query, startedAtMs }) =>
-        keys.transact({ caller, request, query, startedAtMs }, () => readTxnBody(request)),
+      ({ credentials, request, query }) =>
+        keys.transact({ credentials, request, query }, () => readTxnBody(request)),
       {
         // As with `POST /set`.
         parse: "none",
@@ -32,15 +32,15 @@ export const historyRoutes = (keys: KeyAnswers) =>
         },
       },
     )
-    .get("/v1/history", ({ caller, query }) => keys.history(caller, query), {
+    .get("/v1/history", ({ credentials, query }) => keys.history(credentials, query), {
       query: HistoryQuery,
       response: { 200: HistoryAnswer, ...keyReadProblems },
       detail: { summary: "The changes of a key that are kept, newest first", tags },
     })
     .post(
       "/v1/compact",
-      ({ body, caller, query }) =>
-        keys.compact(caller, revision(body.revision), readTimeoutMs(query.timeout)),
+      ({ body, credentials, query }) =>
+        keys.compact(credentials, revision(body.revision), callOptions(query)),
       {
         parse: ({ request }) => readJsonBody(request),
         body: CompactBody,

@@ -1,10 +1,11 @@
 /** Keys, values, their history, and what transactions answer, as JSON. */
-import type { NodeHandle } from "../../actors/node-handle";
+
 import { invalidRequest } from "../../model/errors";
 import { keyOfBytes, textOfKey } from "../../model/key";
+import type { HistoryResponse } from "../../model/request";
 import type { Operation, OperationResult, Txn } from "../../model/txn";
 import type { Key, KeyValue, Revision, Value } from "../../model/types";
-import { keyFromText } from "../../service/keys";
+import { keyFromText } from "../../service/validation";
 
 /** A key with what is known of it; without its value where only keys are asked for. */
 export function keyValueJson(item: KeyValue, options?: { readonly keysOnly: boolean }): string {
@@ -97,8 +98,6 @@ function resultJson(operation: Operation | undefined, result: OperationResult): 
   }
 }
 
-type ChangePage = Awaited<ReturnType<NodeHandle["changesOf"]>>;
-
 /** What became of a key at a revision; `item` is null where it was deleted. */
 export const changeJson = (key: Key, item: KeyValue | null, at: Revision): string =>
   item === null
@@ -106,7 +105,10 @@ export const changeJson = (key: Key, item: KeyValue | null, at: Revision): strin
     : `{"type":"set",${keyValueJson(item).slice(1)}`;
 
 /** A page of a key's changes, part by part. */
-export function* historyJson(key: Key, { changes, more, revision }: ChangePage): Generator<string> {
+export function* historyJson(
+  key: Key,
+  { changes, more, revision }: HistoryResponse,
+): Generator<string> {
   yield '{"items":[';
   let separator = "";
   for (const { item, revision: at } of changes) {

@@ -1,21 +1,38 @@
-/** Keys over HTTP: what requests ask of the key service, and its results as JSON. */
-import type { ListAnswer, ReadContext, ReadOptions } from "../../actors/node-handle";
-import type { Decision } from "../../model/command";
-import { invalidRequest } from "../../model/errors";
-import { HISTORY_ITEMS_DEFAULT, LIST_ITEMS_MAX, PIECE_LENGTH } from "../../model/limits";
-import type { Txn } from "../../model/txn";
+/** Translates HTTP requests about keys into calls of the service, and the results into JSON. */
+import type { Decision, TxnResult } from "../../model/command";
+import { invalidRequest, RequestError } from "../../model/errors";
+import {
+  HISTORY_ITEMS_DEFAULT,
+  LIST_BYTES_MAX,
+  LIST_ITEMS_MAX,
+  PIECE_LENGTH,
+} from "../../model/limits";
+import type { Consistency, RangeResponse, ReadContext, TxnRequest } from "../../model/request";
+import { ALWAYS, deleteTxn, setTxn } from "../../model/single-key";
+import { spanAfter, type Txn } from "../../model/txn";
 import { type Key, type Revision, revision } from "../../model/types";
-import type { AccessService, Caller } from "../../service/access";
-import { type KeyAndValue, keyFromText, prefixFromText } from "../../service/keys";
+import { preconditionFailed } from "../../service/decisions";
+import type { CallOptions, Credentials, Service } from "../../service/service";
+import { keyFromText, prefixFromText } from "../../service/validation";
+import type { KeyAndValue } from "../http/bodies";
 import { keyNotFound } from "../http/problem";
 import type { Replies, ReplyFacts } from "../http/replies";
-import { hasTag, readOptions, type WriteRequest, wantsType, writeOptions } from "../http/requests";
+import {
+  callOptions,
+  hasTag,
+  readCondition,
+  readConsistency,
+  readRevision,
+  type WriteRequest,
+  wantsType,
+  writeOptions,
+} from "../http/requests";
 import { pieceStream } from "../http/streams";
 import type { HistoryQuery, ListQuery, ReadQuery } from "../request-schemas";
 import { historyJson, keyMember, keyValueJson, rawValue, readKey, resultsJson } from "./json";
 
 interface GetRequest {
-  readonly caller: Caller;
+  readonly credentials: Credentials;
   readonly request: Request;
   readonly params: { readonly key: string };
   readonly query: (typeof ReadQuery)["static"];
@@ -25,21 +42,29 @@ const BYTES_TYPE = "application/octet-stream";
 
 export class KeyAnswers {
   constructor(
-    private readonly access: AccessService,
+    private readonly service: Service,
     private readonly replies: Replies,
   ) {}
 
   /** `isTagged`: with an `ETag`, and the value alone where the client asks for bytes. */
   async get(
-    { caller, request, params, query }: GetRequest,
+    { credentials, request, params, query }: GetRequest,
     { isTagged = false } = {},
   ): Promise<Response> {
     const key = keyFromText(params.key);
-    const options = readOptions(query);
-    const found = await this.access.of(caller).keys.get(key, options);
-    const { item, release } = found;
-    const facts = factsOf(found, options);
-    if (item === null) return this.replies.problem(keyNotFound(params.key), request, facts);
+    const consistency = readConsistency(query);
+    const range = {
+      kind: "range",
+      key,
+      end: null,
+      consistency,
+      revision: readRevision(query),
+    } as const;
+    const found = await this.service.call(credentials, range, callOptions(query));
+    const { release } = found;
+    const item = found.items[0];
+    const facts = factsOf(found, consistency);
+    if (item === undefined) return this.replies.problem(keyNotFound(params.key), request, facts);
     if (!isTagged) return this.json([keyValueJson(item)], facts, release);
 
     const tag = `"${item.modRevision}"`;
@@ -56,56 +81,103 @@ export class KeyAnswers {
       : this.replies.body(rawValue(item.value), { ...tagged, type });
   }
 
-  async list(caller: Caller, query: (typeof ListQuery)["static"]): Promise<Response> {
-    const { keys } = this.access.of(caller);
+  async list(credentials: Credentials, query: (typeof ListQuery)["static"]): Promise<Response> {
     const prefix = prefixFromText(query.prefix ?? "");
-    const options = readOptions(query);
-    const page = await keys.list({
-      prefix,
-      ...(query.cursor === undefined ? FIRST_PAGE : readCursor(query.cursor, prefix)),
+    const { after, pagedAt } =
+      query.cursor === undefined ? FIRST_PAGE : readCursor(query.cursor, prefix);
+    const consistency = readConsistency(query);
+    const range = {
+      kind: "range",
+      ...spanAfter(prefix, after),
+      consistency,
       limit: query.limit ?? LIST_ITEMS_MAX,
-      ...options,
-    });
+      bytesMax: LIST_BYTES_MAX,
+    } as const;
+    const readAt = (at: Revision | null) =>
+      this.service.call(credentials, { ...range, revision: at }, callOptions(query));
+    const wanted = readRevision(query);
+    // Later pages use the revision of the first, as long as this node can read it.
+    const page =
+      wanted !== null || pagedAt === null
+        ? await readAt(wanted)
+        : await readAt(pagedAt).catch((error) =>
+            isUnreadableRevision(error) ? readAt(null) : Promise.reject(error),
+          );
     const keysOnly = query.keys_only ?? false;
-    const pieces = listJson(page, { keysOnly, hasHistory: keys.hasHistory });
-    return this.json(pieces, factsOf(page, options), page.release);
+    const pieces = listJson(page, { keysOnly, hasHistory: this.service.node.hasHistory });
+    return this.json(pieces, factsOf(page, consistency), page.release);
   }
 
-  async history(caller: Caller, query: (typeof HistoryQuery)["static"]): Promise<Response> {
-    const { before, key, key_encoding: encoding, limit = HISTORY_ITEMS_DEFAULT } = query;
-    const options = readOptions(query);
-    const read = readKey(key, encoding);
-    const page = await this.access.of(caller).keys.changesOf(read, {
-      before: before === undefined ? null : revision(before),
-      limit,
-      ...options,
-    });
-    return this.json(historyJson(read, page), factsOf(page, options), page.release);
+  async history(
+    credentials: Credentials,
+    query: (typeof HistoryQuery)["static"],
+  ): Promise<Response> {
+    const key = readKey(query.key, query.key_encoding);
+    const consistency = readConsistency(query);
+    const page = await this.service.call(
+      credentials,
+      {
+        kind: "history",
+        key,
+        consistency,
+        before: query.before === undefined ? null : revision(query.before),
+        limit: query.limit ?? HISTORY_ITEMS_DEFAULT,
+        bytesMax: LIST_BYTES_MAX,
+      },
+      callOptions(query),
+    );
+    return this.json(historyJson(key, page), factsOf(page, consistency), page.release);
   }
 
-  async compact(caller: Caller, at: Revision, timeoutMs: number): Promise<Response> {
-    const result = await this.access.of(caller).keys.compact(at, timeoutMs);
+  async compact(credentials: Credentials, at: Revision, options: CallOptions): Promise<Response> {
+    const command = { op: "compact", idempotencyKey: null, revision: at } as const;
+    const result = await this.service.call(credentials, { kind: "compact", command }, options);
     const members = `"compacted_revision":${result.compactedRevision}`;
     return this.replies.json(`{${members},${decisionMembers(result)}}`, result);
   }
 
-  /** `read` is called once there is room for the write, so that no body is read before. */
-  async set(write: WriteRequest, read: () => Promise<KeyAndValue>): Promise<Response> {
-    const result = await this.access.of(write.caller).keys.set(read, writeOptions(write));
-    return this.replies.json(`{${keyMember(result.key)},${decisionMembers(result)}}`, result);
+  /** `readBody` is called only after the write has been admitted. */
+  async set(write: WriteRequest, readBody: () => Promise<KeyAndValue>): Promise<Response> {
+    const condition = readCondition(write.request.headers);
+    let member = "";
+    const read = async () => {
+      const { key, lease, value } = await readBody();
+      member = keyMember(key);
+      return txnRequest(write, setTxn(key, value, condition, lease));
+    };
+    const result = await this.service.call(
+      write.credentials,
+      { kind: "txn", read },
+      writeOptions(write),
+    );
+    assertSucceeded(result);
+    return this.replies.json(`{${member},${decisionMembers(result)}}`, result);
   }
 
-  async delete(write: WriteRequest, key: string): Promise<Response> {
-    const result = await this.access
-      .of(write.caller)
-      .keys.delete(keyFromText(key), writeOptions(write));
-    const members = `${keyMember(result.key)},"deleted":${result.deleted}`;
+  async delete(write: WriteRequest, text: string): Promise<Response> {
+    const key = keyFromText(text);
+    const request = txnRequest(write, deleteTxn(key, readCondition(write.request.headers)));
+    const result = await this.service.call(write.credentials, request, writeOptions(write));
+    assertSucceeded(result);
+    const members = `${keyMember(key)},"deleted":${result.changes > 0}`;
     return this.replies.json(`{${members},${decisionMembers(result)}}`, result);
   }
 
-  async transact(write: WriteRequest, read: () => Promise<Txn>): Promise<Response> {
-    const result = await this.access.of(write.caller).keys.transact(read, writeOptions(write));
-    const { results, succeeded, txn } = result;
+  async transact(write: WriteRequest, readBody: () => Promise<Txn>): Promise<Response> {
+    if (readCondition(write.request.headers) !== ALWAYS) {
+      throw invalidRequest("a transaction has its conditions in the body, not in a header");
+    }
+    let txn: Txn = { compares: [], success: [], failure: [] };
+    const read = async () => {
+      txn = await readBody();
+      return txnRequest(write, txn);
+    };
+    const result = await this.service.call(
+      write.credentials,
+      { kind: "txn", read },
+      writeOptions(write),
+    );
+    const { results, succeeded } = result;
     const answers = results === null ? "null" : resultsJson(txn, succeeded, results);
     const members = `"succeeded":${succeeded},"results":${answers}`;
     return this.json([`{${members},${decisionMembers(result)}}`], result, result.release);
@@ -123,15 +195,28 @@ export class KeyAnswers {
   }
 }
 
+const txnRequest = ({ request }: WriteRequest, txn: Txn): TxnRequest => ({
+  kind: "txn",
+  command: { op: "txn", idempotencyKey: request.headers.get("idempotency-key"), ...txn },
+});
+
+function assertSucceeded({ modRevision, succeeded }: TxnResult): void {
+  if (!succeeded) throw preconditionFailed(modRevision);
+}
+
+/** The revision is compacted, or a stale read found that this node has not reached it. */
+const isUnreadableRevision = (error: unknown): boolean =>
+  error instanceof RequestError && (error.code === "compacted" || error.code === "invalid_request");
+
 /** A stale answer says how old it may be. */
-function factsOf({ revision, stalenessMs }: ReadContext, { consistency }: ReadOptions): ReplyFacts {
+function factsOf({ revision, stalenessMs }: ReadContext, consistency: Consistency): ReplyFacts {
   if (consistency === "linearizable") return { revision };
   return { revision, headers: { "X-Balsa-Staleness-Ms": `${stalenessMs ?? "unknown"}` } };
 }
 
 /** A page of keys as JSON, part by part. */
 function* listJson(
-  page: ListAnswer,
+  page: RangeResponse,
   options: { readonly keysOnly: boolean; readonly hasHistory: boolean },
 ): Generator<string> {
   yield '{"items":[';

@@ -1,6 +1,6 @@
 /** Keys under `/v1`. `POST /set` and `GET /get/{key}` are in `basic.ts`. */
 import { Elysia } from "elysia";
-import { keyFromText } from "../../service/keys";
+import { keyFromText } from "../../service/validation";
 import { readValueBody } from "../http/bodies";
 import { readLease, requestState } from "../http/requests";
 import { KeyParams, ListQuery, ReadQuery, SetQuery, TimeoutQuery } from "../request-schemas";
@@ -21,8 +21,8 @@ export const kvRoutes = (keys: KeyAnswers) =>
     .decorate(requestState)
     .get(
       "/v1/kv/:key",
-      ({ caller, request, params, query }) =>
-        keys.get({ caller, request, params, query }, { isTagged: true }),
+      ({ credentials, request, params, query }) =>
+        keys.get({ credentials, request, params, query }, { isTagged: true }),
       {
         params: KeyParams,
         query: ReadQuery,
@@ -36,8 +36,8 @@ export const kvRoutes = (keys: KeyAnswers) =>
     )
     .put(
       "/v1/kv/:key",
-      ({ caller, request, query, startedAtMs, params }) =>
-        keys.set({ caller, request, query, startedAtMs }, async () => ({
+      ({ credentials, request, query, params }) =>
+        keys.set({ credentials, request, query }, async () => ({
           key: keyFromText(params.key),
           value: await readValueBody(request),
           lease: query.lease === undefined ? undefined : readLease(query.lease),
@@ -63,8 +63,8 @@ export const kvRoutes = (keys: KeyAnswers) =>
     )
     .delete(
       "/v1/kv/:key",
-      ({ caller, request, query, startedAtMs, params }) =>
-        keys.delete({ caller, request, query, startedAtMs }, params.key),
+      ({ credentials, request, query, params }) =>
+        keys.delete({ credentials, request, query }, params.key),
       {
         params: KeyParams,
         query: TimeoutQuery,
@@ -72,7 +72,7 @@ export const kvRoutes = (keys: KeyAnswers) =>
         detail: { summary: "Delete a key", tags: ["Keys"] },
       },
     )
-    .get("/v1/kv", ({ caller, query }) => keys.list(caller, query), {
+    .get("/v1/kv", ({ credentials, query }) => keys.list(credentials, query), {
       query: ListQuery,
       response: { 200: ListAnswer, ...keyReadProblems },
       detail: { summary: "List keys in the order of their bytes", tags: ["Keys"] },

@@ -13,7 +13,7 @@ import {
   type Txn,
 } from "../../model/txn";
 import { type LeaseId, NO_LEASE, type Value } from "../../model/types";
-import { prefixFromText } from "../../service/keys";
+import { prefixFromText } from "../../service/validation";
 import { invalidPart } from "../http/problem";
 import { readLease } from "../http/requests";
 import type { JsonTree, StrictJson } from "../http/strict-json";

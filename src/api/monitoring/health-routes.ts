@@ -1,22 +1,15 @@
 /** Routes for monitoring: liveness, readiness and metrics. */
 import { Elysia } from "elysia";
-import type { NodeHandle } from "../../actors/node-handle";
 import { noLeader } from "../../model/errors";
-import type { AccessService } from "../../service/access";
-import { seesTotals } from "../../service/judges";
+import { renderMetric } from "../../observe/metric-text";
+import type { Service } from "../../service/service";
 import type { Replies } from "../http/replies";
-import { requestState } from "../http/requests";
+import { callOptions, requestState } from "../http/requests";
 import { NoQuery } from "../request-schemas";
 import { AliveAnswer, anyProblems, ReadyAnswer } from "../schemas";
 import type { HttpMetrics } from "./http-metrics";
 
-interface HealthRouteParts {
-  readonly access: AccessService;
-  readonly metrics: HttpMetrics;
-  readonly replies: Replies;
-}
-
-export const healthRoutes = (node: NodeHandle, { access, metrics, replies }: HealthRouteParts) =>
+export const healthRoutes = (service: Service, metrics: HttpMetrics, replies: Replies) =>
   new Elysia({ normalize: false })
     .decorate(requestState)
     .get("/livez", () => replies.json('{"alive":true}'), {
@@ -27,7 +20,7 @@ export const healthRoutes = (node: NodeHandle, { access, metrics, replies }: Hea
     .get(
       "/readyz",
       () => {
-        const reason = node.unreadiness();
+        const reason = service.node.unreadiness();
         if (reason !== null) throw noLeader(reason, null);
         return replies.json('{"ready":true}');
       },
@@ -43,10 +36,15 @@ export const healthRoutes = (node: NodeHandle, { access, metrics, replies }: Hea
     )
     .get(
       "/metrics",
-      ({ caller }) => {
-        access.of(caller).node.assertAllowed(seesTotals);
+      async ({ credentials }) => {
+        await service.call(credentials, { kind: "inspect" }, callOptions({}));
         const type = "text/plain; version=0.0.4; charset=utf-8";
-        return replies.body(metrics.render(node.metrics()), { type });
+        const lines = [
+          ...service.node.metrics().flatMap(renderMetric),
+          ...service.requests.render(),
+          ...metrics.render(),
+        ];
+        return replies.body(`${lines.join("\n")}\n`, { type });
       },
       {
         query: NoQuery,

@@ -5,10 +5,9 @@ import { TRANSITIONS_ITEMS_DEFAULT } from "../../model/limits";
 import { chartNames, type Observatory } from "../../observe/observatory";
 import { transitionJson } from "../../observe/transitions";
 import type { Subscription } from "../../observe/watchers";
-import type { AccessService, Caller } from "../../service/access";
-import { seesTotals } from "../../service/judges";
+import type { Credentials, Service } from "../../service/service";
 import type { Replies } from "../http/replies";
-import { requestState, wantsType } from "../http/requests";
+import { callOptions, requestState, wantsType } from "../http/requests";
 import { EVENT_STREAM, EVENTS, eventStream } from "../http/streams";
 import { NoQuery } from "../request-schemas";
 import { answerJson, anyProblems, Problem } from "../schemas";
@@ -24,22 +23,20 @@ import {
 
 const STREAMED = `With \`Accept: ${EVENT_STREAM}\` it is a stream of server-sent events`;
 
+const INSPECT = { kind: "inspect" } as const;
+
 interface Asked {
-  readonly caller: Caller;
+  readonly credentials: Credentials;
   readonly request: Request;
 }
 
-export const inspectionRoutes = (
-  observatory: Observatory,
-  access: AccessService,
-  replies: Replies,
-) => {
+export const inspectionRoutes = (observatory: Observatory, service: Service, replies: Replies) => {
   // Elysia reads the body of an answer to HEAD to its end, which a stream does not have.
   const stream = (
-    { caller, request: { method } }: Asked,
+    { credentials, request: { method } }: Asked,
     subscribe: (onNews: () => void) => Subscription,
   ) => {
-    const whileAllowed = (end: () => void) => access.of(caller).node.whileAllowed(seesTotals, end);
+    const whileAllowed = (end: () => void) => service.whileAllowed(credentials, INSPECT, end);
     const body = method === "HEAD" ? null : eventStream(subscribe, whileAllowed);
     return replies.body(body, EVENTS);
   };
@@ -61,7 +58,9 @@ export const inspectionRoutes = (
 
   return new Elysia({ normalize: false })
     .decorate(requestState)
-    .onBeforeHandle(({ caller }) => access.of(caller).node.assertAllowed(seesTotals))
+    .onBeforeHandle(async ({ credentials }) => {
+      await service.call(credentials, INSPECT, callOptions({}));
+    })
     .get("/v1/inspect", () => replies.json(JSON.stringify(observatory.inspect())), {
       query: NoQuery,
       response: { 200: InspectAnswer, ...anyProblems },
@@ -69,7 +68,7 @@ export const inspectionRoutes = (
     })
     .get(
       "/v1/inspect/transitions",
-      ({ caller, query, request }) => transitions(query, { caller, request }),
+      ({ credentials, query, request }) => transitions(query, { credentials, request }),
       {
         query: TransitionsQuery,
         response: { 200: TransitionsAnswer, 410: Problem, 429: Problem, ...anyProblems },
@@ -84,9 +83,9 @@ export const inspectionRoutes = (
     )
     .get(
       "/v1/inspect/live",
-      ({ caller, request }) =>
+      ({ credentials, request }) =>
         wantsType(request, EVENT_STREAM)
-          ? stream({ caller, request }, (onNews) => observatory.followLive(onNews))
+          ? stream({ credentials, request }, (onNews) => observatory.followLive(onNews))
           : replies.json(JSON.stringify(observatory.live())),
       {
         query: NoQuery,

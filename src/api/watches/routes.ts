@@ -4,33 +4,33 @@ import { invalidRequest } from "../../model/errors";
 import { type KeySpan, spanOfPrefix } from "../../model/txn";
 import { type Revision, revision } from "../../model/types";
 import type { WatchMessage } from "../../model/watch";
-import type { AccessService } from "../../service/access";
-import { prefixFromText } from "../../service/keys";
+import type { Service } from "../../service/service";
+import { prefixFromText } from "../../service/validation";
 import type { Replies } from "../http/replies";
-import { queryOf, readTimeoutMs, requestState } from "../http/requests";
+import { callOptions, queryOf, requestState } from "../http/requests";
 import { EVENT_STREAM, EVENTS } from "../http/streams";
 import { readKey } from "../keys/json";
 import { WatchQuery } from "../request-schemas";
 import { keyReadProblems } from "../schemas";
 import { encodedMessage, type WatchStreams } from "./streams";
 
-export const watchRoutes = (access: AccessService, streams: WatchStreams, replies: Replies) =>
+export const watchRoutes = (service: Service, streams: WatchStreams, replies: Replies) =>
   new Elysia({ normalize: false }).decorate(requestState).get(
     "/v1/watch",
-    async ({ caller, query, request }) => {
-      const { from, previous: wantsPrevious = false, timeout } = query;
+    async ({ credentials, query, request }) => {
+      const { from, previous: wantsPrevious = false } = query;
       const heard = heardLast(request);
       const wanted = {
         spans: spansOf(request.url, query.key_encoding),
         from: heard ?? (from === undefined ? null : revision(from)),
         wantsPrevious,
       };
-      const timeoutMs = readTimeoutMs(timeout);
+      const options = callOptions(query);
       // Elysia reads the body of an answer to HEAD to its end, which a stream does not have.
       if (request.method === "HEAD") return replies.body(null, EVENTS);
       const body = await streams.open<WatchMessage>({
         encode: (message) => encodedMessage(message, wantsPrevious),
-        begin: (sink) => access.of(caller).watches.watch(wanted, timeoutMs, sink),
+        begin: (sink) => service.call(credentials, { kind: "watch", ...wanted, sink }, options),
       });
       return replies.body(body, EVENTS);
     },
