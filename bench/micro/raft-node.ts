@@ -67,7 +67,7 @@ export class RaftNode {
       watch: { raft: () => null, compaction() {}, connection() {}, acceptance() {} },
       carryOut: () => {},
       onConfigurations: () => {},
-      onStanding: (after) => {
+      onRoleChanged: (after) => {
         this.#term = after.term;
       },
       onFailure: (error) => {

@@ -6,19 +6,29 @@ import { indexPlus, type LogEntry, type LogIndex, logIndex } from "../model/type
 import type { KvProjection } from "../store/kv/kv-projection";
 import type { LogStore } from "../store/ports";
 import type { Clock } from "./clock";
-import type { NodeLimits } from "./limits";
+import type { Module } from "./module";
 import type { EntryOutcome } from "./node-handle";
+
+export const defaultApplierLimits = {
+  /** Entries that are applied before other work gets a turn. */
+  applySliceEntries: 2048,
+  /** How much of the log is read at once, to be applied or shown. */
+  readPageBytes: 1024 * 1024,
+};
+export type ApplierLimits = Readonly<typeof defaultApplierLimits>;
 
 export interface ApplierOptions {
   readonly clock: Clock;
-  readonly limits: NodeLimits;
+  readonly limits: ApplierLimits;
   readonly log: Pick<LogStore, "read">;
   readonly projection: KvProjection;
-  onApplied(entry: LogEntry, result: CommandResult | null): void;
+  /** The commit index that was recovered from disk. */
+  readonly committedAtStart: LogIndex;
+  onEntryApplied(entry: LogEntry, result: CommandResult | null): void;
   /** A committed entry cannot be applied: nothing after it may be. */
   onFailure(error: FatalError): void;
-  /** After each slice: this node's copy has come as far as `appliedIndex`. */
-  onAdvanced(appliedIndex: LogIndex): void;
+  /** Called after each slice of entries, and after a snapshot has replaced the state. */
+  onApplied(): void;
 }
 
 /**
@@ -26,7 +36,7 @@ export interface ApplierOptions {
  * learns that a log entry is committed, it applies the entry to its local state machine"). A long
  * stretch is applied in slices, between which the node breathes.
  */
-export class Applier {
+export class Applier implements Module {
   readonly outcomes = new EntryOutcomes();
   /** Called when the accounts have changed. */
   readonly accessListeners = new Set<() => void>();
@@ -49,6 +59,10 @@ export class Applier {
     return this.#appliedIndex;
   }
 
+  start(): void {
+    this.applyThrough(this.#options.committedAtStart);
+  }
+
   /** The log is about to close: what is left is applied at the next start. */
   stop(): void {
     this.#isStopped = true;
@@ -56,7 +70,7 @@ export class Applier {
 
   /** "Reset state machine using snapshot contents" (Raft figure 13): all of it, at once. */
   adopt(state: KvProjection): void {
-    const { onAdvanced, projection } = this.#options;
+    const { onApplied, projection } = this.#options;
     assert(state.appliedIndex >= this.#appliedIndex, "a snapshot never takes the state back");
     projection.adopt(state);
     // The projection's: what was adopted is left blank.
@@ -64,7 +78,7 @@ export class Applier {
     this.#commitIndex = logIndex(Math.max(this.#commitIndex, this.#appliedIndex));
     this.outcomes.beginBehind(this.#appliedIndex);
     this.#tellAccess();
-    onAdvanced(this.#appliedIndex);
+    onApplied();
   }
 
   applyThrough(commitIndex: LogIndex): void {
@@ -85,13 +99,13 @@ export class Applier {
       }
     }
     this.#isApplying = this.#appliedIndex < this.#commitIndex;
-    this.#options.onAdvanced(this.#appliedIndex);
+    this.#options.onApplied();
     if (this.#isApplying) clock.defer(() => this.#applySlice());
   }
 
   /** False when it cannot be applied; the applier stands still then, for good. */
   #apply(entry: LogEntry): boolean {
-    const { onApplied, onFailure, projection } = this.#options;
+    const { onEntryApplied, onFailure, projection } = this.#options;
     let result: CommandResult | null;
     try {
       result = projection.apply(entry);
@@ -104,7 +118,7 @@ export class Applier {
     // Most entries are sets that take effect.
     const isPlain = result?.kind === "set" && result.index === entry.index;
     if (result !== null && !isPlain) this.#noteOutcome(entry.index, result);
-    onApplied(entry, result);
+    onEntryApplied(entry, result);
     return true;
   }
 

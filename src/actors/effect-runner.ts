@@ -1,7 +1,7 @@
 /** Carries out what the Raft machine asks for, in the order it asked. */
 import { encodeEntry } from "../codec/entries";
 import { encodePeerMessage } from "../codec/messages";
-import type { RaftContext, RaftEffect } from "../machines/raft/types";
+import type { RaftEffect } from "../machines/raft/types";
 import type { OutgoingRaftMessage, RaftMessage } from "../model/messages";
 import {
   type HardState,
@@ -17,14 +17,20 @@ import type { SnapshotStore } from "../store/snapshots/snapshot-files";
 import type { Applier } from "./applier";
 import type { ReplicationLag } from "./health/replication-lag";
 import type { ClusterTime } from "./leases/cluster-time";
-import type { NodeLimits } from "./limits";
 import type { Transport } from "./links/transport";
 import type { MemberChanges } from "./members/member-changes";
+import type { RaftHost } from "./raft-host";
 import type { CommitNotifier } from "./requests/commit-notifier";
 import type { Proposals } from "./requests/proposals";
 import type { Reads } from "./requests/reads";
 import type { RoundClock } from "./requests/round-clock";
 import type { SnapshotInstaller } from "./snapshots/snapshot-installer";
+
+export const defaultOutboxLimits = {
+  /** Messages that wait for the hard state to be durable. Beyond this, the oldest are dropped. */
+  heldMessagesMax: 1024,
+};
+export type OutboxLimits = Readonly<typeof defaultOutboxLimits>;
 
 const ALL_BYTES = Number.POSITIVE_INFINITY;
 
@@ -45,8 +51,7 @@ export interface EffectRunnerOptions {
   readonly rounds: RoundClock;
   readonly snapshots: SnapshotStore;
   readonly time: ClusterTime;
-  context(): RaftContext;
-  onHardStateDurable(hardState: HardState): void;
+  readonly host: Pick<RaftHost, "context" | "step">;
 }
 
 export class EffectRunner {
@@ -66,7 +71,7 @@ export class EffectRunner {
   }
 
   #handlersWith(options: EffectRunnerOptions): Handlers {
-    const { applier, changes, context, installer, log, proposals, reads, rounds, time } = options;
+    const { applier, changes, host, installer, log, proposals, reads, rounds, time } = options;
     return {
       persistHardState: ({ hardState }) => this.#persistHardState(hardState),
       send: ({ message, to }) => this.#send(to, message),
@@ -89,15 +94,15 @@ export class EffectRunner {
         this.#tellsTime = options.projection.level >= HISTORY_LEVEL;
       },
       confirmRound: ({ round }) => {
-        rounds.onConfirmed(round, context().commitIndex, applier.appliedIndex);
-        options.lag.onLeaderCommit(context().commitIndex);
+        rounds.onConfirmed(round, host.context.commitIndex, applier.appliedIndex);
+        options.lag.onLeaderCommit(host.context.commitIndex);
       },
       becomeLeader: () => {
         rounds.onLeading();
         time.begin(this.#lastTimeMs());
       },
       stepDown: () => {
-        proposals.onSteppedDown(context().commitIndex);
+        proposals.onSteppedDown(host.context.commitIndex);
         changes.onSteppedDown();
         options.commitNotifier.onSteppedDown();
       },
@@ -105,8 +110,8 @@ export class EffectRunner {
   }
 
   #onCommitted(commitIndex: LogIndex): void {
-    const { applier, changes, commitNotifier, context, lag, proposals } = this.#options;
-    if (context().leadership !== null) {
+    const { applier, changes, commitNotifier, host, lag, proposals } = this.#options;
+    if (host.context.leadership !== null) {
       lag.onLeaderCommit(commitIndex);
       commitNotifier.onCommitted();
     }
@@ -116,17 +121,17 @@ export class EffectRunner {
   }
 
   #persistHardState(hardState: HardState): void {
-    const { log, outbox, onHardStateDurable } = this.#options;
+    const { host, log, outbox } = this.#options;
     outbox.hardStateRequested();
     log.persistHardState(hardState, () => {
       outbox.hardStateDurable();
-      onHardStateDurable(hardState);
+      host.step({ type: "hardState.durable", hardState });
     });
   }
 
   #send(to: NodeId, outgoing: OutgoingRaftMessage): void {
-    const { commitNotifier, context, outbox } = this.#options;
-    const { fullDisks, id } = context();
+    const { commitNotifier, host, outbox } = this.#options;
+    const { fullDisks, id } = host.context;
     if (outgoing.type === "AppendEntries") commitNotifier.onSent(to, outgoing.leaderCommit);
     const message = this.#withContent(outgoing);
     outbox.send(to, encodePeerMessage({ kind: "raft", hasRoom: !fullDisks.has(id), message }));
@@ -160,8 +165,8 @@ export class EffectRunner {
   }
 
   #append(entries: readonly LogEntry[], generation: number): void {
-    const { context, log } = this.#options;
-    log.append(entries, { generation, commitIndex: context().commitIndex });
+    const { host, log } = this.#options;
+    log.append(entries, { generation, commitIndex: host.context.commitIndex });
   }
 
   /** Of the last entry in the log, or of the last one that a snapshot stands for; 0 for neither. */
@@ -188,10 +193,7 @@ export class Outbox {
   readonly #held = new Set<{ readonly to: NodeId; readonly message: Uint8Array }>();
   #hardStatesPending = 0;
 
-  constructor(
-    transport: Pick<Transport, "send">,
-    { heldMessagesMax }: Pick<NodeLimits, "heldMessagesMax">,
-  ) {
+  constructor(transport: Pick<Transport, "send">, { heldMessagesMax }: OutboxLimits) {
     this.#transport = transport;
     this.#heldMessagesMax = heldMessagesMax;
   }

@@ -6,17 +6,18 @@ import { beforeWrite, notEnabled, RequestError, shuttingDown } from "../model/er
 import type { Done } from "../model/request";
 import type { KvProjection } from "../store/kv/kv-projection";
 import type { Clock } from "./clock";
+import type { Levels } from "./levels";
+import type { Module } from "./module";
 import type { Deadline, Deadlines } from "./requests/deadlines";
 import type { StateReader } from "./state-reader";
 import { formatNodes } from "./status/phrases";
-import type { Upkeep } from "./upkeep";
 
 export interface LevelWaitersOptions {
   readonly clock: Clock;
   readonly deadlines: Deadlines;
   readonly projection: Pick<KvProjection, "level">;
   readonly reader: Pick<StateReader, "catchUp">;
-  readonly upkeep: Pick<Upkeep, "heldBackBy">;
+  readonly levels: Pick<Levels, "heldBackBy">;
 }
 
 interface Waiter {
@@ -26,7 +27,7 @@ interface Waiter {
   readonly done: Done<number>;
 }
 
-export class LevelWaiters {
+export class LevelWaiters implements Module {
   readonly #options: LevelWaitersOptions;
   readonly #waiters = new Set<Waiter>();
 
@@ -75,9 +76,9 @@ export class LevelWaiters {
   }
 
   #check(waiter: Waiter): void {
-    const { clock, projection, upkeep } = this.#options;
+    const { clock, projection, levels } = this.#options;
     if (projection.level >= waiter.level) this.#settle(waiter, waiter.dueMs - clock.nowMs());
-    else if (upkeep.heldBackBy().length > 0) this.#settle(waiter, this.#notEnabled());
+    else if (levels.heldBackBy().length > 0) this.#settle(waiter, this.#notEnabled());
   }
 
   #settle(waiter: Waiter, end: number | RequestError): void {
@@ -87,7 +88,7 @@ export class LevelWaiters {
   }
 
   #notEnabled(): RequestError {
-    const members = this.#options.upkeep.heldBackBy();
+    const members = this.#options.levels.heldBackBy();
     return notEnabled(
       members.length === 0
         ? "the cluster is about to enable this; send it again in a second"

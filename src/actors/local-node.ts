@@ -3,7 +3,6 @@
  * node's copy of the state, at the current revision or at a retained one.
  */
 
-import { encodeCommandOf } from "../codec/commands";
 import { configurationAt, configurationOf } from "../machines/raft/context";
 import { type AccessTable, ANONYMOUS } from "../model/access";
 import type {
@@ -20,7 +19,6 @@ import { LEASE_KEYS_SHOWN } from "../model/limits";
 import type {
   CommandRequest,
   Done,
-  NodeRequest,
   RequestContext,
   RequestKind,
   RequestOf,
@@ -28,15 +26,14 @@ import type {
   TxnRequest,
   TxnResponse,
 } from "../model/request";
+import { REQUEST_KINDS, rulesOf } from "../model/request-kinds";
 import type { KeySpan, RangeQuery, SpanPart, Txn } from "../model/txn";
-import { summarize } from "../model/txn-summary";
 import {
   type AccountId,
   type Address,
   type Key,
   type LeaseId,
   type LogIndex,
-  logIndex,
   type MembershipChange,
   membersOf,
   NOBODY,
@@ -49,8 +46,8 @@ import type { Watch, WatchRequest, WatchSink } from "../model/watch";
 import { spanOfPage } from "../store/kv/key-pages";
 import { HISTORY_LEVEL } from "../store/kv/kv-state";
 import { encodeSnapshot } from "../store/snapshots/snapshot-format";
-import { Renewals } from "./leases/renewals";
-import { quorumAmong } from "./members/peer-reach";
+import type { Renewals } from "./leases/renewals";
+import { quorumAmong, reachOf } from "./members/peer-reach";
 import type {
   Backup,
   ChangeAnswer,
@@ -73,6 +70,7 @@ import type { NodeSettings } from "./node-options";
 import type { NodeParts } from "./node-parts";
 import type { Release } from "./requests/admission";
 import { promised, type Settle } from "./requests/request-queue";
+import { describeNoLeader } from "./status/no-leader";
 import { logPage, nodeMetrics } from "./status/node-facts";
 import { noLeaderSentence } from "./status/phrases";
 
@@ -84,26 +82,15 @@ type Handlers = {
   ) => void;
 };
 
-function levelOf(request: NodeRequest): number {
-  if (request.kind === "txn" && !request.needsHistory) return summarize(request.command).level;
-  return "command" in request ? HISTORY_LEVEL : 0;
-}
-
 export class LocalNode implements ExecutingNode {
   private readonly options: NodeSettings;
   private readonly parts: NodeParts;
-  readonly renewals: Renewals;
   leaving = false;
   stopping = false;
 
   constructor(options: NodeSettings, parts: NodeParts) {
     this.options = options;
     this.parts = parts;
-    this.renewals = new Renewals({
-      ...options,
-      deadlines: parts.deadlines,
-      submit: (command, timeoutMs, settle, id) => this.submit(command, timeoutMs, settle, id),
-    });
   }
 
   execute<Kind extends RequestKind>(
@@ -112,7 +99,7 @@ export class LocalNode implements ExecutingNode {
     done: Done<ResponseOf<Kind>>,
   ): void {
     const handle: Handlers[Kind] = this.#handlers[request.kind];
-    const level = levelOf(request);
+    const level = rulesOf<RequestKind>(request.kind).level(request);
     if (this.options.projection.level >= level) {
       handle(request, context, done);
       return;
@@ -131,7 +118,7 @@ export class LocalNode implements ExecutingNode {
     access: (request, context, done) => this.#commit(request, context, done),
     renew: ({ command, isUrgent }, { account, timeoutMs }, done) => {
       const isAnonymous = account === ANONYMOUS;
-      this.renewals.renew(command.leases, { isAnonymous, isUrgent, timeoutMs }, done);
+      this.parts.renewals.renew(command.leases, { isAnonymous, isUrgent, timeoutMs }, done);
     },
     range: (request, { timeoutMs }, done) => this.parts.reader.range(request, timeoutMs, done),
     history: (request, { timeoutMs }, done) => this.parts.reader.history(request, timeoutMs, done),
@@ -147,8 +134,8 @@ export class LocalNode implements ExecutingNode {
     hash: (_, __, done) => done(this.options.projection.contentHash),
     log: ({ from, limit }, _, done) => done(this.#logPage(from, limit)),
     snapshot: (_, { timeoutMs }, done) => this.requestSnapshot(timeoutMs, done),
-    clusterStatus: (_, { timeoutMs }, done) => void this.status(timeoutMs).then(done),
-    members: (_, { timeoutMs }, done) => void this.members(timeoutMs).then(done),
+    clusterStatus: (_, { timeoutMs }, done) => this.parts.view.status(timeoutMs, done),
+    members: (_, { timeoutMs }, done) => this.parts.view.members(timeoutMs, done),
     changeMembers: ({ change }, { account, timeoutMs }, done) =>
       this.requestChange(change, timeoutMs, done, account),
     awaitMember: ({ id }, { timeoutMs }, done) =>
@@ -159,13 +146,13 @@ export class LocalNode implements ExecutingNode {
 
   /** Proposes the request's command and calls back when it is applied. */
   #commit(request: CommandRequest, context: RequestContext, done: Done<CommandResult>): void {
-    this.submit(request.command, context.timeoutMs, done, context.account);
+    this.parts.proposals.propose(request.command, context, done);
   }
 
   #txn(request: TxnRequest, context: RequestContext, done: Done<TxnResponse>): void {
     const { projection } = this.options;
     const { command, resultsBytesMax } = request;
-    if (!command.isSingleKey && summarize(command).isReadOnly) {
+    if (REQUEST_KINDS.txn.isRead(request)) {
       this.parts.reader.txn(request, context.timeoutMs, done);
       return;
     }
@@ -257,13 +244,11 @@ export class LocalNode implements ExecutingNode {
     settle: Settle<CommandResult>,
     account = NOBODY,
   ): void {
-    // A lease may be renewed twice.
-    const isRepeatable = command.idempotencyKey !== null || command.op === "renew";
-    // At level 0 there are no accounts, and members may not read an account's number.
-    const isUnsigned = account === ANONYMOUS && !this.hasHistory;
-    const bytes = encodeCommandOf(isUnsigned ? NOBODY : account, command);
-    const { proposals } = this.parts;
-    proposals.submit({ command: bytes, isRepeatable, isForwarded: false, timeoutMs, settle });
+    this.parts.proposals.propose(command, { account, timeoutMs }, settle);
+  }
+
+  get renewals(): Renewals {
+    return this.parts.renewals;
   }
 
   onAccessChanged(listener: () => void): () => void {
@@ -382,40 +367,11 @@ export class LocalNode implements ExecutingNode {
     return page;
   }
 
-  /** Keeps serving, but tells clients that the node will stop, and ends watches. */
-  leave(): void {
-    this.leaving = true;
-    this.parts.watches.stop();
-  }
-
-  /** Takes nothing new, and settles all that waits. */
-  close(): void {
-    this.leaving = true;
-    this.stopping = true;
-    this.parts.reader.stop();
-    this.parts.levelWaiters.stop();
-    this.parts.proposals.stop();
-    this.parts.reads.stop();
-    this.parts.commitNotifier.stop();
-    this.parts.changes.stop();
-    this.parts.transfers.stop();
-    this.parts.upkeep.stop();
-    this.renewals.stop();
-    this.parts.watches.stop();
-    this.parts.comparison.stop();
-    this.parts.memoryCheck.stop();
-    this.parts.membership.stop();
-    this.parts.requests.stop();
-    this.parts.applier.stop();
-    this.parts.installer.stop();
-    this.parts.compaction.stop();
-  }
-
   vitals(): NodeVitals {
     const { leaderId, term } = this.parts.host.standing;
     return {
       id: this.options.identity.nodeId,
-      clusterId: this.parts.clusterId,
+      clusterId: this.parts.view.clusterId,
       leaderId,
       term,
       revision: this.options.projection.revision,
@@ -455,7 +411,7 @@ export class LocalNode implements ExecutingNode {
   /** `takeSnapshot` without a promise. */
   requestSnapshot(timeoutMs: number, settle: Settle<SnapshotInfo>): void {
     const { clock } = this.options;
-    const { compaction, deadlines } = this.parts;
+    const { deadlines, snapshotter } = this.parts;
     if (this.stopping) {
       settle(shuttingDown());
       return;
@@ -463,25 +419,17 @@ export class LocalNode implements ExecutingNode {
     const deadline = deadlines.add(clock.nowMs() + timeoutMs, () =>
       settle(timedOut("the snapshot is still being taken; it goes on", "unknown")),
     );
-    compaction.request((end) => {
+    snapshotter.request((end) => {
       if (deadlines.cancel(deadline)) settle(end);
     });
   }
 
   status(timeoutMs: number): Promise<ClusterStatus> {
-    return this.parts.view.status(timeoutMs);
+    return this.#call({ kind: "clusterStatus" }, timeoutMs);
   }
 
   members(timeoutMs: number): Promise<Members> {
-    const { configurations, commitIndex } = this.parts.host.context;
-    const latest = configurations.at(-1)?.index ?? logIndex(0);
-    const { founders } = this.options.identity;
-    return this.parts.view.members({
-      timeoutMs,
-      index: latest,
-      isCommitted: latest <= commitIndex,
-      founders: founders.voters.map(({ id, peerAddress }) => ({ id, peerAddress })),
-    });
+    return this.#call({ kind: "members" }, timeoutMs);
   }
 
   get peerSessionKeys(): readonly (string | null)[] {
@@ -541,7 +489,7 @@ export class LocalNode implements ExecutingNode {
     const { applier, host, lag } = this.parts;
     if (this.stopping) return "this node is shutting down";
     if (host.standing.leaderId === null && !(lag.isCaughtUp && lag.hasRecentLeader)) {
-      return noLeaderSentence(this.parts.describeNoLeader());
+      return noLeaderSentence(describeNoLeader(host, this.parts.view));
     }
     if (this.options.projection.isRestoring) return "this node has not finished its restore yet";
     if (lag.isCaughtUp) return null;
@@ -555,7 +503,7 @@ export class LocalNode implements ExecutingNode {
     const { log, projection, transport } = this.options;
     const { host, proposals } = this.parts;
     return nodeMetrics({
-      report: this.parts.report(),
+      report: this.parts.view.ownReport(),
       revision: projection.revision,
       keys: projection.size,
       log,
@@ -564,7 +512,7 @@ export class LocalNode implements ExecutingNode {
       comparison: this.parts.comparison.latest,
       writesUnderWay: proposals.underWay,
       writesWaiting: proposals.admission.waiting,
-      quorum: quorumAmong(this.parts.peers(), host.context),
+      quorum: quorumAmong(reachOf(host, this.parts.view), host.context),
       leaderChanges: this.parts.view.leaderChanges,
     });
   }

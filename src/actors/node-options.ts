@@ -8,13 +8,13 @@ import type { KvProjection } from "../store/kv/kv-projection";
 import type { Identity, LogStore, Recovered } from "../store/ports";
 import type { SnapshotStore } from "../store/snapshots/snapshot-files";
 import type { Clock } from "./clock";
+import type { HistorySettings } from "./history-compactor";
 import type { NodeLimits } from "./limits";
 import type { Introduction } from "./links/gate";
 import type { Transport } from "./links/transport";
 import type { Logger } from "./logger";
 import type { MachineWatch } from "./machine-watch";
-import type { CompactionSettings } from "./snapshots/compaction";
-import type { HistorySettings } from "./upkeep";
+import type { CompactionSettings } from "./snapshots/snapshotter";
 
 /** Everything a node needs. */
 export interface NodeOptions extends Introduction {
@@ -47,6 +47,7 @@ export interface NodeOptions extends Introduction {
 /** What a node keeps of its options: not the summaries of its log, one for every entry. */
 export interface NodeSettings extends Omit<NodeOptions, "recovered" | "watch"> {
   readonly watch: MachineWatch | null;
+  readonly history: HistorySettings;
   /** The commit index as recovered. */
   readonly committedAtStart: LogIndex;
   /** What the recovered log holds behind the newest snapshot. Units: bytes. */

@@ -1,27 +1,31 @@
-/** What a node is made of, and how the parts are put together. */
-
-import { configurationAt, configurationOf } from "../machines/raft/context";
-import { termAt } from "../machines/raft/log-shape";
+/**
+ * Builds the modules of a node and lists them. Each module is built after those that it calls, and
+ * gets them as direct references. Only the events of the Raft host and the applier go the other way.
+ */
+import { configurationAt } from "../machines/raft/context";
 import { raftMachine } from "../machines/raft/raft.machine";
-import type { RaftEffect } from "../machines/raft/types";
-import type { NodeReport } from "../model/messages";
-import { type ClusterId, isSameSnapshot, logIndex, type NodeId } from "../model/types";
+import type { FatalError } from "../model/errors";
+import { isSameSnapshot } from "../model/types";
 import { Applier } from "./applier";
 import { EffectRunner, Outbox } from "./effect-runner";
 import { DiskKeeper } from "./health/disk-keeper";
 import { MemoryCheck } from "./health/memory-check";
 import { ReplicationLag } from "./health/replication-lag";
-import { MARK_ENTRIES, StateComparison } from "./health/state-comparison";
+import { StateComparison } from "./health/state-comparison";
+import { HistoryCompactor } from "./history-compactor";
 import { ClusterTime } from "./leases/cluster-time";
+import { LeaseExpiry } from "./leases/lease-expiry";
+import { Renewals } from "./leases/renewals";
 import { LevelWaiters } from "./level-waiters";
+import { Levels } from "./levels";
 import { Gate } from "./links/gate";
 import { Inbox } from "./links/inbox";
 import { ClusterView } from "./members/cluster-view";
 import { MemberChanges } from "./members/member-changes";
 import { Membership } from "./members/membership";
 import { OperatorRights } from "./members/operator-rights";
-import { type Reach, reachOf } from "./members/peer-reach";
 import { Transfers } from "./members/transfers";
+import type { Module } from "./module";
 import type { NodeSettings } from "./node-options";
 import { RaftHost, type RaftHostOptions } from "./raft-host";
 import { CommitNotifier } from "./requests/commit-notifier";
@@ -29,323 +33,328 @@ import { Deadlines } from "./requests/deadlines";
 import { PeerRequests } from "./requests/peer-requests";
 import { Proposals } from "./requests/proposals";
 import { Reads } from "./requests/reads";
+import type { QueueParts } from "./requests/request-queue";
 import { RoundClock } from "./requests/round-clock";
-import { Compaction } from "./snapshots/compaction";
 import { SnapshotInstaller } from "./snapshots/snapshot-installer";
+import { Snapshotter } from "./snapshots/snapshotter";
 import { StateReader } from "./state-reader";
-import { explainNoLeader } from "./status/no-leader";
-import { nodeReport } from "./status/node-facts";
-import { defaultHistory, Upkeep } from "./upkeep";
+import { describeNoLeader } from "./status/no-leader";
 import { Watches } from "./watches/watches";
 
-interface HostParts extends Pick<RaftHostOptions, "input" | "onStanding" | "onFailure"> {
+/** What the modules report to the node. */
+export interface NodeEvents extends Pick<RaftHostOptions, "onRoleChanged"> {
+  onFailure(error: FatalError): void;
   onRemoved(): void;
 }
 
-export class NodeParts {
+/** Raft, and what this node knows about the cluster. */
+interface ClusterParts {
+  readonly host: RaftHost;
   readonly deadlines: Deadlines;
   readonly rounds: RoundClock;
-  readonly lag: ReplicationLag;
   readonly time: ClusterTime;
+  readonly lag: ReplicationLag;
   readonly requests: PeerRequests;
-  readonly applier: Applier;
+  readonly levels: Levels;
   readonly view: ClusterView;
   readonly diskKeeper: DiskKeeper;
+  readonly membership: Membership;
+}
+
+/** Where requests wait. */
+interface RequestParts {
   readonly proposals: Proposals;
   readonly reads: Reads;
   readonly changes: MemberChanges;
   readonly transfers: Transfers;
-  readonly upkeep: Upkeep;
-  readonly watches: Watches;
-  readonly comparison: StateComparison;
-  readonly memoryCheck: MemoryCheck;
-  readonly membership: Membership;
-  readonly compaction: Compaction;
-  readonly installer: SnapshotInstaller;
-  readonly host: RaftHost;
-  readonly gate: Gate;
-  readonly inbox: Inbox;
   readonly commitNotifier: CommitNotifier;
+  readonly renewals: Renewals;
   readonly reader: StateReader;
   readonly levelWaiters: LevelWaiters;
-  readonly startedMs: number;
-  readonly #options: NodeSettings;
-  readonly #runner: EffectRunner;
+}
 
-  constructor(options: NodeSettings, hostParts: HostParts) {
-    this.#options = options;
-    const { clock, identity, startId } = options;
-    this.startedMs = clock.nowMs();
-    this.deadlines = new Deadlines(clock);
-    this.rounds = new RoundClock(clock);
-    this.time = new ClusterTime(clock, options.timing.electionTimeoutMs);
-    this.lag = this.#makeLag();
-    this.requests = new PeerRequests(startId, { ...options, deadlines: this.deadlines });
-    this.applier = this.#makeApplier();
-    this.view = this.#makeView();
-    this.diskKeeper = new DiskKeeper({ ...options, host: () => this.host });
-    this.proposals = this.#makeProposals();
-    this.reads = this.#makeReads();
-    const operators = new OperatorRights(options.projection, this);
-    this.changes = this.#makeChanges(operators);
-    this.transfers = this.#makeTransfers(operators);
-    this.upkeep = this.#makeUpkeep();
-    const { deadlines, reads, rounds, time, upkeep } = this;
-    const { limits, projection } = options;
-    this.commitNotifier = new CommitNotifier({
+/** The replicated state, and what follows from changes to it. */
+interface StateParts {
+  readonly applier: Applier;
+  readonly watches: Watches;
+  readonly comparison: StateComparison;
+  readonly snapshotter: Snapshotter;
+  readonly installer: SnapshotInstaller;
+}
+
+type CoreParts = ClusterParts & RequestParts & StateParts;
+
+export interface NodeParts extends CoreParts {
+  readonly gate: Gate;
+  readonly inbox: Inbox;
+  /** Started in this order, and stopped in reverse. */
+  readonly modules: readonly Module[];
+}
+
+export function assembleNode(
+  options: NodeSettings,
+  input: RaftHostOptions["input"],
+  events: NodeEvents,
+): NodeParts {
+  const host = new RaftHost({
+    input,
+    clock: options.clock,
+    machine: options.machine ?? raftMachine,
+    watch: options.watch,
+    carryOut: (effect) => runner.carryOut(effect),
+    onConfigurations: () => cluster.membership.onChanged(),
+    onRoleChanged: events.onRoleChanged,
+    onFailure: events.onFailure,
+  });
+  const cluster = clusterParts(options, host, events);
+  const queues = requestParts(options, cluster);
+  const state = stateParts(options, cluster, queues, {
+    onFailure: events.onFailure,
+    onApplied: () => {
+      for (const module of applyListeners) module.onApplied?.();
+    },
+  });
+  const parts = { ...cluster, ...queues, ...state };
+  const modules = listModules(options, parts, events);
+  const applyListeners = modules.filter((module) => module.onApplied !== undefined);
+  const runner = effectRunner(options, parts);
+  const { apiAddress, etcdUrl, identity, peerAddress, projection, sessionKey, startId } = options;
+  const introduction = { apiAddress, etcdUrl, peerAddress, sessionKey, startId };
+  const gate = new Gate(identity, introduction, {
+    context: () => host.context,
+    level: () => projection.level,
+    clusterId: () => cluster.view.clusterId,
+  });
+  return { ...parts, modules, gate, inbox: inbox(options, parts, gate) };
+}
+
+/** Requests are stopped first, while the modules that they wait for still run. */
+function listModules(options: NodeSettings, parts: CoreParts, events: NodeEvents): Module[] {
+  const { clock, history, limits, projection } = options;
+  const { host, proposals, time } = parts;
+  return [
+    parts.deadlines,
+    // It reads the size of the recovered state, so it starts before the applier.
+    parts.snapshotter,
+    host,
+    parts.view,
+    parts.lag,
+    parts.levels,
+    parts.diskKeeper,
+    parts.applier,
+    parts.installer,
+    parts.requests,
+    parts.membership,
+    parts.comparison,
+    new MemoryCheck({ clock, limits, projection, onFailure: events.onFailure }),
+    new HistoryCompactor({ clock, history, host, limits, projection, proposals }),
+    new LeaseExpiry({ clock, host, limits, projection, proposals, time }),
+    parts.watches,
+    parts.commitNotifier,
+    parts.renewals,
+    parts.transfers,
+    parts.changes,
+    parts.reads,
+    proposals,
+    parts.levelWaiters,
+    parts.reader,
+  ];
+}
+
+function clusterParts(options: NodeSettings, host: RaftHost, events: NodeEvents): ClusterParts {
+  const { clock, identity, limits, log, logger, projection, startId, transport } = options;
+  const { electionTimeoutMs } = options.timing;
+  const deadlines = new Deadlines(clock);
+  const requests = new PeerRequests(startId, { clock, deadlines, limits, transport });
+  const levels = new Levels({ clock, host, identity, limits, logger, projection, startId });
+  const view = new ClusterView({
+    apiAddress: options.apiAddress,
+    etcdUrl: options.etcdUrl ?? null,
+    clock,
+    electionTimeoutMs,
+    host,
+    identity,
+    levels,
+    limits,
+    projection,
+    requests,
+    transport,
+  });
+  const membership = new Membership({
+    id: identity.nodeId,
+    givenAddresses: options.givenAddresses,
+    clock,
+    deadlines,
+    host,
+    transport,
+    onRemoved: events.onRemoved,
+  });
+  return {
+    host,
+    deadlines,
+    requests,
+    levels,
+    view,
+    membership,
+    rounds: new RoundClock(clock),
+    time: new ClusterTime(clock, electionTimeoutMs),
+    lag: new ReplicationLag({ clock, electionTimeoutMs, host, limits, projection }),
+    diskKeeper: new DiskKeeper({ clock, host, limits, log, logger }),
+  };
+}
+
+function requestParts(options: NodeSettings, cluster: ClusterParts): RequestParts {
+  const { clock, identity, limits, projection } = options;
+  const { deadlines, diskKeeper, host, levels, requests, rounds, time, view } = cluster;
+  const queue: QueueParts = {
+    clock,
+    deadlines,
+    limits,
+    requests,
+    route: () => host.route,
+    describeNoLeader: () => describeNoLeader(host, view),
+  };
+  const proposals = new Proposals({ ...queue, diskKeeper, host, levels, limits, projection });
+  const reads = new Reads({ ...queue, host, limits, projection });
+  const operators = new OperatorRights(projection, { host, proposals, view });
+  const reader = new StateReader({ clock, limits, projection, reads, rounds, time });
+  return {
+    proposals,
+    reads,
+    reader,
+    changes: new MemberChanges({ ...queue, host, limits, operators, view }),
+    transfers: new Transfers({ ...queue, host, id: identity.nodeId, limits, operators }),
+    commitNotifier: new CommitNotifier({
       clock,
-      context: () => this.host.context,
-      hasWaitingWrites: () => this.proposals.hasWaiting,
-      send: (peer) => this.host.step({ type: "commitNotification.due", peer }),
-    });
-    const reader = new StateReader({ clock, limits, projection, reads, rounds, time });
-    this.reader = reader;
-    this.levelWaiters = new LevelWaiters({ clock, deadlines, projection, reader, upkeep });
-    this.watches = new Watches({
-      ...options,
-      isLed: () => this.host.isLed,
-      isLagging: () => this.lag.isLagging,
-    });
-    this.comparison = this.#makeComparison(hostParts);
-    this.memoryCheck = new MemoryCheck({ ...options, onFailure: hostParts.onFailure });
-    this.membership = this.#makeMembership(hostParts);
-    this.compaction = this.#makeCompaction();
-    this.installer = this.#makeInstaller();
-    this.#runner = this.#makeRunner();
-    this.host = this.#makeHost(hostParts);
-    this.gate = new Gate(identity, options, {
-      context: () => this.host.context,
-      level: () => options.projection.level,
-      clusterId: () => this.clusterId,
-    });
-    this.inbox = new Inbox({ ...options, ...this, ownReport: () => this.report() });
-  }
+      context: () => host.context,
+      hasWaitingWrites: () => proposals.hasWaiting,
+      send: (peer) => host.step({ type: "commitNotification.due", peer }),
+    }),
+    renewals: new Renewals({ clock, deadlines, limits, proposals }),
+    levelWaiters: new LevelWaiters({ clock, deadlines, levels, projection, reader }),
+  };
+}
 
-  get clusterId(): ClusterId {
-    return this.#options.projection.clusterId ?? this.#options.identity.clusterId;
-  }
+function stateParts(
+  options: NodeSettings,
+  { host, lag, levels, requests }: ClusterParts,
+  { proposals }: RequestParts,
+  { onApplied, onFailure }: Pick<NodeEvents, "onFailure"> & { onApplied(): void },
+): StateParts {
+  const { clock, identity, limits, log, logger, projection, snapshots } = options;
+  const watches = new Watches({ clock, host, lag, limits, projection });
+  const snapshotter = snapshotterOf(options, host);
+  const comparison = new StateComparison({
+    id: identity.nodeId,
+    clock,
+    host,
+    levels,
+    limits,
+    log,
+    logger,
+    projection,
+    requests,
+    snapshots,
+    onFailure,
+  });
+  const applier = new Applier({
+    committedAtStart: options.committedAtStart,
+    clock,
+    limits,
+    log,
+    projection,
+    onFailure,
+    onApplied,
+    onEntryApplied: (entry, result) => {
+      comparison.onEntryApplied(entry.index);
+      if (result !== null) proposals.onEntryApplied(entry.index, entry.term, result);
+      watches.onEntryApplied();
+    },
+  });
+  const installer = new SnapshotInstaller({
+    clock,
+    host,
+    limits,
+    log,
+    logger,
+    snapshots,
+    onInstalled: (info, { state }) => {
+      // First, or the snapshotter would count the installed entries as applied since its last one.
+      snapshotter.onInstalled(info, state);
+      applier.adopt(state);
+      watches.onReplaced();
+      comparison.onInstalled();
+      proposals.onInstalled(info.lastIndex);
+    },
+  });
+  return { applier, watches, comparison, snapshotter, installer };
+}
 
-  /** Where a client's request must go now: here, to another node, or nowhere yet. */
-  route(): "here" | NodeId | null {
-    if (this.host.isServing) return "here";
-    const { leaderId, state } = this.host.standing;
-    return state === "leader" ? null : leaderId;
-  }
+function snapshotterOf(options: NodeSettings, host: RaftHost): Snapshotter {
+  const { clock, identity, limits, log, logger, projection, snapshots, watch } = options;
+  const { voters } = identity.founders;
+  const position = voters.findIndex(({ id }) => id === identity.nodeId);
+  // Nodes take snapshots at different times. A node that joined later shares a founder's turn.
+  const rank = position >= 0 ? position : identity.nodeId % voters.length;
+  // A snapshot is not deleted while it is being sent to a peer.
+  snapshots.isNeeded = (info) =>
+    [...(host.context.leadership?.progress.values() ?? [])].some(
+      ({ transfer }) => transfer !== null && isSameSnapshot(transfer.snapshot, info),
+    );
+  return new Snapshotter({
+    settings: options.compaction,
+    recoveredLogBytes: options.recoveredLogBytes,
+    phase: { rank, of: voters.length },
+    clock,
+    limits,
+    log,
+    logger,
+    projection,
+    snapshots,
+    watch,
+    configurationAt: (index) => configurationAt(host.context, index),
+    onPublished: (snapshot, baseIndex) =>
+      host.step({ type: "snapshot.published", snapshot, baseIndex }),
+  });
+}
 
-  /** Why there is no leader, in words. */
-  describeNoLeader(): string {
-    const { context, standing } = this.host;
-    const uptimeMs = this.#options.clock.nowMs() - this.startedMs;
-    return explainNoLeader({ context, state: standing.state, peers: this.peers(), uptimeMs });
-  }
+function effectRunner(options: NodeSettings, parts: CoreParts): EffectRunner {
+  return new EffectRunner({
+    log: options.log,
+    projection: options.projection,
+    snapshots: options.snapshots,
+    outbox: new Outbox(options.transport, options.limits),
+    applier: parts.applier,
+    changes: parts.changes,
+    commitNotifier: parts.commitNotifier,
+    host: parts.host,
+    installer: parts.installer,
+    lag: parts.lag,
+    proposals: parts.proposals,
+    reads: parts.reads,
+    rounds: parts.rounds,
+    time: parts.time,
+  });
+}
 
-  /** How the other members are reached. */
-  peers(): readonly Reach[] {
-    return reachOf(this, this.#options);
-  }
-
-  report(): NodeReport {
-    return nodeReport(this.host, this.applier.appliedIndex);
-  }
-
-  #makeLag(): ReplicationLag {
-    return new ReplicationLag({
-      ...this.#options,
-      electionTimeoutMs: this.#options.timing.electionTimeoutMs,
-      appliedIndex: () => this.applier.appliedIndex,
-      hasAppliedInCurrentTerm: () => {
-        const { currentTerm, log } = this.host.context;
-        return termAt(log, this.applier.appliedIndex) === currentTerm;
-      },
-    });
-  }
-
-  #makeApplier(): Applier {
-    return new Applier({
-      ...this.#options,
-      onApplied: (entry, result) => {
-        if (entry.index % MARK_ENTRIES === 0) this.comparison.noteState();
-        if (result) this.proposals.onApplied(entry.index, entry.term, result);
-        if (this.watches.count > 0) this.watches.onApplied();
-      },
-      onAdvanced: (appliedIndex) => {
-        this.lag.onApplied();
-        this.levelWaiters.onApplied();
-        if (this.#options.projection.isRestoring) this.upkeep.finishRestoreSoon();
-        else if (this.reads.underWay > 0) this.reads.onApplied(appliedIndex);
-        if (!this.compaction.isTelling) this.compaction.onApplied();
-      },
-    });
-  }
-
-  #makeCompaction(): Compaction {
-    const { identity, compaction: settings, snapshots } = this.#options;
-    const { voters } = identity.founders;
-    const place = voters.findIndex(({ id }) => id === identity.nodeId);
-    // One that came later takes a turn among the founders.
-    const rank = place >= 0 ? place : identity.nodeId % voters.length;
-    // What is on its way to a peer is not removed under it.
-    snapshots.isNeeded = (info) =>
-      [...(this.host.context.leadership?.progress.values() ?? [])].some(
-        ({ transfer }) => transfer !== null && isSameSnapshot(transfer.snapshot, info),
-      );
-    return new Compaction({
-      ...this.#options,
-      settings,
-      phase: { rank, of: voters.length },
-      configurationAt: (index) => configurationAt(this.host.context, index),
-      onPublished: (snapshot, baseIndex) =>
-        this.host.step({ type: "snapshot.published", snapshot, baseIndex }),
-    });
-  }
-
-  #makeInstaller(): SnapshotInstaller {
-    return new SnapshotInstaller({
-      ...this.#options,
-      step: (event) => this.host.step(event),
-      onInstalled: (info, { state }) => {
-        // Before anything seems to have been applied since the last snapshot.
-        this.compaction.onInstalled(info, state);
-        this.applier.adopt(state);
-        this.watches.onReplaced();
-        this.comparison.onInstalled();
-        this.proposals.onInstalled(info.lastIndex);
-      },
-    });
-  }
-
-  #makeView(): ClusterView {
-    const { etcdUrl = null, identity, timing } = this.#options;
-    return new ClusterView({
-      ...this.#shared(),
-      clusterId: () => this.clusterId,
-      etcdUrl,
-      peerAddress: identity.configured,
-      electionTimeoutMs: timing.electionTimeoutMs,
-      requests: this.requests,
-      leaderId: () => this.host.standing.leaderId,
-      ownReport: () => this.report(),
-      level: () => ({
-        level: this.#options.projection.level,
-        levelHeldBackBy: this.upkeep.heldBackBy(),
-      }),
-    });
-  }
-
-  #makeProposals(): Proposals {
-    return new Proposals({
-      ...this.#queueParts(),
-      offer: (commands) => this.host.step({ type: "client.proposed", commands }),
-      prepareForWrites: () => this.upkeep.prepareForWrites(),
-      // Nearly always no disk is full.
-      refuse: (command) =>
-        this.host.context.fullDisks.size === 0 ? null : this.diskKeeper.refuse(command),
-      isBatchUnderWay: () => this.host.context.commitIndex < this.host.context.log.lastIndex,
-    });
-  }
-
-  #makeReads(): Reads {
-    return new Reads({
-      ...this.#queueParts(),
-      // Reads wait for the end of a restore, which changes the revision.
-      appliedIndex: () =>
-        this.#options.projection.isRestoring ? logIndex(0) : this.applier.appliedIndex,
-      requestReadIndex: (read) => this.host.step({ type: "client.readRequested", read }),
-    });
-  }
-
-  #makeChanges(operators: OperatorRights): MemberChanges {
-    return new MemberChanges({
-      ...this.#queueParts(),
-      operators,
-      offer: (request, change) => {
-        const reachable = this.view.reachable();
-        this.host.step({ type: "member.changeRequested", request, change, reachable });
-      },
-      hasQuorum: () => {
-        const { needed, reachable } = this.view.quorum();
-        return reachable >= needed;
-      },
-    });
-  }
-
-  #makeTransfers(operators: OperatorRights): Transfers {
-    return new Transfers({
-      ...this.#queueParts(),
-      operators,
-      begin: (to) => {
-        this.host.step({ type: "transfer.requested", to });
-        return !this.host.isServing;
-      },
-    });
-  }
-
-  #makeUpkeep(): Upkeep {
-    return new Upkeep({
-      history: defaultHistory,
-      ...this.#shared(),
-      time: this.time,
-      proposals: this.proposals,
-      isServing: () => this.route() === "here",
-      currentTerm: () => this.host.context.currentTerm,
-      hasAppliedLog: () => this.applier.appliedIndex === this.host.context.log.lastIndex,
-      append: (command) => this.host.step({ type: "client.proposed", commands: [command] }),
-    });
-  }
-
-  #makeComparison({ onFailure }: HostParts): StateComparison {
-    return new StateComparison({
-      ...this.#shared(),
-      requests: this.requests,
-      canApply: (member, level) => this.upkeep.canApply(member, level),
-      onFailure,
-    });
-  }
-
-  #makeMembership({ onRemoved }: HostParts): Membership {
-    return new Membership({
-      ...this.#shared(),
-      deadlines: this.deadlines,
-      context: () => this.host.context,
-      onRemoved,
-    });
-  }
-
-  /** What several parts need beside the node's settings. */
-  #shared() {
-    return {
-      ...this.#options,
-      id: this.#options.identity.nodeId,
-      configuration: () => configurationOf(this.host.context),
-    };
-  }
-
-  /** What all queues of requests share. */
-  #queueParts() {
-    return {
-      ...this.#shared(),
-      deadlines: this.deadlines,
-      requests: this.requests,
-      route: () => this.route(),
-      describeNoLeader: () => this.describeNoLeader(),
-    };
-  }
-
-  #makeRunner(): EffectRunner {
-    const { limits, transport } = this.#options;
-    return new EffectRunner({
-      ...this.#options,
-      ...this,
-      outbox: new Outbox(transport, limits),
-      context: () => this.host.context,
-      onHardStateDurable: (hardState) => this.host.step({ type: "hardState.durable", hardState }),
-    });
-  }
-
-  #makeHost(parts: HostParts): RaftHost {
-    const { clock, machine = raftMachine, watch } = this.#options;
-    const carryOut = (effect: RaftEffect) => this.#runner.carryOut(effect);
-    const onConfigurations = () => this.membership.onChanged();
-    return new RaftHost({ ...parts, clock, machine, watch, carryOut, onConfigurations });
-  }
+function inbox(options: NodeSettings, parts: CoreParts, gate: Gate): Inbox {
+  return new Inbox({
+    clock: options.clock,
+    log: options.log,
+    transport: options.transport,
+    gate,
+    applier: parts.applier,
+    changes: parts.changes,
+    commitNotifier: parts.commitNotifier,
+    comparison: parts.comparison,
+    host: parts.host,
+    lag: parts.lag,
+    proposals: parts.proposals,
+    reads: parts.reads,
+    requests: parts.requests,
+    rounds: parts.rounds,
+    time: parts.time,
+    transfers: parts.transfers,
+    view: parts.view,
+  });
 }

@@ -1,16 +1,18 @@
 /**
- * One node: the Raft chart and everything it needs to live. Events come in from links, disk, timers
- * and clients; effects go out. Only this class changes the chart.
+ * One node: a list of modules around the Raft host. This class starts and stops them, and passes on
+ * the events of the links, the log and the node's role.
  */
 import { type FatalError, StartupError } from "../model/errors";
 import type { Hello, Refusal } from "../model/messages";
 import type { LogIndex, NodeId } from "../model/types";
+import { defaultHistory } from "./history-compactor";
 import { scaleLimits } from "./limits";
 import { LocalNode } from "./local-node";
 import type { NodeOptions, NodeSettings } from "./node-options";
-import { NodeParts } from "./node-parts";
-import type { RaftHost, Standing } from "./raft-host";
+import { assembleNode, type NodeParts } from "./node-parts";
+import type { RaftHost, RoleStatus } from "./raft-host";
 import { bytesBehindSnapshot, raftInput } from "./raft-input";
+import { describeNoLeader } from "./status/no-leader";
 import { leaderSentence, noLeaderSentence, transferSentence } from "./status/phrases";
 import { type Situation, situationOf } from "./status/situation";
 
@@ -32,13 +34,15 @@ export class NodeActor {
     this.#options = {
       ...options,
       limits: scaleLimits(options.limits, options.timing.electionTimeoutMs),
+      history: options.history ?? defaultHistory,
       watch: watch ?? null,
       committedAtStart: recovered.commitIndex,
       recoveredLogBytes: bytesBehindSnapshot(recovered),
     };
-    this.#parts = new NodeParts(this.#options, {
-      input: raftInput({ ...options, recovered }),
-      onStanding: (after, before, cause) => this.#onStanding(after, before, cause),
+    const { identity, limits, peerAddress, timing } = options;
+    const input = raftInput({ identity, limits, peerAddress, recovered, timing });
+    this.#parts = assembleNode(this.#options, input, {
+      onRoleChanged: (after, before, cause) => this.#onRoleChanged(after, before, cause),
       onFailure: (error) => this.#fail(error),
       onRemoved: () => this.#leave("its removal is committed"),
     });
@@ -61,14 +65,8 @@ export class NodeActor {
 
   /** Takes part, listens and dials; done when it listens. Errors: `StartupError`. */
   start(): Promise<void> {
-    const { applier, compaction, diskKeeper, gate, host, inbox, membership } = this.#parts;
-    compaction.start();
-    host.start();
-    diskKeeper.start();
-    this.#parts.upkeep.start();
-    this.#parts.comparison.start();
-    this.#parts.memoryCheck.start();
-    applier.applyThrough(this.#options.committedAtStart);
+    const { gate, inbox, membership, modules } = this.#parts;
+    for (const module of modules) module.start?.();
     const started = this.#options.transport.start({
       hello: () => gate.hello(),
       judge: (hello) => gate.judge(hello),
@@ -80,7 +78,7 @@ export class NodeActor {
         this.#options.logger("warn", "a link failed", { address, fault }),
       onMessage: (from, bytes) => inbox.onMessage(from, bytes),
     });
-    membership.start();
+    membership.onListening();
     return started;
   }
 
@@ -104,7 +102,8 @@ export class NodeActor {
    * or when time is up.
    */
   handOver(): Promise<void> {
-    this.handle.leave();
+    this.handle.leaving = true;
+    this.#parts.watches.stop();
     const { clock, limits } = this.#options;
     if (this.#parts.host.role !== "Leader") return Promise.resolve();
     this.#parts.host.step({ type: "transfer.requested", to: null });
@@ -121,39 +120,32 @@ export class NodeActor {
 
   /** Settles every caller, then closes links and store. */
   async stop(): Promise<void> {
-    const { deadlines, host, diskKeeper } = this.#parts;
     if (this.handle.stopping) return;
-    this.handle.close();
-    diskKeeper.stop();
-    host.stop();
-    deadlines.stop();
+    this.handle.leaving = true;
+    this.handle.stopping = true;
+    for (const module of this.#parts.modules.toReversed()) module.stop?.();
     await this.#options.transport.stop();
     await new Promise<void>((resolve) => this.#options.log.close(resolve));
   }
 
-  #onStanding(after: Standing, before: Standing, cause: string): void {
-    this.#parts.view.onStanding(after);
+  #onRoleChanged(after: RoleStatus, before: RoleStatus, cause: string): void {
+    for (const module of this.#parts.modules) module.onRoleChanged?.(after);
     const isNewLeader = after.leaderId !== before.leaderId && after.leaderId !== null;
     const isOtherTransfer = after.transferTo !== before.transferTo;
     if (after.state !== before.state || isNewLeader || isOtherTransfer) {
       const { term } = after;
       this.#options.logger("info", this.#describeRole(after, before), { term, cause });
     }
-    this.#parts.transfers.onStanding(after);
-    if (after.leaderId !== null) {
-      this.#parts.requests.onLeaderKnown(after.leaderId);
-      this.#parts.membership.onLeaderKnown();
-    }
-    this.#onRouteChanged();
     if (after.leaderId !== null && after.state !== "leader") this.#onSuccessor();
   }
 
-  #describeRole({ leaderId, state, term, transferTo }: Standing, before: Standing): string {
+  #describeRole({ leaderId, state, term, transferTo }: RoleStatus, before: RoleStatus): string {
     const id = this.#options.identity.nodeId;
     if (state === "leader") {
       return transferTo === null ? leaderSentence(id, id, term) : transferSentence(transferTo);
     }
-    if (state !== "follower") return noLeaderSentence(this.#parts.describeNoLeader());
+    if (state !== "follower")
+      return noLeaderSentence(describeNoLeader(this.raft, this.#parts.view));
     const now =
       leaderId === null ? "this node waits for a leader" : leaderSentence(leaderId, id, term);
     return before.state === "leader" ? `this node is no longer the leader; ${now}` : now;
@@ -161,35 +153,24 @@ export class NodeActor {
 
   #onMet(hello: Hello): void {
     const { diskId, incarnation, lastLogIndex, lastLogTerm, nodeId: peer, peerAddress } = hello;
-    const { host, membership, upkeep, view } = this.#parts;
-    view.onMet(hello);
-    upkeep.onMet(peer, hello.levelMax);
-    this.#parts.levelWaiters.onPeerMet();
-    membership.onMet(hello);
+    const { host, modules } = this.#parts;
+    for (const module of modules) module.onPeerMet?.(hello);
     if (!this.#inTouch.has(peer)) this.#options.logger("info", `node ${peer} is reachable`);
     this.#inTouch.add(peer);
     this.#endIfCopied();
     const met = { diskId, incarnation, lastLogIndex, lastLogTerm, peerAddress };
     host.step({ type: "peer.met", peer, ...met });
-    this.#onRouteChanged();
-  }
-
-  #onRouteChanged(): void {
-    this.#parts.proposals.onRouteChanged();
-    this.#parts.reads.onRouteChanged();
-    this.#parts.changes.onRouteChanged();
   }
 
   #onUnheard(peer: NodeId): void {
-    this.#parts.requests.onLinkLost(peer);
+    this.#parts.requests.onPeerLost(peer);
     this.#parts.membership.onUnheard(peer);
   }
 
   #onLost(peer: NodeId, reason: string): void {
     this.#options.logger("warn", `node ${peer} unreachable: ${reason}`);
     this.#inTouch.delete(peer);
-    this.#parts.upkeep.onLost(peer);
-    this.#parts.requests.onLinkLost(peer);
+    for (const module of this.#parts.modules) module.onPeerLost?.(peer);
     this.#parts.host.step({ type: "peer.lost", peer });
   }
 

@@ -3,17 +3,17 @@
  * effects of that step in order. A failing step has no effects: the node stops instead.
  */
 import { type Actor, createActor } from "xstate";
-import { isConfigurationPending, updated } from "../machines/raft/context";
+import { configurationOf, isConfigurationPending, updated } from "../machines/raft/context";
 import type { raftMachine } from "../machines/raft/raft.machine";
 import { FastPath, isIn } from "../machines/raft/steps";
 import type { RaftContext, RaftEffect, RaftEvent, RaftInput } from "../machines/raft/types";
 import { FatalError } from "../model/errors";
-import type { NodeId, Role, Term } from "../model/types";
+import type { Configuration, NodeId, Role, Term } from "../model/types";
 import type { Clock } from "./clock";
 import type { Cause, MachineWatch, RaftState } from "./machine-watch";
 
 /** The node's role, as status and log show it. */
-export interface Standing {
+export interface RoleStatus {
   readonly state: "follower" | "preCandidate" | "candidate" | "leader";
   readonly term: Term;
   readonly leaderId: NodeId | null;
@@ -27,11 +27,12 @@ export interface RaftHostOptions {
   /** The chart to run; a test may provide other rules by name. */
   readonly machine: typeof raftMachine;
   readonly watch: MachineWatch | null;
+  /** Goes to `EffectRunner.carryOut`, which cannot exist before the host that it steps. */
   carryOut(effect: RaftEffect): void;
   /** Other configurations are in the log, or the latest is committed now; after the effects. */
   onConfigurations(): void;
   /** After the effects of the step that changed it. */
-  onStanding(after: Standing, before: Standing, cause: string): void;
+  onRoleChanged(after: RoleStatus, before: RoleStatus, cause: string): void;
   onFailure(error: FatalError): void;
 }
 
@@ -47,7 +48,7 @@ interface Step {
   readonly cause: Cause<RaftEvent>;
 }
 
-const roles: Readonly<Record<Standing["state"], Role>> = {
+const roles: Readonly<Record<RoleStatus["state"], Role>> = {
   follower: "Follower",
   preCandidate: "Candidate",
   candidate: "Candidate",
@@ -65,7 +66,7 @@ export class RaftHost {
   #effects: RaftEffect[] = [];
   #isStepping = false;
   #isOver = false;
-  standing: Standing;
+  standing: RoleStatus;
   #configurations: RaftContext["configurations"];
   #isConfigurationPending: boolean;
 
@@ -86,6 +87,15 @@ export class RaftHost {
 
   get context(): RaftContext {
     return this.#state.context;
+  }
+  /** The latest configuration in the log, which is the one in force. */
+  get configuration(): Configuration {
+    return configurationOf(this.context);
+  }
+  /** Where requests for the leader go: to this node, to a peer, or nowhere yet. */
+  get route(): "here" | NodeId | null {
+    if (this.isServing) return "here";
+    return this.standing.state === "leader" ? null : this.standing.leaderId;
   }
   get role(): Role {
     return roles[this.standing.state];
@@ -150,7 +160,7 @@ export class RaftHost {
     }
     if (plainly !== null && this.context.configurations === this.#configurations) return;
     this.#noteConfigurations();
-    this.#noteStanding(cause, why);
+    this.#noteRole(cause, why);
   }
 
   #stepByChart(run: () => void): readonly RaftEffect[] {
@@ -181,7 +191,7 @@ export class RaftHost {
     this.#options.onConfigurations();
   }
 
-  #noteStanding(cause: Step["cause"], why: string | null = null): void {
+  #noteRole(cause: Step["cause"], why: string | null = null): void {
     const before = this.standing;
     const after = this.#look();
     const isSame =
@@ -191,10 +201,10 @@ export class RaftHost {
       after.transferTo === before.transferTo;
     if (isSame) return;
     this.standing = after;
-    this.#options.onStanding(after, before, why ?? inWords(cause));
+    this.#options.onRoleChanged(after, before, why ?? inWords(cause));
   }
 
-  #look(): Standing {
+  #look(): RoleStatus {
     const { value, context } = this.#state;
     const state = typeof value === "string" ? value : stateOf(value);
     const { currentTerm: term, leaderId, leadership } = context;
@@ -218,7 +228,7 @@ export class RaftHost {
   }
 }
 
-function stateOf(value: object): Standing["state"] {
+function stateOf(value: object): RoleStatus["state"] {
   return "leader" in value ? "leader" : "follower";
 }
 

@@ -21,14 +21,14 @@ import type { LeaseId, Revision } from "../model/types";
 import type { KvProjection } from "../store/kv/kv-projection";
 import type { Clock } from "./clock";
 import type { ClusterTime } from "./leases/cluster-time";
-import type { NodeLimits } from "./limits";
-import type { Release } from "./requests/admission";
+import type { Module } from "./module";
+import type { AdmissionLimits, Release } from "./requests/admission";
 import type { Reads } from "./requests/reads";
 import type { RoundClock } from "./requests/round-clock";
 
 export interface StateReaderOptions {
   readonly clock: Clock;
-  readonly limits: Pick<NodeLimits, "smallBytesMax">;
+  readonly limits: Pick<AdmissionLimits, "smallBytesMax">;
   readonly projection: KvProjection;
   readonly reads: Reads;
   readonly rounds: RoundClock;
@@ -48,7 +48,7 @@ interface ReadOptions {
 
 const LINEARIZABLE: ReadOptions = { consistency: "linearizable" };
 
-export class StateReader {
+export class StateReader implements Module {
   readonly #options: StateReaderOptions;
   #isStopped = false;
 

@@ -19,7 +19,7 @@ export interface NodeStatus {
   readonly lastContactMs: number | null;
 }
 export interface ClusterStatus {
-  /** What commands the cluster uses: see `Upkeep`. */
+  /** What commands the cluster uses: see `Levels`. */
   readonly level: number;
   /** Members that hold the next level back, because they cannot apply its commands. */
   readonly levelHeldBackBy: readonly NodeId[];

@@ -4,9 +4,9 @@
  * history to the last byte.
  */
 
+import { defaultHistory } from "../actors/history-compactor";
 import { defaultLimits } from "../actors/limits";
-import type { CompactionSettings } from "../actors/snapshots/compaction";
-import { defaultHistory } from "../actors/upkeep";
+import type { CompactionSettings } from "../actors/snapshots/snapshotter";
 import { assert } from "../base/assert";
 import type { RaftContext, RaftTiming } from "../machines/raft/types";
 import {

@@ -5,13 +5,13 @@
  */
 
 import type { Clock } from "../actors/clock";
+import type { HistorySettings } from "../actors/history-compactor";
 import type { NodeLimits } from "../actors/limits";
 import type { Transport } from "../actors/links/transport";
 import type { LogFacts, Logger, LogLevel } from "../actors/logger";
 import type { MachineWatch } from "../actors/machine-watch";
 import { NodeActor } from "../actors/node.actor";
-import type { CompactionSettings } from "../actors/snapshots/compaction";
-import type { HistorySettings } from "../actors/upkeep";
+import type { CompactionSettings } from "../actors/snapshots/snapshotter";
 import { assert } from "../base/assert";
 import type { raftMachine } from "../machines/raft/raft.machine";
 import type { RaftTiming } from "../machines/raft/types";

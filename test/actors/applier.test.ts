@@ -34,9 +34,9 @@ function applying(limits: Partial<NodeLimits> = {}, entriesPerRead = 100, broken
       },
     },
     projection,
-    onApplied: ({ index }, result) => told.push(`${index}: ${result?.kind ?? "nothing"}`),
+    onEntryApplied: ({ index }, result) => told.push(`${index}: ${result?.kind ?? "nothing"}`),
     onFailure: (error) => told.push(`${error.code}: ${error.message}`),
-    onAdvanced: (appliedIndex) => told.push(`advanced to ${appliedIndex}`),
+    onApplied: () => told.push(`advanced to ${projection.appliedIndex}`),
   });
   return { applier, clock, projection, told };
 }

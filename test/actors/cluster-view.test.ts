@@ -19,6 +19,8 @@ const reportOf = (index: number): NodeReport => ({
   installing: null,
 });
 
+const statusOf = (view: ClusterView) => new Promise((done) => view.status(Infinity, done));
+
 /** What node 1 of three knows. */
 function viewing(members: readonly NodeId[] = [ONE, TWO, THREE]) {
   const { world, parts } = waitingWorld();
@@ -26,17 +28,20 @@ function viewing(members: readonly NodeId[] = [ONE, TWO, THREE]) {
   const view = new ClusterView({
     ...parts,
     transport: { links: () => links },
-    id: ONE,
-    clusterId: () => clusterId("c"),
+    identity: { nodeId: ONE, clusterId: clusterId("c"), configured: "one:9080" },
     apiAddress: "one:8080",
     etcdUrl: null,
-    peerAddress: "one:9080",
     electionTimeoutMs: ELECTION_TIMEOUT_MS,
-    configuration: () =>
-      foundedBy(members.map((id) => ({ id, peerAddress: `node-${id}:9080`, diskId: null }))),
-    leaderId: () => TWO,
-    ownReport: () => reportOf(9),
-    level: () => ({ level: 1, levelHeldBackBy: [] }),
+    host: {
+      configuration: foundedBy(
+        members.map((id) => ({ id, peerAddress: `node-${id}:9080`, diskId: null })),
+      ),
+      context: { commitIndex: 9, currentTerm: 4, log: { lastIndex: 9 }, receiving: null },
+      role: "Follower",
+      standing: { leaderId: TWO },
+    },
+    projection: { appliedIndex: 9, clusterId: null, level: 4 },
+    levels: { heldBackBy: () => [] },
   });
   const answerFrom = (peer: NodeId, index: number) => {
     const id = world.asked.find(({ to }) => to === peer)?.id ?? 0;
@@ -82,7 +87,7 @@ describe("what a node knows of the others", () => {
 
   test("is the API address of their latest greeting", () => {
     const { view } = viewing();
-    view.onMet(helloOf(2, { apiAddress: "two:8080" }));
+    view.onPeerMet(helloOf(2, { apiAddress: "two:8080" }));
     expect([view.apiAddressOf(TWO), view.isHealthy(TWO)]).toEqual(["two:8080", true]);
   });
 });
@@ -90,7 +95,7 @@ describe("what a node knows of the others", () => {
 describe("a status", () => {
   test("holds what came back in time, and null for what was never heard", async () => {
     const { answerFrom, view, world } = viewing();
-    const asked = view.status();
+    const asked = statusOf(view);
     world.clock.advance(100);
     view.heardMs.set(TWO, world.clock.nowMs());
     answerFrom(TWO, 7);
@@ -101,25 +106,25 @@ describe("a status", () => {
       nodes.map(({ id, commitIndex, lastContactMs }) => [id, commitIndex, lastContactMs]),
     ).toEqual([
       [ONE, logIndex(9), 0],
-      [TWO, logIndex(7), 1000],
+      [TWO, logIndex(7), world.limits.reportTimeoutMs - 100],
       [THREE, null, null],
     ]);
   });
 
   test("keeps the last that was heard of one that is silent now", async () => {
     const { answerFrom, view, world } = viewing();
-    const first = view.status();
+    const first = statusOf(view);
     answerFrom(TWO, 7);
     answerFrom(THREE, 6);
     await first;
     world.isLinkOpen = false;
-    const { nodes } = await view.status();
+    const { nodes } = await statusOf(view);
     expect(nodes.map(({ commitIndex }) => commitIndex)).toEqual([9, 7, 6].map(logIndex));
   });
 
   test("comes at once when the node stops meanwhile", async () => {
     const { view, world } = viewing();
-    const asked = view.status();
+    const asked = statusOf(view);
     world.requests.stop();
     expect((await asked).nodes.map(({ commitIndex }) => commitIndex)).toEqual([
       logIndex(9),
@@ -130,7 +135,7 @@ describe("a status", () => {
 
   test("lists itself, though its log does not name it yet", async () => {
     const { view, world } = viewing([TWO, THREE]);
-    const status = view.status();
+    const status = statusOf(view);
     world.clock.advance(world.limits.reportTimeoutMs);
     const { nodes, quorum } = await status;
     expect(nodes.map(({ id }) => id)).toEqual([TWO, THREE, ONE]);

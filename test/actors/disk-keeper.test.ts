@@ -13,7 +13,7 @@ test("a disk is told of when it is full, when its reserve is used up, and when i
     limits: defaultLimits,
     log: disk,
     logger: (level, message) => told.push(`${level}: ${message}`),
-    host: () => host,
+    host,
   } as unknown as DiskKeeperOptions);
   const after = (change: Partial<typeof disk>) => {
     Object.assign(disk, change);

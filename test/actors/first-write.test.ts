@@ -1,6 +1,6 @@
 /** A cluster enables its features before its first write, unless an older member prevents it. */
 import { expect, test } from "bun:test";
-import { LEVEL_TARGET } from "../../src/actors/upkeep";
+import { LEVEL_TARGET } from "../../src/actors/levels";
 import { keyOfText } from "../../src/model/key";
 import { simulate } from "../../src/simulation";
 import { EarlierVersion } from "../simulation/earlier-version";

@@ -73,13 +73,13 @@ test.each(["leader", "follower"])("whatever frees space works through the %s", a
 
 test("a completely full leader buffers a limited number of bytes", () => {
   const log = { isFull: true, hasRoom: false, lastIndex: 2, durableIndex: 1 };
-  const host = { context: { id: 1, commitIndex: 2 }, step: () => {} };
+  const host = { context: { id: 1, commitIndex: 2, fullDisks: new Set([1]) }, step: () => {} };
   const keeper = new DiskKeeper({
     clock: new StillClock(),
     limits: defaultLimits,
     log,
     logger: () => {},
-    host: () => host,
+    host,
   });
   const operand = new Uint8Array(KEPT_BYTES_MAX / 32);
   const compares = [{ ...one("a"), target: "value", relation: "equal", operand }];

@@ -37,11 +37,10 @@ function toldOfMoves() {
           return { peer, address, state, isHeard: false, ...unsaid };
         }),
     },
-    context: () => node.context,
-    configuration: () => configurationOf(node.context),
+    host: { context: node.context, configuration: configurationOf(node.context) },
     onRemoved: expect.unreachable,
   });
-  membership.start();
+  membership.onListening();
   const dialled = (): readonly Address[] => peers.map(({ address }) => address);
   return { dialled, membership, open };
 }
@@ -49,22 +48,22 @@ function toldOfMoves() {
 test("a node dials members where it is told until it knows a leader, then by the log", () => {
   const { dialled, membership } = toldOfMoves();
   expect(dialled()).toEqual(["new:2", "new:3"]);
-  membership.onLeaderKnown();
+  membership.onRoleChanged({ leaderId: nodeId(2) });
   expect(dialled()).toEqual(["node-2:9080", "node-3:9080"]);
 });
 
 test("a member that was found where the node was told stays there", () => {
   const { dialled, membership, open } = toldOfMoves();
   open.add(3);
-  membership.onLeaderKnown();
-  membership.onLeaderKnown();
+  membership.onRoleChanged({ leaderId: nodeId(2) });
+  membership.onRoleChanged({ leaderId: nodeId(2) });
   expect(dialled()).toEqual(["node-2:9080", "new:3"]);
 });
 
 test("a member that says itself where it is counts more than what the node was told", () => {
   const { dialled, membership } = toldOfMoves();
-  membership.onMet(helloOf(2, { peerAddress: "newer:2" }));
+  membership.onPeerMet(helloOf(2, { peerAddress: "newer:2" }));
   expect(dialled()).toEqual(["newer:2", "new:3"]);
-  membership.onLeaderKnown();
+  membership.onRoleChanged({ leaderId: nodeId(2) });
   expect(dialled()).toEqual(["newer:2", "node-3:9080"]);
 });

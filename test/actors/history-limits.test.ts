@@ -1,8 +1,8 @@
 /** The leader forgets what exceeds the bounds of the history, by itself. */
 
 import { expect, test } from "bun:test";
+import type { HistorySettings } from "../../src/actors/history-compactor";
 import { defaultLimits } from "../../src/actors/limits";
-import type { HistorySettings } from "../../src/actors/upkeep";
 import { keyOfText } from "../../src/model/key";
 import { SimulatedCluster } from "../../src/simulation/cluster";
 import { toCommand } from "../../src/simulation/write-call";
@@ -10,7 +10,7 @@ import { toCommand } from "../../src/simulation/write-call";
 const MINUTE_MS = 60_000;
 
 function clusterWith(history: HistorySettings) {
-  const limits = { ...defaultLimits, upkeepMs: 1_000, compareMs: MINUTE_MS };
+  const limits = { ...defaultLimits, compareMs: MINUTE_MS };
   const cluster = new SimulatedCluster({ seed: "history", nodes: 1, history, limits });
   cluster.boot();
   cluster.run(2_000);

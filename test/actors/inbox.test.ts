@@ -110,8 +110,8 @@ function listening() {
     },
     view: {
       heardMs: { set: (peer: number) => reached.push(`heard ${peer}`) },
+      ownReport: () => report,
     },
-    ownReport: () => report,
   };
   const inbox = new Inbox(options as unknown as InboxOptions);
   return {

@@ -17,8 +17,8 @@ function changing() {
   const changes = new MemberChanges({
     ...parts,
     operators: new OperatorRights({}, { view: { judgesOperators: (id) => id === LEADER } }),
-    offer: (request) => offered.push(request),
-    hasQuorum: () => hasQuorum,
+    host: { step: ({ request }) => offered.push(request) },
+    view: { reachable: () => [], quorum: () => ({ needed: 2, reachable: hasQuorum ? 2 : 1 }) },
   });
   return {
     world,
@@ -105,7 +105,7 @@ describe("a change for another leader", () => {
     const { ends, wish, world } = changing();
     world.route = LEADER;
     wish(adding(4));
-    world.requests.onLinkLost(LEADER);
+    world.requests.onPeerLost(LEADER);
     world.clock.advance(TIMEOUT_MS);
     expect(world.asked).toHaveLength(1);
     expect(ends).toEqual(["outcome_unknown, unknown"]);
@@ -115,7 +115,7 @@ describe("a change for another leader", () => {
     const { ends, wish, world } = changing();
     world.route = LEADER;
     wish(moving(LEADER, "elsewhere:1"));
-    world.requests.onLinkLost(LEADER);
+    world.requests.onPeerLost(LEADER);
     world.route = OTHER;
     world.clock.advance(world.limits.retryDelayMs);
     const facts = { detail: "one at a time", outcome: "not_applied", retryable: true } as const;
@@ -131,7 +131,7 @@ describe("a change for another leader", () => {
       const { ends, wish, world } = changing();
       world.route = LEADER;
       wish(moving(nodeId(3), "elsewhere:1"));
-      world.requests.onLinkLost(LEADER);
+      world.requests.onPeerLost(LEADER);
       if (next === "nobody") world.route = null;
       world.clock.advance(world.limits.retryDelayMs);
       const facts = { detail: "no", outcome: "not_applied", retryable: false } as const;

@@ -103,7 +103,7 @@ test("a node that stops tells at once those who wait for room that it does", () 
     () =>
       void leader.ask(
         () => {},
-        (actor) => actor.handle.close(),
+        (actor) => void actor.stop(),
       ),
   );
   expect(ends.toSorted()).toEqual([

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { defaultLimits } from "../../src/actors/limits";
 import type { Transport } from "../../src/actors/links/transport";
 import { Deadlines } from "../../src/actors/requests/deadlines";
 import { PeerRequests } from "../../src/actors/requests/peer-requests";
@@ -25,7 +26,12 @@ function asking(life: number) {
     },
   };
   const deadlines = new Deadlines(clock);
-  const requests = new PeerRequests(startId(life * 1000), { transport, clock, deadlines });
+  const requests = new PeerRequests(startId(life * 1000), {
+    transport,
+    clock,
+    deadlines,
+    limits: defaultLimits,
+  });
   const ask = () =>
     requests.send(LEADER, { type: "readIndex" }, { timeoutMs: 100, end: (end) => ends.push(end) });
   return { requests, ask, ids, ends, pass: (ms: number) => virtual.step(virtual.nowMs + ms) };
@@ -60,7 +66,7 @@ describe("requests to peers", () => {
   test("a lost link and a lapse of time end a request", () => {
     const { ask, ends, pass, requests } = asking(1);
     ask();
-    requests.onLinkLost(LEADER);
+    requests.onPeerLost(LEADER);
     ask();
     pass(200);
     expect(ends).toEqual([null, null]);

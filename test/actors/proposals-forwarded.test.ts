@@ -37,7 +37,7 @@ describe("writes on a follower", () => {
     world.clock.advance(100);
     expect(ends).toEqual(["no_leader, not_applied"]);
     world.route = LEADER;
-    proposals.onRouteChanged();
+    proposals.onRoleChanged();
     world.clock.settle();
     expect(world.asked.length).toBe(1);
   });
@@ -77,7 +77,7 @@ describe("writes on a follower", () => {
     expect(ends).toEqual([refused]);
     submit({ isRepeatable: true });
     world.clock.settle();
-    world.requests.onLinkLost(LEADER);
+    world.requests.onPeerLost(LEADER);
     world.clock.advance(1000);
     world.answer({ type: "proposed", result: refused });
     expect(ends.slice(1)).toEqual(["outcome_unknown, unknown"]);
@@ -88,7 +88,7 @@ describe("writes on a follower", () => {
     world.route = LEADER;
     submit();
     world.clock.settle();
-    world.requests.onLinkLost(LEADER);
+    world.requests.onPeerLost(LEADER);
     world.clock.advance(1000);
     expect(ends).toEqual(["outcome_unknown, unknown"]);
     expect(world.asked.length).toBe(1);
@@ -100,12 +100,12 @@ describe("writes on a follower", () => {
     submit({ isRepeatable: true, timeoutMs: 500 });
     submit({ isRepeatable: true });
     world.clock.settle();
-    world.requests.onLinkLost(LEADER);
+    world.requests.onPeerLost(LEADER);
     world.clock.advance(retryDelayMs);
     expect(world.asked.length).toBe(4);
     fail(outOfSpace("full"));
     expect(ends).toEqual(["outcome_unknown, unknown"]);
-    world.requests.onLinkLost(LEADER);
+    world.requests.onPeerLost(LEADER);
     world.route = null;
     world.clock.advance(1000);
     expect(ends).toEqual(Array(2).fill("outcome_unknown, unknown"));

@@ -13,8 +13,8 @@ describe("writes on a leader", () => {
     submit();
     world.clock.settle();
     expect(offered).toEqual([[1, 2]]);
-    proposals.onApplied(logIndex(2), TERM, resultAt(2));
-    proposals.onApplied(logIndex(1), TERM, resultAt(1));
+    proposals.onEntryApplied(logIndex(2), TERM, resultAt(2));
+    proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
     expect(ends).toEqual([resultAt(2), resultAt(1)]);
     expect(proposals.underWay).toBe(0);
   });
@@ -85,8 +85,8 @@ describe("writes on a leader", () => {
     submit({ isForwarded: true });
     world.clock.settle();
     world.route = LEADER;
-    proposals.onApplied(logIndex(1), term(2), resultAt(1, term(2)));
-    proposals.onApplied(logIndex(2), term(2), resultAt(2, term(2)));
+    proposals.onEntryApplied(logIndex(1), term(2), resultAt(1, term(2)));
+    proposals.onEntryApplied(logIndex(2), term(2), resultAt(2, term(2)));
     // Whoever forwarded it asks the next leader.
     expect(ends).toEqual(["no_leader, not_applied"]);
     world.clock.advance(defaultLimits.retryDelayMs);
@@ -103,7 +103,7 @@ describe("writes on a leader", () => {
     world.clock.settle();
     proposals.onInstalled(logIndex(1));
     expect(ends).toEqual(["outcome_unknown, unknown"]);
-    proposals.onApplied(logIndex(2), TERM, resultAt(2));
+    proposals.onEntryApplied(logIndex(2), TERM, resultAt(2));
     expect(ends).toEqual(["outcome_unknown, unknown", resultAt(2)]);
   });
 
@@ -115,7 +115,7 @@ describe("writes on a leader", () => {
     world.clock.settle();
     proposals.onSteppedDown(logIndex(1));
     expect(ends).toEqual(["outcome_unknown, unknown"]);
-    proposals.onApplied(logIndex(1), TERM, resultAt(1));
+    proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
     expect(ends).toEqual(["outcome_unknown, unknown", resultAt(1)]);
   });
 
@@ -124,7 +124,7 @@ describe("writes on a leader", () => {
     world.route = "here";
     submit({ timeoutMs: 100 });
     world.clock.advance(100);
-    proposals.onApplied(logIndex(1), TERM, resultAt(1));
+    proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
     expect(ends).toEqual(["timeout, unknown"]);
   });
 
@@ -168,11 +168,11 @@ describe("writes that nobody has settled", () => {
     submit();
     submit();
     world.clock.settle();
-    proposals.onApplied(logIndex(1), TERM, resultAt(1));
+    proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
     expect(proposals.admission.isOpen).toBe(false);
     world.clock.settle();
     expect(offered).toEqual([[1], [2]]);
-    proposals.onApplied(logIndex(2), TERM, resultAt(2));
+    proposals.onEntryApplied(logIndex(2), TERM, resultAt(2));
     expect([proposals.admission.isOpen, proposals.admission.waiting]).toEqual([true, 0]);
   });
 
@@ -182,7 +182,7 @@ describe("writes that nobody has settled", () => {
     submit();
     submit({ timeoutMs: 600 });
     world.clock.advance(500);
-    proposals.onApplied(logIndex(1), TERM, resultAt(1));
+    proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
     world.clock.advance(99);
     expect(ends).toEqual([resultAt(1)]);
     world.clock.advance(1);
@@ -197,7 +197,7 @@ describe("writes that nobody has settled", () => {
     // It hangs up, or what it says is no write.
     proposals.admission.acquire(0, 5000, () => {});
     submit();
-    proposals.onApplied(logIndex(1), TERM, resultAt(1));
+    proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
     world.clock.settle();
     expect(proposals.admission.waiting).toBe(0);
     expect(offered).toEqual([[1], [2]]);
@@ -209,7 +209,7 @@ describe("writes that nobody has settled", () => {
     submit();
     submit();
     world.clock.settle();
-    proposals.onApplied(logIndex(1), TERM, resultAt(1));
+    proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
     submit({ isForwarded: true });
     world.clock.settle();
     expect(offered).toEqual([[1], [2]]);
@@ -234,7 +234,7 @@ describe("writes that nobody has settled", () => {
     proposals.admission.acquire(0, 100, (end) => calls.push(end.code ?? null));
     world.clock.advance(100);
     expect(calls).toEqual(["overloaded"]);
-    proposals.onApplied(logIndex(1), TERM, resultAt(1));
+    proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
     world.clock.settle();
     expect(calls).toEqual(["overloaded", null]);
   });
@@ -259,11 +259,11 @@ describe("stopping", () => {
       ...Array(3).fill("outcome_unknown, unknown"),
       "shutting_down, not_applied",
     ]);
-    world.requests.onLinkLost(LEADER);
+    world.requests.onPeerLost(LEADER);
     world.deadlines.stop();
     proposals.onCommitted();
-    proposals.onRouteChanged();
-    proposals.onApplied(logIndex(1), TERM, resultAt(1));
+    proposals.onRoleChanged();
+    proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
     world.clock.settle();
     expect(world.clock.pending).toBe(0);
     expect([ends.length, proposals.underWay]).toEqual([4, 0]);
@@ -274,7 +274,7 @@ describe("stopping", () => {
     world.route = LEADER;
     submit({ isRepeatable: true });
     world.clock.settle();
-    world.requests.onLinkLost(LEADER);
+    world.requests.onPeerLost(LEADER);
     proposals.stop();
     expect(ends).toEqual(["outcome_unknown, unknown"]);
   });

@@ -35,7 +35,7 @@ test("an effect that fails ends the node: nothing after it is carried out", () =
       assert(type !== "send", "this message cannot be written");
     },
     onConfigurations() {},
-    onStanding() {},
+    onRoleChanged() {},
     onFailure: (error) => failures.push(error),
   });
   host.start();

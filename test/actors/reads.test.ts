@@ -14,14 +14,14 @@ function reading(limits: Partial<NodeLimits> = {}) {
   const copy = { appliedIndex: logIndex(0) };
   const reads = new Reads({
     ...parts,
-    appliedIndex: () => copy.appliedIndex,
-    requestReadIndex: (read) => rounds.push(read),
+    projection: copy,
+    host: { step: ({ read }) => rounds.push(read) },
   });
   const ask = (timeoutMs = 5000, isForwarded = false) =>
     reads.submit({ timeoutMs, isForwarded, settle: (end) => ends.push(told(end)) });
   const apply = (index: number) => {
     copy.appliedIndex = logIndex(index);
-    reads.onApplied(copy.appliedIndex);
+    reads.onApplied();
   };
   /** The leader's answer to the round that is under way. */
   const confirm = (index: number) => world.answer({ type: "readIndex", index: logIndex(index) });
@@ -117,7 +117,7 @@ describe("reads on a follower", () => {
     ask();
     world.clock.advance(1000);
     world.route = LEADER;
-    reads.onRouteChanged();
+    reads.onRoleChanged();
     world.clock.settle();
     expect(world.asked.length).toBe(1);
   });
@@ -160,7 +160,7 @@ describe("reads on a follower", () => {
     world.clock.settle();
     const [toOld] = world.asked;
     world.route = OTHER;
-    reads.onRouteChanged();
+    reads.onRoleChanged();
     world.clock.settle();
     expect(world.asked.map(({ to }) => to)).toEqual([LEADER, OTHER]);
     // The old one's answer belongs to a round that was given up.
@@ -176,7 +176,7 @@ describe("reads on a follower", () => {
     ask();
     world.clock.settle();
     world.route = null;
-    reads.onRouteChanged();
+    reads.onRoleChanged();
     world.clock.settle();
     confirm(0);
     expect(ends).toEqual([logIndex(0)]);
@@ -187,7 +187,7 @@ describe("reads on a follower", () => {
     world.route = LEADER;
     ask();
     world.clock.settle();
-    world.requests.onLinkLost(LEADER);
+    world.requests.onPeerLost(LEADER);
     world.clock.advance(defaultLimits.retryDelayMs);
     expect(world.asked.length).toBe(2);
     const facts = { detail: "", outcome: null, retryable: true };
@@ -241,9 +241,9 @@ describe("stopping", () => {
     ask();
     reads.stop();
     expect(ends).toEqual(Array(3).fill("shutting_down, null"));
-    world.requests.onLinkLost(LEADER);
+    world.requests.onPeerLost(LEADER);
     world.deadlines.stop();
-    reads.onRouteChanged();
+    reads.onRoleChanged();
     apply(9);
     world.clock.settle();
     expect(world.clock.pending).toBe(0);

@@ -85,13 +85,13 @@ describe("under constant writes", () => {
   /** Trails the leader by each delay for 30 s, and returns the changes of state. */
   function trail(...delaysMs: number[]) {
     const clock = new StillClock();
-    let applied = 0;
+    const projection = { appliedIndex: 0, appliedTerm: 1 };
     const lag = new ReplicationLag({
       clock,
       limits: defaultLimits,
       electionTimeoutMs: 500,
-      appliedIndex: () => applied,
-      hasAppliedInCurrentTerm: () => true,
+      projection,
+      host: { context: { currentTerm: 1 } },
     });
     const states = [false];
     let committed = 1_000_000;
@@ -100,7 +100,7 @@ describe("under constant writes", () => {
         clock.advance(100);
         committed += 10_000;
         lag.onLeaderCommit(committed);
-        applied = Math.max(applied, committed - delayMs * 100);
+        projection.appliedIndex = Math.max(projection.appliedIndex, committed - delayMs * 100);
         lag.onApplied();
         if (lag.isCaughtUp !== states.at(-1)) states.push(lag.isCaughtUp);
       }

@@ -75,7 +75,13 @@ function clusterWith(nodes: number, wrongNodes: readonly number[]) {
   const cluster = new SimulatedCluster({
     seed: "comparison",
     nodes,
-    limits: { ...defaultLimits, compareMs: 500, scrubEveryMs: 500, upkeepMs: 100 },
+    limits: {
+      ...defaultLimits,
+      compareMs: 500,
+      scrubEveryMs: 500,
+      historyCheckMs: 100,
+      levelCheckMs: 100,
+    },
     onLogLine: ({ id }, level, message) => lines.push(`${id} ${level}: ${message}`),
     wrapOpened: (opened, { id }) => {
       const { projection } = opened;

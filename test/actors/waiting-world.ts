@@ -32,6 +32,7 @@ export function waitingWorld(limits: Partial<NodeLimits> = {}) {
     requests: new PeerRequests(startId(1), {
       clock,
       deadlines,
+      limits: defaultLimits,
       transport: {
         send(to, message) {
           const decoded = decodePeerMessage(message);

@@ -25,13 +25,17 @@ export function writing(limits: Partial<NodeLimits> = {}) {
   let decide: (count: number) => void = () => {};
   const proposals = new Proposals({
     ...parts,
-    offer: (commands) => {
-      offered.push(commands.map(([number = -1]) => number));
-      decide(commands.length);
+    host: {
+      get context() {
+        return { commitIndex: 0, log: { lastIndex: batch.isUnderWay ? 1 : 0 } };
+      },
+      step: ({ commands }) => {
+        offered.push(commands.map(([number = -1]) => number));
+        decide(commands.length);
+      },
     },
-    isBatchUnderWay: () => batch.isUnderWay,
-    prepareForWrites: () => true,
-    refuse: () => disk.refusal,
+    levels: { prepareForWrites: () => true },
+    diskKeeper: { refuse: () => disk.refusal },
   });
   let lastNumber = 0;
   let lastIndex = 0;

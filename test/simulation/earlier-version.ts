@@ -35,7 +35,9 @@ export class EarlierVersion {
     return {
       ...recipe,
       limitsOf: (node) =>
-        this.runsOn(node) ? { upkeepMs: NEVER_MS, raisesLevel: false } : limitsOf(node),
+        this.runsOn(node)
+          ? { historyCheckMs: NEVER_MS, levelCheckMs: NEVER_MS, raisesLevel: false }
+          : limitsOf(node),
       wrapLog: (log, node) => wrapLog(this.runsOn(node) ? datedByWall(log, node) : log, node),
       wrapTransport: (transport, node) =>
         wrapTransport(this.runsOn(node) ? withoutLevel(transport) : transport, node),

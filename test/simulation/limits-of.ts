@@ -2,8 +2,9 @@
  * The bounds of a scenario's nodes. Under production's, most are never met in the life of a
  * simulated cluster, so some clusters are made with bounds that are met all the time.
  */
+
+import { defaultHistory } from "../../src/actors/history-compactor";
 import { defaultLimits, type NodeLimits } from "../../src/actors/limits";
-import { defaultHistory } from "../../src/actors/upkeep";
 import { simulatedCompaction, tinyStore } from "../../src/simulation/cluster";
 import type { NodeRecipe } from "../../src/simulation/node";
 import { IDEMPOTENCY_LIMITS } from "../../src/store/kv/idempotency";
@@ -18,7 +19,8 @@ const crampedLimits = {
   heldMessagesMax: 8,
   applySliceEntries: 3,
   readPageBytes: 500,
-  upkeepMs: 100,
+  historyCheckMs: 100,
+  levelCheckMs: 100,
   collectMs: 20,
   eventsCompactedMax: 10,
   watchMessageChanges: 2,

@@ -3,8 +3,8 @@
  * they are, cut off from the core. Then the cluster must come to work again, and stay so.
  */
 
+import { LEVEL_TARGET } from "../../src/actors/levels";
 import type { NodeHandle } from "../../src/actors/node-handle";
-import { LEVEL_TARGET } from "../../src/actors/upkeep";
 import type { KeyCommand } from "../../src/model/command";
 import { keyOfText } from "../../src/model/key";
 import { membersOf } from "../../src/model/types";

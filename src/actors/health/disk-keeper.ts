@@ -4,18 +4,27 @@ import { outOfSpace, type RequestError } from "../../model/errors";
 import { commandRulesOf } from "../../model/request-kinds";
 import type { LogStore } from "../../store/ports";
 import type { Clock } from "../clock";
-import type { NodeLimits } from "../limits";
 import type { Logger } from "../logger";
+import { every, type Interval, type Module } from "../module";
 import type { RaftHost } from "../raft-host";
 import { DISK_FULL, DISK_ON_RESERVE, FEW_HAVE_ROOM } from "../status/phrases";
+import type { SyncLimits } from "./sync-watch";
 import { SyncWatch } from "./sync-watch";
+
+export const defaultDiskLimits = {
+  /** How often a node checks for free space and repeats the durable mark. */
+  diskCheckMs: 1000,
+  /** Entries that a completely full leader buffers before it rejects deletes too. */
+  keptDeletesMax: 16_384,
+};
+export type DiskLimits = Readonly<typeof defaultDiskLimits>;
 
 export interface DiskKeeperOptions {
   readonly clock: Clock;
-  readonly limits: NodeLimits;
+  readonly limits: DiskLimits & SyncLimits;
   readonly log: LogStore;
   readonly logger: Logger;
-  host(): Pick<RaftHost, "context" | "step">;
+  readonly host: Pick<RaftHost, "context" | "step">;
 }
 
 /** Total size of the commands that a completely full leader buffers in memory. */
@@ -27,11 +36,11 @@ export const KEPT_BYTES_MAX = 32 * 1024 * 1024;
  * is room. The chart is told when it is gone: a leader may then hand over. Memory: the durable mark
  * is repeated, so that a log cut short later is noticed.
  */
-export class DiskKeeper {
+export class DiskKeeper implements Module {
   /** Whether it keeps up. */
   readonly syncs: SyncWatch;
   readonly #options: DiskKeeperOptions;
-  #timer: unknown = null;
+  readonly #interval: Interval;
   #hadRoom = true;
   /** Since there was room, the log has told that not even the reserve is left. */
   #hasToldFull = false;
@@ -40,28 +49,26 @@ export class DiskKeeper {
 
   constructor(options: DiskKeeperOptions) {
     this.#options = options;
+    this.#interval = every(options.clock, options.limits.diskCheckMs, () => this.#check());
     this.syncs = new SyncWatch(options);
   }
 
   /** The chart must have started. */
   start(): void {
-    const { clock, limits } = this.#options;
     this.look();
-    this.#timer = clock.setTimeout(() => {
-      this.#check();
-      this.start();
-    }, limits.diskCheckMs);
+    this.#interval.start();
   }
 
   stop(): void {
     this.syncs.stop();
-    this.#options.clock.clearTimeout(this.#timer);
+    this.#interval.stop();
   }
 
   /** An error for a write that there is no room for; null for all that may pass. */
   refuse(command: Uint8Array): RequestError | null {
     const { host, log } = this.#options;
-    if (!log.isFull && quorumHasRoom(host().context)) return null;
+    if (host.context.fullDisks.size === 0) return null;
+    if (!log.isFull && quorumHasRoom(host.context)) return null;
     const decoded = decodeCommand(command);
     const isGrowing = !commandRulesOf(decoded).isAllowedOnFullDisk(decoded);
     if (!log.isFull) return isGrowing ? outOfSpace(`${FEW_HAVE_ROOM}; deletes still work`) : null;
@@ -78,7 +85,7 @@ export class DiskKeeper {
     const { host, limits, log } = this.#options;
     if (this.#keptBytes + command.length > KEPT_BYTES_MAX) return false;
     const waiting = log.lastIndex - log.durableIndex;
-    return host().context.commitIndex > log.durableIndex && waiting < limits.keptDeletesMax;
+    return host.context.commitIndex > log.durableIndex && waiting < limits.keptDeletesMax;
   }
 
   /** Tells of the disk where that is news. */
@@ -97,7 +104,7 @@ export class DiskKeeper {
     this.#hasToldFull = false;
     if (hasRoom) logger("info", "the disk of this node has free space again");
     else logger("warn", DISK_ON_RESERVE);
-    host().step({ type: hasRoom ? "disk.freed" : "disk.filled", node: host().context.id });
+    host.step({ type: hasRoom ? "disk.freed" : "disk.filled", node: host.context.id });
   }
 
   #check(): void {

@@ -6,46 +6,64 @@ import type { FatalError } from "../../model/errors";
 import type { KvProjection } from "../../store/kv/kv-projection";
 import { memoryCorrupted } from "../../store/kv/state-scrub";
 import type { Clock } from "../clock";
-import type { NodeLimits } from "../limits";
+import { every, type Interval, type Module } from "../module";
+
+export const defaultScrubLimits = {
+  /** The time between the starts of two passes over the state. */
+  scrubEveryMs: 30_000,
+  /** How much is checked at once. Each item counts 1 KiB in addition to its size. */
+  scrubBytes: 512 * 1024,
+  /** The pause between two such steps. */
+  scrubPauseMs: 50,
+};
+export type ScrubLimits = Readonly<typeof defaultScrubLimits>;
 
 export interface MemoryCheckOptions {
   readonly clock: Clock;
-  readonly limits: Pick<NodeLimits, "scrubBytes" | "scrubPauseMs" | "scrubEveryMs">;
+  readonly limits: ScrubLimits;
   readonly projection: Pick<KvProjection, "scrub">;
   onFailure(error: FatalError): void;
 }
 
-export class MemoryCheck {
+export class MemoryCheck implements Module {
   readonly #options: MemoryCheckOptions;
-  #timer: unknown = null;
+  readonly #interval: Interval;
+  /** When the current pass over the state began, or when the next one begins. */
+  #passStartMs = 0;
 
   constructor(options: MemoryCheckOptions) {
     this.#options = options;
+    this.#interval = every(
+      options.clock,
+      () => this.#delayMs(),
+      () => this.#scrub(),
+    );
   }
 
   start(): void {
     const { clock, limits } = this.#options;
-    const startMs = clock.nowMs() + limits.scrubEveryMs;
-    this.#timer = clock.setTimeout(() => this.#read(startMs), limits.scrubEveryMs);
+    this.#passStartMs = clock.nowMs() + limits.scrubEveryMs;
+    this.#interval.start();
   }
 
   stop(): void {
-    this.#options.clock.clearTimeout(this.#timer);
+    this.#interval.stop();
   }
 
-  /** `startMs`: when the scrub under way began. */
-  #read(startMs: number): void {
+  #delayMs(): number {
+    const { clock, limits } = this.#options;
+    return Math.max(limits.scrubPauseMs, this.#passStartMs - clock.nowMs());
+  }
+
+  #scrub(): void {
     const { clock, limits, onFailure, projection } = this.#options;
     const found = projection.scrub(limits.scrubBytes);
     if (found === "damaged") {
+      this.stop();
       onFailure(memoryCorrupted());
-      return;
+    } else if (found !== "more") {
+      const soonestMs = clock.nowMs() + limits.scrubPauseMs;
+      this.#passStartMs = Math.max(soonestMs, this.#passStartMs + limits.scrubEveryMs);
     }
-    const now = clock.nowMs();
-    const nextMs = Math.max(now + limits.scrubPauseMs, startMs + limits.scrubEveryMs);
-    this.#timer =
-      found === "more"
-        ? clock.setTimeout(() => this.#read(startMs), limits.scrubPauseMs)
-        : clock.setTimeout(() => this.#read(nextMs), nextMs - now);
   }
 }

@@ -1,7 +1,17 @@
 /** Decides whether this node has caught up with the leader, for readiness and for watches. */
 import { type LogIndex, logIndex } from "../../model/types";
+import type { KvProjection } from "../../store/kv/kv-projection";
 import type { Clock } from "../clock";
-import type { NodeLimits } from "../limits";
+import type { Module } from "../module";
+import type { RaftHost } from "../raft-host";
+
+export const defaultLagLimits = {
+  /** A node lags once a committed entry has waited this long to be applied. */
+  lagMsMax: 5000,
+  /** It has caught up once committed entries wait no longer than this. */
+  caughtUpLagMsMax: 1000,
+};
+export type LagLimits = Readonly<typeof defaultLagLimits>;
 
 /**
  * Election timeouts without a leader that still count as a short election: two to notice the loss,
@@ -11,11 +21,10 @@ export const LEADERLESS_TIMEOUTS_MAX = 6;
 
 export interface ReplicationLagOptions {
   readonly clock: Clock;
-  readonly limits: Pick<NodeLimits, "lagMsMax" | "caughtUpLagMsMax">;
+  readonly limits: LagLimits;
   readonly electionTimeoutMs: number;
-  appliedIndex(): LogIndex;
-  /** Until a leader has committed an entry of its own term, its commit index may be outdated. */
-  hasAppliedInCurrentTerm(): boolean;
+  readonly projection: Pick<KvProjection, "appliedIndex" | "appliedTerm">;
+  readonly host: Pick<RaftHost, "context">;
 }
 
 /**
@@ -23,7 +32,7 @@ export interface ReplicationLagOptions {
  * depend on the write rate. The limit for catching up is lower than the limit for falling behind,
  * so the state does not flap under load.
  */
-export class ReplicationLag {
+export class ReplicationLag implements Module {
   readonly #options: ReplicationLagOptions;
   #state: "catchingUp" | "caughtUp" | "lagging" = "catchingUp";
   #leaderCommit = logIndex(0);
@@ -69,8 +78,8 @@ export class ReplicationLag {
   }
 
   #update(): void {
-    const { clock, hasAppliedInCurrentTerm, limits } = this.#options;
-    const appliedIndex = this.#options.appliedIndex();
+    const { clock, host, limits, projection } = this.#options;
+    const { appliedIndex, appliedTerm } = projection;
     const nowMs = clock.nowMs();
     const target = this.#target;
     const lagMs = target === null ? Number.POSITIVE_INFINITY : nowMs - target.sinceMs;
@@ -79,6 +88,7 @@ export class ReplicationLag {
     const hasAll = appliedIndex >= this.#leaderCommit;
     this.#target = hasAll ? null : { index: this.#leaderCommit, sinceMs: nowMs };
     const isClose = hasAll || lagMs <= limits.caughtUpLagMsMax;
-    if (isClose && !this.isCaughtUp && hasAppliedInCurrentTerm()) this.#state = "caughtUp";
+    // Until a leader has committed an entry of its own term, its commit index may be outdated.
+    if (isClose && appliedTerm === host.context.currentTerm) this.#state = "caughtUp";
   }
 }

@@ -10,16 +10,24 @@
 import { majority } from "../../machines/raft/context";
 import { FatalError } from "../../model/errors";
 import type { StateMark } from "../../model/messages";
-import { type Configuration, type LogIndex, membersOf, type NodeId } from "../../model/types";
+import { type LogIndex, membersOf, type NodeId } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
 import { HISTORY_LEVEL } from "../../store/kv/kv-state";
 import type { LogStore } from "../../store/ports";
 import type { SnapshotStore } from "../../store/snapshots/snapshot-files";
 import type { Clock } from "../clock";
-import type { NodeLimits } from "../limits";
+import type { Levels } from "../levels";
 import type { Logger } from "../logger";
-import type { PeerRequests } from "../requests/peer-requests";
+import { every, type Interval, type Module } from "../module";
+import type { RaftHost } from "../raft-host";
+import type { PeerRequestLimits, PeerRequests } from "../requests/peer-requests";
 import { formatNodes } from "../status/phrases";
+
+export const defaultComparisonLimits = {
+  /** How often a node compares its state with that of the others. */
+  compareMs: 10_000,
+};
+export type ComparisonLimits = Readonly<typeof defaultComparisonLimits>;
 
 /** After every so many entries the hash of the state is noted. */
 export const MARK_ENTRIES = 128;
@@ -38,28 +46,28 @@ export interface Comparison {
 export interface StateComparisonOptions {
   readonly id: NodeId;
   readonly clock: Clock;
-  readonly limits: Pick<NodeLimits, "compareMs" | "peerAnswerTimeoutMs">;
+  readonly limits: ComparisonLimits & Pick<PeerRequestLimits, "peerAnswerTimeoutMs">;
   readonly logger: Logger;
   readonly log: Pick<LogStore, "lastIndex">;
   readonly snapshots: Pick<SnapshotStore, "distrust">;
   readonly projection: KvProjection;
   readonly requests: Pick<PeerRequests, "send">;
-  configuration(): Configuration;
-  /** Whether a member whose link is open can apply the commands of `level`. */
-  canApply(member: NodeId, level: number): boolean;
+  readonly host: Pick<RaftHost, "configuration">;
+  readonly levels: Pick<Levels, "canApply">;
   /** This node's state is wrong. */
   onFailure(error: FatalError): void;
 }
 
-export class StateComparison {
+export class StateComparison implements Module {
   readonly #options: StateComparisonOptions;
   /** Oldest first. */
   #marks: StateMark[] = [];
   #latest: Comparison | null = null;
-  #timer: unknown = null;
+  readonly #interval: Interval;
 
   constructor(options: StateComparisonOptions) {
     this.#options = options;
+    this.#interval = every(options.clock, options.limits.compareMs, () => this.#compare());
   }
 
   /** null until the state was compared with that of another member. */
@@ -68,19 +76,16 @@ export class StateComparison {
   }
 
   start(): void {
-    const { clock, limits } = this.#options;
-    this.#timer = clock.setTimeout(() => {
-      this.#compare();
-      this.start();
-    }, limits.compareMs);
+    this.#interval.start();
   }
 
   stop(): void {
-    this.#options.clock.clearTimeout(this.#timer);
+    this.#interval.stop();
   }
 
-  /** To be called after every `MARK_ENTRIES`th entry, before the next one. */
-  noteState(): void {
+  /** Records the hash of the state after every `MARK_ENTRIES`th entry. */
+  onEntryApplied(index: LogIndex): void {
+    if (index % MARK_ENTRIES !== 0) return;
     this.#marks.push(this.#present());
     if (this.#marks.length > MARKS_KEPT) this.#marks.shift();
   }
@@ -105,12 +110,12 @@ export class StateComparison {
    * was met before this node had heard of the level.
    */
   #compare(): void {
-    const { canApply, configuration, id, limits, projection, requests } = this.#options;
+    const { host, id, levels, limits, projection, requests } = this.#options;
     if (projection.level < HISTORY_LEVEL) return;
     const marks = new Map<NodeId, readonly StateMark[]>();
     let underWay = 0;
-    for (const { id: peer } of membersOf(configuration())) {
-      if (peer === id || !canApply(peer, HISTORY_LEVEL)) continue;
+    for (const { id: peer } of membersOf(host.configuration)) {
+      if (peer === id || !levels.canApply(peer, HISTORY_LEVEL)) continue;
       const isSent = requests.send(
         peer,
         { type: "stateMarks" },
@@ -128,8 +133,8 @@ export class StateComparison {
   }
 
   #judge(marks: ReadonlyMap<NodeId, readonly StateMark[]>): void {
-    const { configuration, id } = this.#options;
-    const voters = configuration().voters.map((voter) => voter.id);
+    const { host, id } = this.#options;
+    const voters = host.configuration.voters.map((voter) => voter.id);
     const comparisons = compareStates(marks, voters);
     const refuted = comparisons.find(({ agreed }) => agreed !== null && !agreed.includes(id));
     if (refuted !== undefined && isIn(refuted, id)) {

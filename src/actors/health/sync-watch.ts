@@ -4,17 +4,27 @@
  * counts as slow only if the loop has come round after its time and still not heard of it.
  */
 import type { Clock } from "../clock";
-import type { NodeLimits } from "../limits";
 import type { Logger } from "../logger";
 import { slowDiskSentence } from "../status/phrases";
+
+export const defaultSyncLimits = {
+  /** A data sync of the log that takes longer than this is slow. */
+  slowSyncMs: 10,
+  /** The least time between two sampled syncs. */
+  syncSampleMs: 100,
+  /** Consecutive slow samples after which the disk is reported as slow. */
+  slowSyncsToTell: 5,
+  /** Consecutive fast samples after which it is reported as fast again. */
+  quickSyncsToTell: 20,
+  /** How long the last sample stays valid. */
+  syncMemoryMs: 10_000,
+};
+export type SyncLimits = Readonly<typeof defaultSyncLimits>;
 
 export interface SyncWatchOptions {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly limits: Pick<
-    NodeLimits,
-    "slowSyncMs" | "syncSampleMs" | "slowSyncsToTell" | "quickSyncsToTell" | "syncMemoryMs"
-  >;
+  readonly limits: SyncLimits;
 }
 
 const notSampled = () => {};

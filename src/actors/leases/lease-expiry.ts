@@ -1,49 +1,59 @@
-/** Has the leader end leases whose time is up. The log decides: a renewal that came first wins. */
+/** Makes the leader revoke expired leases. The log decides: an earlier renewal wins. */
 import { RequestError } from "../../model/errors";
 import type { LeaseId } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
 import type { Clock } from "../clock";
-import type { NodeLimits } from "../limits";
+import { every, type Interval, type Module } from "../module";
+import type { RaftHost } from "../raft-host";
 import type { Proposals } from "../requests/proposals";
 import type { ClusterTime } from "./cluster-time";
 
+export const defaultExpiryLimits = {
+  /** How often the leader checks for expired leases. */
+  expiryCheckMs: 250,
+  /** How long the entry that revokes them may take before the next check. */
+  expiryTimeoutMs: 1000,
+  /** Leases that one entry revokes. */
+  leasesExpiredMax: 1000,
+  /** Keys that one entry deletes. A single lease is always revoked with all its keys. */
+  leaseKeysExpiredMax: 10_000,
+};
+export type ExpiryLimits = Readonly<typeof defaultExpiryLimits>;
+
 export interface LeaseExpiryOptions {
   readonly clock: Clock;
-  readonly limits: Pick<
-    NodeLimits,
-    "expiryCheckMs" | "expiryTimeoutMs" | "leasesExpiredMax" | "leaseKeysExpiredMax"
-  >;
+  readonly limits: ExpiryLimits;
   readonly projection: Pick<KvProjection, "leases">;
   readonly proposals: Pick<Proposals, "proposeAsLeader">;
   readonly time: Pick<ClusterTime, "timeMs">;
-  /** Whether this node leads and takes writes. */
-  isServing(): boolean;
+  readonly host: Pick<RaftHost, "isServing">;
 }
 
-export class LeaseExpiry {
+export class LeaseExpiry implements Module {
   readonly #options: LeaseExpiryOptions;
   #isProposing = false;
-  #timer: unknown = null;
+  readonly #interval: Interval;
 
   constructor(options: LeaseExpiryOptions) {
     this.#options = options;
+    this.#interval = every(options.clock, options.limits.expiryCheckMs, () => this.#check());
   }
 
   start(): void {
-    const { clock, isServing, limits, projection, time } = this.#options;
-    this.#timer = clock.setTimeout(() => {
-      if (!this.#isProposing) {
-        // Followers look, too, so that they forget the leases that have ended.
-        const isEnding = isServing();
-        const due = projection.leases.takeDue(time.timeMs, { isEnding });
-        if (isEnding) this.#expire(due);
-      }
-      this.start();
-    }, limits.expiryCheckMs);
+    this.#interval.start();
   }
 
   stop(): void {
-    this.#options.clock.clearTimeout(this.#timer);
+    this.#interval.stop();
+  }
+
+  /** Followers check too, so that they forget the leases that are gone. */
+  #check(): void {
+    if (this.#isProposing) return;
+    const { host, projection, time } = this.#options;
+    const isEnding = host.isServing;
+    const due = projection.leases.takeDue(time.timeMs, { isEnding });
+    if (isEnding) this.#expire(due);
   }
 
   /** Ends leases one entry at a time, so that other writes are not delayed. */

@@ -3,20 +3,31 @@
  * that are renewed three times in their time are a thousand renewals a second.
  */
 import { ANONYMOUS } from "../../model/access";
-import type { Command, CommandResult } from "../../model/command";
+import type { CommandResult } from "../../model/command";
 import { RequestError, shuttingDown, timedOut } from "../../model/errors";
 import type { RenewalOptions } from "../../model/lease";
-import type { AccountId, LeaseId } from "../../model/types";
+import { type LeaseId, NOBODY } from "../../model/types";
 import type { Clock } from "../clock";
-import type { NodeLimits } from "../limits";
+import type { Module } from "../module";
 import type { Deadline, Deadlines } from "../requests/deadlines";
+import type { Proposals } from "../requests/proposals";
 import type { Settle } from "../requests/request-queue";
+
+export const defaultRenewalLimits = {
+  /** The least time between two entries of renewals. */
+  renewalsEveryMs: 250,
+  /** A batch with this many leases is proposed at once. */
+  renewalBatchLeasesMax: 10_000,
+  /** How long that entry may take. */
+  renewalTimeoutMs: 5000,
+};
+export type RenewalLimits = Readonly<typeof defaultRenewalLimits>;
 
 export interface RenewalsOptions {
   readonly clock: Clock;
   readonly deadlines: Deadlines;
-  readonly limits: Pick<NodeLimits, "leasesRenewedMax" | "renewalsEveryMs" | "renewalTimeoutMs">;
-  submit(command: Command, timeoutMs: number, settle: Settle<CommandResult>, id?: AccountId): void;
+  readonly limits: RenewalLimits;
+  readonly proposals: Pick<Proposals, "propose">;
 }
 
 interface Renewal {
@@ -25,7 +36,7 @@ interface Renewal {
   readonly settle: Settle<readonly number[]>;
 }
 
-export class Renewals {
+export class Renewals implements Module {
   readonly #options: RenewalsOptions;
   #waiting: Renewal[] = [];
   /** Of all callers that wait. */
@@ -59,7 +70,7 @@ export class Renewals {
     );
     this.#waiting.push({ leases, settle, deadline });
     this.#leases += leases.length;
-    if (isUrgent || this.#leases >= limits.leasesRenewedMax) {
+    if (isUrgent || this.#leases >= limits.renewalBatchLeasesMax) {
       this.#send();
       return;
     }
@@ -75,7 +86,7 @@ export class Renewals {
   }
 
   #send(): void {
-    const { clock, limits, submit } = this.#options;
+    const { clock, limits, proposals } = this.#options;
     const callers = this.#waiting;
     this.#waiting = [];
     this.#leases = 0;
@@ -95,7 +106,8 @@ export class Renewals {
         this.#settle(caller, own);
       }
     };
-    submit(command, limits.renewalTimeoutMs, settle, this.#isAnonymous ? ANONYMOUS : undefined);
+    const account = this.#isAnonymous ? ANONYMOUS : NOBODY;
+    proposals.propose(command, { account, timeoutMs: limits.renewalTimeoutMs }, settle);
   }
 
   #settle({ deadline, settle }: Renewal, end: readonly number[] | RequestError): void {

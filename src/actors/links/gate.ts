@@ -6,7 +6,7 @@ import { isSameCluster } from "../../model/cluster-id";
 import type { Hello, Refusal } from "../../model/messages";
 import { type Address, type ClusterId, membersOf, type StartId } from "../../model/types";
 import type { Identity } from "../../store/ports";
-import { LEVEL_MAX } from "../upkeep";
+import { LEVEL_MAX } from "../levels";
 
 export const PROTOCOL_VERSION = 1;
 
@@ -17,9 +17,9 @@ export interface Introduction {
   /** null where the configuration knows. */
   readonly peerAddress: Address | null;
   /** Where etcd's clients find this node; absent where it serves none. */
-  readonly etcdUrl?: string | null;
+  readonly etcdUrl?: string | null | undefined;
   /** The public key that verifies the session tokens that this process issues. */
-  readonly sessionKey?: string;
+  readonly sessionKey?: string | undefined;
 }
 
 interface GateState {

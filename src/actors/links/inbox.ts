@@ -8,7 +8,6 @@ import { RequestError } from "../../model/errors";
 import type {
   AppendEntries,
   Hello,
-  NodeReport,
   PeerAnswer,
   PeerMessage,
   PeerRequest,
@@ -53,7 +52,6 @@ export interface InboxOptions {
   readonly time: ClusterTime;
   readonly transport: Transport;
   readonly view: ClusterView;
-  ownReport(): NodeReport;
 }
 
 type OfRaft = Extract<PeerMessage, { readonly kind: "raft" }>;
@@ -113,7 +111,7 @@ export class Inbox {
     from: NodeId,
     { id, request, timeoutMs }: { id: number; request: PeerRequest; timeoutMs: number },
   ): void {
-    const { changes, comparison, ownReport, proposals, reads, transfers } = this.#options;
+    const { changes, comparison, proposals, reads, transfers, view } = this.#options;
     const answer = (given: PeerAnswer) => this.#answer(from, id, given);
     const forwarded = <Result>(
       toAnswer: (result: Result) => PeerAnswer,
@@ -140,7 +138,7 @@ export class Inbox {
         reads.submit(forwarded((index) => ({ type: "readIndex", index })));
         break;
       case "report":
-        answer({ type: "report", report: ownReport() });
+        answer({ type: "report", report: view.ownReport() });
         break;
       case "stateMarks":
         answer({ type: "stateMarks", marks: comparison.marks() });

@@ -1,15 +1,25 @@
 /** What this node knows of the others, and how `GET /cluster/status` is gathered. */
 
 import { majority } from "../../machines/raft/context";
+import type { ClusterStatus, Members, NodeStatus } from "../../model/cluster-status";
 import type { Hello, NodeReport, PeerAnswer } from "../../model/messages";
-import type { Address, ClusterId, Configuration, Member, NodeId } from "../../model/types";
-import { membersOf } from "../../model/types";
+import type { Address, ClusterId, Member, NodeId } from "../../model/types";
+import { logIndex, membersOf } from "../../model/types";
+import type { KvProjection } from "../../store/kv/kv-projection";
+import type { Identity } from "../../store/ports";
 import type { Clock } from "../clock";
-import type { NodeLimits } from "../limits";
-import type { Transport } from "../links/transport";
-import type { ClusterStatus, Members, NodeStatus } from "../node-handle";
-import type { Standing } from "../raft-host";
-import type { PeerRequests } from "../requests/peer-requests";
+import type { Levels } from "../levels";
+import type { LinkStatus, Transport } from "../links/transport";
+import type { Module } from "../module";
+import type { RaftHost, RoleStatus } from "../raft-host";
+import type { PeerRequestLimits, PeerRequests } from "../requests/peer-requests";
+import { nodeReport } from "../status/node-facts";
+
+export const defaultClusterViewLimits = {
+  /** How long a status waits for a silent peer's report. */
+  reportTimeoutMs: 600,
+};
+export type ClusterViewLimits = Readonly<typeof defaultClusterViewLimits>;
 
 interface Contact {
   report: NodeReport | null;
@@ -20,30 +30,20 @@ interface Contact {
 }
 
 export interface ClusterViewOptions {
-  readonly id: NodeId;
-  clusterId(): ClusterId;
+  readonly identity: Pick<Identity, "clusterId" | "configured" | "founders" | "nodeId">;
   readonly apiAddress: Address;
   readonly etcdUrl: string | null;
-  /** Where this node was told to be found, for one that its own log does not know yet. */
-  readonly peerAddress: Address | null;
   readonly electionTimeoutMs: number;
   readonly clock: Clock;
-  readonly limits: NodeLimits;
+  readonly limits: ClusterViewLimits & Pick<PeerRequestLimits, "peerAnswerTimeoutMs">;
   readonly requests: PeerRequests;
   readonly transport: Pick<Transport, "links">;
-  configuration(): Configuration;
-  leaderId(): NodeId | null;
-  ownReport(): NodeReport;
-  /** What commands the cluster uses, and the members that hold the next level back. */
-  level(): Pick<ClusterStatus, "level" | "levelHeldBackBy">;
+  readonly projection: Pick<KvProjection, "appliedIndex" | "clusterId" | "level">;
+  readonly host: Pick<RaftHost, "configuration" | "context" | "role" | "standing">;
+  readonly levels: Pick<Levels, "heldBackBy">;
 }
 
-/** What the log says of the configuration whose members are asked for. */
-interface MembersAsked extends Pick<Members, "founders" | "index" | "isCommitted"> {
-  readonly timeoutMs: number;
-}
-
-export class ClusterView {
+export class ClusterView implements Module {
   readonly #options: ClusterViewOptions;
   /** When each peer was last heard, by the node's clock. */
   readonly heardMs = new Map<NodeId, number>();
@@ -53,12 +53,35 @@ export class ClusterView {
   #leaderId: NodeId | null = null;
   /** How often this node has come to know a leader. */
   leaderChanges = 0;
+  readonly #startedMs: number;
 
   constructor(options: ClusterViewOptions) {
     this.#options = options;
+    this.#startedMs = options.clock.nowMs();
   }
 
-  onMet(hello: Hello): void {
+  /** A restored cluster has replaced the ID in the node's identity. */
+  get clusterId(): ClusterId {
+    return this.#options.projection.clusterId ?? this.#options.identity.clusterId;
+  }
+
+  get uptimeMs(): number {
+    return this.#options.clock.nowMs() - this.#startedMs;
+  }
+
+  links(): readonly LinkStatus[] {
+    return this.#options.transport.links();
+  }
+
+  msSince(atMs: number | null): number | null {
+    return atMs === null ? null : this.#options.clock.nowMs() - atMs;
+  }
+
+  ownReport(): NodeReport {
+    return nodeReport(this.#options.host, this.#options.projection.appliedIndex);
+  }
+
+  onPeerMet(hello: Hello): void {
     const { apiAddress, etcdUrl, judgesOperators, sessionKey } = hello;
     Object.assign(this.#contact(hello.nodeId), {
       apiAddress,
@@ -71,7 +94,7 @@ export class ClusterView {
 
   /** The session key in the last greeting of each member that this node has met. */
   sessionKeys(): readonly (string | null)[] {
-    return membersOf(this.#options.configuration())
+    return membersOf(this.#options.host.configuration)
       .map(({ id }) => this.#contacts.get(id)?.sessionKey)
       .filter((key) => key !== undefined);
   }
@@ -81,7 +104,7 @@ export class ClusterView {
     return this.#contacts.get(id)?.judgesOperators ?? false;
   }
 
-  onStanding({ leaderId, state }: Pick<Standing, "leaderId" | "state">): void {
+  onRoleChanged({ leaderId, state }: Pick<RoleStatus, "leaderId" | "state">): void {
     if (state !== "follower") this.#askingSinceMs ??= this.#options.clock.nowMs();
     else if (leaderId !== null) this.#askingSinceMs = null;
     if (leaderId !== null && leaderId !== this.#leaderId) this.leaderChanges++;
@@ -90,23 +113,23 @@ export class ClusterView {
 
   /** How long this node has been asking the others; null while it is led. **Units**: ms. */
   get askingMs(): number | null {
-    return this.#askingSinceMs === null ? null : this.#options.clock.nowMs() - this.#askingSinceMs;
+    return this.msSince(this.#askingSinceMs);
   }
 
   apiAddressOf(node: NodeId): Address | null {
-    return node === this.#options.id
+    return node === this.#options.identity.nodeId
       ? this.#options.apiAddress
       : (this.#contacts.get(node)?.apiAddress ?? null);
   }
 
   #etcdUrlOf(node: NodeId): string | null {
-    const { etcdUrl, id } = this.#options;
-    return node === id ? etcdUrl : (this.#contacts.get(node)?.etcdUrl ?? null);
+    const { etcdUrl, identity } = this.#options;
+    return node === identity.nodeId ? etcdUrl : (this.#contacts.get(node)?.etcdUrl ?? null);
   }
 
   /** Heard from within two election timeouts, and reached; a node always hears itself. */
   isHealthy(node: NodeId): boolean {
-    if (node === this.#options.id) return true;
+    if (node === this.#options.identity.nodeId) return true;
     return this.isRecent(this.silenceMs(node)) && this.#isReached(node);
   }
 
@@ -124,31 +147,42 @@ export class ClusterView {
   }
 
   quorum(): ClusterStatus["quorum"] {
-    const { voters } = this.#options.configuration();
+    const { voters } = this.#options.host.configuration;
     const reachable = voters.filter(({ id }) => this.isHealthy(id)).length;
     return { voters: voters.length, needed: majority(voters.length), reachable };
   }
 
   /** The healthy members, this node among them. */
   reachable(): readonly NodeId[] {
-    return membersOf(this.#options.configuration())
+    return membersOf(this.#options.host.configuration)
       .map(({ id }) => id)
       .filter((id) => this.isHealthy(id));
   }
 
-  /** Asks every peer that can be reached, and answers with what came back in time. */
-  async status(timeoutMs = Number.POSITIVE_INFINITY): Promise<ClusterStatus> {
-    const { clusterId, configuration, id, leaderId, ownReport } = this.#options;
-    const peers = membersOf(configuration()).filter((member) => member.id !== id);
-    await Promise.all(peers.map((peer) => this.#askReport(peer.id, timeoutMs)));
-    const { learners, voters } = configuration();
+  /** Queries every reachable peer, and responds with the reports that arrive in time. */
+  status(timeoutMs: number, done: (status: ClusterStatus) => void): void {
+    const { host, identity } = this.#options;
+    const peers = membersOf(host.configuration).filter(({ id }) => id !== identity.nodeId);
+    const pending = new Set(peers);
+    if (peers.length === 0) done(this.#status());
+    for (const peer of peers) {
+      this.#askReport(peer.id, timeoutMs, () => {
+        if (pending.delete(peer) && pending.size === 0) done(this.#status());
+      });
+    }
+  }
+
+  #status(): ClusterStatus {
+    const { host, levels, projection } = this.#options;
+    const { learners, voters } = host.configuration;
     const newcomer = this.#selfAsNewcomer();
     return {
-      clusterId: clusterId(),
-      term: ownReport().term,
-      leaderId: leaderId(),
+      clusterId: this.clusterId,
+      term: host.context.currentTerm,
+      leaderId: host.standing.leaderId,
       quorum: this.quorum(),
-      ...this.#options.level(),
+      level: projection.level,
+      levelHeldBackBy: levels.heldBackBy(),
       nodes: [
         ...voters.map((member) => this.#statusOf(member, true)),
         ...learners.map((member) => this.#statusOf(member, false)),
@@ -159,19 +193,25 @@ export class ClusterView {
 
   /** A node always lists itself, though it may have to get the log first that names it. */
   #selfAsNewcomer(): Pick<Member, "id" | "peerAddress"> | null {
-    const { configuration, id, peerAddress } = this.#options;
-    const { learners, removed, voters } = configuration();
+    const { configured: peerAddress, nodeId: id } = this.#options.identity;
+    const { learners, removed, voters } = this.#options.host.configuration;
     const isKnown = [...voters, ...learners, ...removed].some((member) => member.id === id);
     return isKnown || peerAddress === null ? null : { id, peerAddress };
   }
 
-  /** Who takes part and where each stands; the reports are gathered as for the status. */
-  async members(asked: MembersAsked): Promise<Members> {
-    const { founders, index, isCommitted, timeoutMs } = asked;
-    const { clusterId, leaderId, nodes } = await this.status(timeoutMs);
-    const { learners, removed, voters } = this.#options.configuration();
+  /** Lists the members and their state. The reports are gathered as for the status. */
+  members(timeoutMs: number, done: (members: Members) => void): void {
+    this.status(timeoutMs, (status) => done(this.#members(status)));
+  }
+
+  #members({ clusterId, leaderId, nodes }: ClusterStatus): Members {
+    const { host, identity } = this.#options;
+    const index = host.context.configurations.at(-1)?.index ?? logIndex(0);
+    const isCommitted = index <= host.context.commitIndex;
+    const founders = identity.founders.voters.map(({ id, peerAddress }) => ({ id, peerAddress }));
+    const { learners, removed, voters } = this.#options.host.configuration;
     const reported = new Map(nodes.map((node) => [node.id, node]));
-    const standing = ({ id, peerAddress }: Member) => {
+    const common = ({ id, peerAddress }: Member) => {
       const node = reported.get(id);
       const lastLogIndex = node?.lastLogIndex ?? null;
       return {
@@ -184,9 +224,9 @@ export class ClusterView {
       };
     };
     const members = [
-      ...voters.map((voter) => ({ ...standing(voter), state: "voter" as const, stays: false })),
+      ...voters.map((voter) => ({ ...common(voter), state: "voter" as const, stays: false })),
       ...learners.map((learner) => ({
-        ...standing(learner),
+        ...common(learner),
         state: learner.diskId === null ? ("joining" as const) : ("learner" as const),
         stays: learner.stays,
       })),
@@ -197,24 +237,22 @@ export class ClusterView {
 
   /**
    * Waits `reportTimeoutMs` for a silent peer, and longer for one that is alive but far away. A
-   * report that arrives after the wait is kept for the next status.
+   * report that arrives after the wait is kept for the next status. `done` may be called twice.
    */
-  #askReport(peer: NodeId, timeoutMs: number): Promise<void> {
+  #askReport(peer: NodeId, timeoutMs: number, done: () => void): void {
     const { clock, limits, requests } = this.#options;
     const askedMs = clock.nowMs();
-    return new Promise((resolve) => {
-      const timer = clock.setTimeout(() => {
-        if (!this.#wasAliveAfter(peer, askedMs)) resolve();
-      }, limits.reportTimeoutMs);
-      const end = (answer: PeerAnswer | null) => {
-        clock.clearTimeout(timer);
-        if (answer?.type === "report") this.#contact(peer).report = answer.report;
-        resolve();
-      };
-      const options = { timeoutMs: Math.min(limits.peerAnswerTimeoutMs, timeoutMs), end };
-      const isSent = requests.send(peer, { type: "report" }, options);
-      if (!isSent) end(null);
-    });
+    const timer = clock.setTimeout(() => {
+      if (!this.#wasAliveAfter(peer, askedMs)) done();
+    }, limits.reportTimeoutMs);
+    const end = (answer: PeerAnswer | null) => {
+      clock.clearTimeout(timer);
+      if (answer?.type === "report") this.#contact(peer).report = answer.report;
+      done();
+    };
+    const options = { timeoutMs: Math.min(limits.peerAnswerTimeoutMs, timeoutMs), end };
+    const isSent = requests.send(peer, { type: "report" }, options);
+    if (!isSent) end(null);
   }
 
   #wasAliveAfter(peer: NodeId, atMs: number): boolean {
@@ -223,8 +261,8 @@ export class ClusterView {
   }
 
   #statusOf({ id, peerAddress }: Pick<Member, "id" | "peerAddress">, voter: boolean): NodeStatus {
-    const isSelf = id === this.#options.id;
-    const report = isSelf ? this.#options.ownReport() : (this.#contacts.get(id)?.report ?? null);
+    const isSelf = id === this.#options.identity.nodeId;
+    const report = isSelf ? this.ownReport() : (this.#contacts.get(id)?.report ?? null);
     const silenceMs = this.silenceMs(id);
     const healthy = this.isHealthy(id);
     return {
@@ -247,8 +285,7 @@ export class ClusterView {
 
   /** Since `peer` was last heard; null where it never was. **Units**: ms. */
   silenceMs(peer: NodeId): number | null {
-    const heardMs = this.heardMs.get(peer);
-    return heardMs === undefined ? null : this.#options.clock.nowMs() - heardMs;
+    return this.msSince(this.heardMs.get(peer) ?? null);
   }
 
   #contact(peer: NodeId): Contact {

@@ -11,20 +11,27 @@ import {
 import type { OperatorRequest, PeerAnswer, PeerRequest } from "../../model/messages";
 import type { LogIndex, MembershipChange, NodeId } from "../../model/types";
 import type { ChangeAnswer } from "../node-handle";
+import type { RaftHost } from "../raft-host";
 import { LeaderRequests } from "../requests/leader-requests";
 import type { Pending, QueuedRequest, QueueParts } from "../requests/request-queue";
+import type { ClusterView } from "./cluster-view";
 import type { OperatorRights } from "./operator-rights";
+
+export const defaultMemberChangeLimits = {
+  /** Membership changes in flight, and separately leadership transfers. */
+  changesMax: 64,
+};
+export type MemberChangeLimits = Readonly<typeof defaultMemberChangeLimits>;
 
 export interface ChangeRequest extends QueuedRequest<ChangeAnswer>, OperatorRequest {
   readonly change: MembershipChange;
 }
 
 export interface MemberChangesOptions extends QueueParts {
+  readonly limits: QueueParts["limits"] & MemberChangeLimits;
   readonly operators: OperatorRights;
-  /** Steps the machine; `onAppended` or `onDeclined` is called before it returns. */
-  offer(request: number, change: MembershipChange): void;
-  /** Whether the voters that are left could commit anything now. */
-  hasQuorum(): boolean;
+  readonly host: Pick<RaftHost, "step">;
+  readonly view: Pick<ClusterView, "quorum" | "reachable">;
 }
 
 /** Whether the reason will be gone soon, so that the change may wait for it. */
@@ -57,7 +64,8 @@ export class MemberChanges extends LeaderRequests<ChangeRequest, ChangeAnswer> {
     this.#appended.set(index, pending);
     const { change } = pending.request;
     // A forced removal is answered now, since it may wait long for those who come back.
-    if (change.kind === "remove" && change.force && !this.#options.hasQuorum()) {
+    const { needed, reachable } = this.#options.view.quorum();
+    if (change.kind === "remove" && change.force && reachable < needed) {
       this.settle(pending, { index, isPending: true });
     }
   }
@@ -121,7 +129,10 @@ export class MemberChanges extends LeaderRequests<ChangeRequest, ChangeAnswer> {
   #offer(pending: Pending<ChangeRequest>): void {
     const request = ++this.#lastRequest;
     this.#offered.set(request, pending);
-    this.#options.offer(request, pending.request.change);
+    const { host, view } = this.#options;
+    const { change } = pending.request;
+    // The effects of this step call `onAppended` or `onDeclined`.
+    host.step({ type: "member.changeRequested", request, change, reachable: view.reachable() });
   }
 
   #decline(pending: Pending<ChangeRequest>, refusal: ChangeRefusal): void {

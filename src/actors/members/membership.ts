@@ -8,12 +8,13 @@ import {
   isRemoved,
   trustedConfiguration,
 } from "../../machines/raft/context";
-import type { RaftContext } from "../../machines/raft/types";
 import type { Hello } from "../../model/messages";
-import type { Address, Configuration, Member, NodeId } from "../../model/types";
+import type { Address, Member, NodeId } from "../../model/types";
 import { membersOf } from "../../model/types";
 import type { Clock } from "../clock";
 import type { Peer, Transport } from "../links/transport";
+import type { Module } from "../module";
+import type { RaftHost, RoleStatus } from "../raft-host";
 import type { Deadline, Deadlines } from "../requests/deadlines";
 
 interface Waiter {
@@ -27,14 +28,13 @@ export interface MembershipOptions {
   readonly clock: Clock;
   readonly deadlines: Deadlines;
   readonly transport: Pick<Transport, "disconnect" | "links" | "setPeers">;
-  readonly givenAddresses?: ReadonlyMap<NodeId, Address>;
-  context(): RaftContext;
-  configuration(): Configuration;
+  readonly givenAddresses?: ReadonlyMap<NodeId, Address> | undefined;
+  readonly host: Pick<RaftHost, "configuration" | "context">;
   /** This node was removed, and that is committed; called once. */
   onRemoved(): void;
 }
 
-export class Membership {
+export class Membership implements Module {
   readonly #options: MembershipOptions;
   /** The addresses that nodes announce in their greetings. They count more than any log. */
   readonly #announced = new Map<NodeId, Address>();
@@ -56,8 +56,8 @@ export class Membership {
     this.#given = new Map(options.givenAddresses);
   }
 
-  /** The transport is there. */
-  start(): void {
+  /** The transport has started, so peers can be dialled. */
+  onListening(): void {
     this.#hasStarted = true;
     this.onChanged();
   }
@@ -68,7 +68,7 @@ export class Membership {
    */
   #dial(): void {
     if (!this.#hasStarted || this.#isOver) return;
-    const { context, id: own, transport } = this.#options;
+    const { host, id: own, transport } = this.#options;
     const members = this.#notYetGone().map(({ id, peerAddress }) => [id, peerAddress] as const);
     // Of what is said twice of a node the last holds.
     const addresses = new Map([
@@ -78,7 +78,7 @@ export class Membership {
       ...this.#announced,
     ]);
     const peers: readonly Peer[] = [...addresses]
-      .filter(([id]) => id !== own && !isRemoved(context(), id))
+      .filter(([id]) => id !== own && !isRemoved(host.context, id))
       .map(([id, address]) => ({ id, address }))
       .sort((a, b) => a.id - b.id);
     const dialled = JSON.stringify(peers);
@@ -92,21 +92,21 @@ export class Membership {
    * needs the answers of removed members until their removal is committed.
    */
   #notYetGone(): readonly Member[] {
-    const { configurations, commitIndex } = this.#options.context();
-    const committed = configurationAt(this.#options.context(), commitIndex).index;
+    const { configurations, commitIndex } = this.#options.host.context;
+    const committed = configurationAt(this.#options.host.context, commitIndex).index;
     const inQuestion = configurations.filter(({ index }) => index >= committed);
     return inQuestion.flatMap(({ configuration }) => membersOf(configuration));
   }
 
-  onMet({ configuredAddress, nodeId, peerAddress }: Hello): void {
+  onPeerMet({ configuredAddress, nodeId, peerAddress }: Hello): void {
     put(this.#announced, nodeId, peerAddress);
     put(this.#introduced, nodeId, configuredAddress);
     this.#dial();
   }
 
-  /** From now on the log is right about where members are, unless one was found elsewhere. */
-  onLeaderKnown(): void {
-    if (this.#given.size === 0) return;
+  /** Once a leader is known, the log's addresses apply, unless a member was found elsewhere. */
+  onRoleChanged({ leaderId }: Pick<RoleStatus, "leaderId">): void {
+    if (leaderId === null || this.#given.size === 0) return;
     const links = this.#options.transport.links();
     for (const [id, address] of this.#given) {
       const link = links.find(({ peer }) => peer === id);
@@ -117,7 +117,7 @@ export class Membership {
 
   /** A node that is no member and was lost is not looked for. */
   onUnheard(peer: NodeId): void {
-    if (isMember(this.#options.context(), peer)) return;
+    if (isMember(this.#options.host.context, peer)) return;
     this.#announced.delete(peer);
     this.#introduced.delete(peer);
     this.#dial();
@@ -131,16 +131,16 @@ export class Membership {
     for (const waiter of this.#waiters) {
       if (this.#isSettled(waiter.id)) this.#end(waiter, true);
     }
-    const { context, id, onRemoved } = this.#options;
-    if (!isRemoved(context(), id)) return;
+    const { host, id, onRemoved } = this.#options;
+    if (!isRemoved(host.context, id)) return;
     this.#isOver = true;
     onRemoved();
   }
 
   /** A removed node dials again, and learns of its removal by the refusal. */
   #hangUp(): void {
-    const { context, transport } = this.#options;
-    for (const { id } of trustedConfiguration(context()).removed) {
+    const { host, transport } = this.#options;
+    for (const { id } of trustedConfiguration(host.context).removed) {
       transport.disconnect(id, `node ${id} was removed`);
     }
   }
@@ -163,7 +163,7 @@ export class Membership {
   }
 
   #isSettled(id: NodeId): boolean {
-    const { learners, voters } = this.#options.configuration();
+    const { learners, voters } = this.#options.host.configuration;
     const isLearner = learners.some(({ diskId, id: own, stays }) => own === id && stays && diskId);
     return isLearner || voters.some((voter) => voter.id === id);
   }

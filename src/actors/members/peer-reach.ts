@@ -4,7 +4,6 @@ import type { RaftContext } from "../../machines/raft/types";
 import type { NodeId } from "../../model/types";
 import type { LinkStatus } from "../links/transport";
 import type { ClusterStatus } from "../node-handle";
-import type { NodeSettings } from "../node-options";
 import type { RaftHost } from "../raft-host";
 import { duration } from "../status/phrases";
 import type { ClusterView } from "./cluster-view";
@@ -30,16 +29,13 @@ export interface Reach {
 }
 
 /** How every other member is reached from this node. */
-export function reachOf(
-  { host, view }: { readonly host: RaftHost; readonly view: ClusterView },
-  { clock, transport }: Pick<NodeSettings, "clock" | "transport">,
-): readonly Reach[] {
+export function reachOf(host: RaftHost, view: ClusterView): readonly Reach[] {
   const { context } = host;
-  const links = transport.links();
+  const links = view.links();
   return peersOf(context).map((id) => {
     const link = links.find(({ peer }) => peer === id) ?? null;
     const isOpen = link?.state === "open";
-    const signMs = link?.aliveMs == null ? null : clock.nowMs() - link.aliveMs;
+    const signMs = view.msSince(link?.aliveMs ?? null);
     // A peer may answer pings and still say nothing to what this node asks.
     const linkMs = isOpen ? (view.askingMs ?? signMs) : signMs;
     return {

@@ -1,11 +1,12 @@
 /** Transfers of leadership that an operator asked for. */
 import { membershipConflict, notFound, type RequestError, timedOut } from "../../model/errors";
 import type { OperatorRequest, PeerAnswer, PeerRequest } from "../../model/messages";
-import type { Configuration, NodeId } from "../../model/types";
+import type { NodeId } from "../../model/types";
 import { membersOf } from "../../model/types";
-import type { Standing } from "../raft-host";
+import type { RaftHost, RoleStatus } from "../raft-host";
 import { LeaderRequests } from "../requests/leader-requests";
 import type { Pending, QueuedRequest, QueueParts } from "../requests/request-queue";
+import type { MemberChangeLimits } from "./member-changes";
 import type { OperatorRights } from "./operator-rights";
 
 export interface TransferRequest extends QueuedRequest<NodeId>, OperatorRequest {
@@ -14,11 +15,10 @@ export interface TransferRequest extends QueuedRequest<NodeId>, OperatorRequest 
 }
 
 export interface TransfersOptions extends QueueParts {
+  readonly limits: QueueParts["limits"] & MemberChangeLimits;
   readonly id: NodeId;
   readonly operators: OperatorRights;
-  configuration(): Configuration;
-  /** Steps the machine; false when it found no voter to hand over to. */
-  begin(to: NodeId | null): boolean;
+  readonly host: Pick<RaftHost, "configuration" | "isServing" | "step">;
 }
 
 export class Transfers extends LeaderRequests<TransferRequest, NodeId> {
@@ -37,7 +37,7 @@ export class Transfers extends LeaderRequests<TransferRequest, NodeId> {
    * for certain, because a TimeoutNow can only win the next term, and this node has won that one
    * itself if it had sent any.
    */
-  onStanding({ leaderId, state, transferTo }: Standing): void {
+  override onRoleChanged({ leaderId, state, transferTo }: RoleStatus): void {
     const isLeader = state === "leader";
     for (const pending of this.#underWay) {
       if (!isLeader && leaderId !== null) this.settle(pending, leaderId);
@@ -90,14 +90,16 @@ export class Transfers extends LeaderRequests<TransferRequest, NodeId> {
   }
 
   #begin(pending: Pending<TransferRequest>): void {
-    const { begin, id } = this.#options;
+    const { host, id } = this.#options;
     const { to } = pending.request;
     if (to === id) {
       this.settle(pending, id);
       return;
     }
     const refusal = this.#refusalOf(to);
-    if (refusal === null && begin(to)) {
+    if (refusal === null) host.step({ type: "transfer.requested", to });
+    // The leader keeps serving if it found no voter to transfer to.
+    if (refusal === null && !host.isServing) {
       this.#underWay.add(pending);
       return;
     }
@@ -110,7 +112,7 @@ export class Transfers extends LeaderRequests<TransferRequest, NodeId> {
 
   #refusalOf(to: NodeId | null): RequestError | null {
     if (to === null) return null;
-    const configuration = this.#options.configuration();
+    const { configuration } = this.#options.host;
     if (configuration.voters.some(({ id }) => id === to)) return null;
     return membersOf(configuration).some(({ id }) => id === to)
       ? membershipConflict(`node ${to} is a learner, and only voters lead`)

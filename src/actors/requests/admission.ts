@@ -4,6 +4,7 @@
  * rejected at once retry at once, and thousands of them keep a node busy with rejections alone.
  */
 import { overloaded, type RequestError, shuttingDown } from "../../model/errors";
+import { SMALL_BODY_BYTES_MAX } from "../../model/limits";
 import type { Clock } from "../clock";
 import type { Deadline, Deadlines } from "./deadlines";
 
@@ -21,7 +22,7 @@ export interface AdmissionLimits {
 export const defaultAdmissionLimits: AdmissionLimits = {
   admissionWaitersMax: 32_768,
   admissionWaitMsMax: 800,
-  smallBytesMax: 64 * 1024,
+  smallBytesMax: SMALL_BODY_BYTES_MAX,
   largeBytesMax: 32 * 1024 * 1024,
 };
 

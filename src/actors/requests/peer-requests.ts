@@ -3,9 +3,18 @@ import { encodePeerMessage } from "../../codec/messages";
 import type { PeerAnswer, PeerRequest } from "../../model/messages";
 import type { NodeId, StartId } from "../../model/types";
 import type { Clock } from "../clock";
-import { defaultLimits, type NodeLimits } from "../limits";
 import type { Transport } from "../links/transport";
+import type { Module } from "../module";
+import type { RoleStatus } from "../raft-host";
 import type { Deadline, Deadlines } from "./deadlines";
+
+export const defaultPeerRequestLimits = {
+  /** How long a former leader may still respond after another one is known. */
+  lateAnswerMs: 100,
+  /** How long to wait for the status or the state hashes of a peer that is alive. */
+  peerAnswerTimeoutMs: 600,
+};
+export type PeerRequestLimits = Readonly<typeof defaultPeerRequestLimits>;
 
 /** Called once: with null where no answer came, though bytes had left. */
 export type OnAnswer = (answer: PeerAnswer | null) => void;
@@ -22,13 +31,13 @@ export interface PeerRequestsParts {
   readonly transport: Pick<Transport, "send">;
   readonly clock: Clock;
   readonly deadlines: Deadlines;
-  readonly limits?: Pick<NodeLimits, "lateAnswerMs">;
+  readonly limits: Pick<PeerRequestLimits, "lateAnswerMs">;
 }
 
 /** Requests that followers answer, too; the leader alone answers the others. */
 const FOR_EVERY_NODE: readonly PeerRequest["type"][] = ["report", "stateMarks"];
 
-export class PeerRequests {
+export class PeerRequests implements Module {
   readonly #transport: Pick<Transport, "send">;
   readonly #clock: Clock;
   readonly #deadlines: Deadlines;
@@ -45,7 +54,7 @@ export class PeerRequests {
     this.#transport = parts.transport;
     this.#clock = parts.clock;
     this.#deadlines = parts.deadlines;
-    this.#lateAnswerMs = (parts.limits ?? defaultLimits).lateAnswerMs;
+    this.#lateAnswerMs = parts.limits.lateAnswerMs;
     this.#lastId = startId;
   }
 
@@ -73,7 +82,7 @@ export class PeerRequests {
   }
 
   /** The link that carried requests to the peer, or the one that its answers come on. */
-  onLinkLost(peer: NodeId): void {
+  onPeerLost(peer: NodeId): void {
     for (const [id, pending] of this.#pending) {
       if (pending.to === peer) this.#finish(id, null);
     }
@@ -83,7 +92,8 @@ export class PeerRequests {
    * `leader` leads now. What others were asked to do as the leader, they cannot promise any more;
    * one that is cut off would never say so.
    */
-  onLeaderKnown(leader: NodeId): void {
+  onRoleChanged({ leaderId: leader }: Pick<RoleStatus, "leaderId">): void {
+    if (leader === null) return;
     const outdated = [...this.#pending].flatMap(([id, { isForLeader, to }]) =>
       isForLeader && to !== leader ? [id] : [],
     );

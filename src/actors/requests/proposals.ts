@@ -1,13 +1,31 @@
 /** Writes: a command waits here until the leader has committed it and this node has its result. */
-import { decodeCommandInPlace, encodeCommand } from "../../codec/commands";
+import { decodeCommandInPlace, encodeCommand, encodeCommandOf } from "../../codec/commands";
+import { ANONYMOUS } from "../../model/access";
 import type { Command, CommandResult } from "../../model/command";
 import { noLeader, outcomeUnknown, RequestError, timedOut } from "../../model/errors";
+import { HISTORY_LEVEL } from "../../model/levels";
 import type { PeerAnswer, PeerRequest } from "../../model/messages";
+import type { RequestContext } from "../../model/request";
+import { commandRulesOf } from "../../model/request-kinds";
 import type { LogIndex, Term } from "../../model/types";
-import { indexPlus } from "../../model/types";
+import { indexPlus, NOBODY } from "../../model/types";
+import type { KvProjection } from "../../store/kv/kv-projection";
+import type { DiskKeeper } from "../health/disk-keeper";
+import type { Levels } from "../levels";
+import type { RaftHost } from "../raft-host";
 import { Admission } from "./admission";
 import { LeaderRequests } from "./leader-requests";
 import type { Pending, QueuedRequest, QueueParts, Settle } from "./request-queue";
+
+export const defaultProposalLimits = {
+  /** Writes in flight on this node. Further ones wait for admission. */
+  proposalsMax: 8192,
+  /** Commands in one batch. */
+  batchCommandsMax: 1024,
+  /** The size of one batch. A single command always fits. */
+  batchBytesMax: 1024 * 1024,
+};
+export type ProposalLimits = Readonly<typeof defaultProposalLimits>;
 
 export interface Proposal extends QueuedRequest<CommandResult> {
   readonly command: Uint8Array;
@@ -16,14 +34,11 @@ export interface Proposal extends QueuedRequest<CommandResult> {
 }
 
 export interface ProposalsOptions extends QueueParts {
-  /** Steps the machine; `onAppended` or `onDeclined` is called before it returns. */
-  offer(commands: readonly Uint8Array[]): void;
-  /** Whether a batch is not committed yet: the next one gathers meanwhile. */
-  isBatchUnderWay(): boolean;
-  /** Whether writes may be appended now; if not, they wait. See `Upkeep.prepareForWrites`. */
-  prepareForWrites(): boolean;
-  /** An error for a command that there is no room for, else null. */
-  refuse(command: Uint8Array): RequestError | null;
+  readonly limits: QueueParts["limits"] & ProposalLimits;
+  readonly host: Pick<RaftHost, "context" | "step">;
+  readonly projection: Pick<KvProjection, "level">;
+  readonly levels: Pick<Levels, "prepareForWrites">;
+  readonly diskKeeper: Pick<DiskKeeper, "refuse">;
 }
 
 /** An earlier try may have come before the right had ended. */
@@ -75,6 +90,16 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     else this.#submitWhenAdmitted(proposal);
   }
 
+  /** Proposes a command on whichever node leads, and calls back when it is applied there. */
+  propose(command: Command, context: RequestContext, settle: Settle<CommandResult>): void {
+    const { account, timeoutMs } = context;
+    const isRepeatable = commandRulesOf(command).isRetryable(command);
+    // At level 0 there are no accounts, and members may not read an account's number.
+    const isUnsigned = account === ANONYMOUS && this.#options.projection.level < HISTORY_LEVEL;
+    const bytes = encodeCommandOf(isUnsigned ? NOBODY : account, command);
+    this.submit({ command: bytes, isRepeatable, isForwarded: false, timeoutMs, settle });
+  }
+
   /** Proposes a command of the leader's own. It is never forwarded: it fails on other nodes. */
   proposeAsLeader(command: Command, timeoutMs: number, settle: Settle<CommandResult>): void {
     const bytes = encodeCommand(command);
@@ -102,7 +127,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     this.returnForwarded("this node does not lead now");
   }
 
-  onApplied(index: LogIndex, term: Term, result: CommandResult): void {
+  onEntryApplied(index: LogIndex, term: Term, result: CommandResult): void {
     const appended = this.#appended.get(index);
     if (appended === undefined) return;
     this.#appended.delete(index);
@@ -145,7 +170,8 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   }
 
   protected runHere(): void {
-    if (this.batcher.isDue(this.underWay, this.#options.isBatchUnderWay())) this.#append();
+    const { commitIndex, log } = this.#options.host.context;
+    if (this.batcher.isDue(this.underWay, commitIndex < log.lastIndex)) this.#append();
   }
 
   protected timeoutError(write: Pending<Proposal>): RequestError {
@@ -177,18 +203,18 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
 
   /** Offers one batch to the machine; the rest follows in the next turn. */
   #append(): void {
-    if (!this.#options.prepareForWrites()) {
+    if (!this.#options.levels.prepareForWrites()) {
       this.retryLater();
       return;
     }
-    const { batchBytesMax, batchCommandsMax } = this.parts.limits;
+    const { batchBytesMax, batchCommandsMax } = this.#options.limits;
     const batch: Pending<Proposal>[] = [];
     let bytes = 0;
     for (const write of this.waiting) {
       const { command } = write.request;
       const isFull = batch.length >= batchCommandsMax || bytes + command.length > batchBytesMax;
       if (isFull && batch.length > 0) break;
-      const refusal = this.#options.refuse(command);
+      const refusal = this.#options.diskKeeper.refuse(command);
       if (refusal !== null) {
         this.settle(write, refusal);
         continue;
@@ -198,7 +224,9 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
       bytes += command.length;
     }
     this.#offered = batch;
-    if (batch.length > 0) this.#options.offer(batch.map(({ request }) => request.command));
+    const commands = batch.map(({ request }) => request.command);
+    // The effects of this step call `onAppended` or `onDeclined`: see `EffectRunner`.
+    if (batch.length > 0) this.#options.host.step({ type: "client.proposed", commands });
     this.flushSoon();
   }
 

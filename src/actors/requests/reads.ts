@@ -6,6 +6,8 @@
 import { type RequestError, timedOut } from "../../model/errors";
 import type { PeerAnswer } from "../../model/messages";
 import type { LogIndex, NodeId } from "../../model/types";
+import type { KvProjection } from "../../store/kv/kv-projection";
+import type { RaftHost } from "../raft-host";
 import { Admission } from "./admission";
 import {
   type Pending,
@@ -14,6 +16,14 @@ import {
   RequestQueue,
   type Settle,
 } from "./request-queue";
+
+export const defaultReadLimits = {
+  /** Reads in flight on this node. Further ones are rejected with `overloaded`. */
+  readsMax: 65_536,
+  /** How long a follower first waits for a read index. It doubles after a timeout. */
+  readIndexTimeoutMs: 500,
+};
+export type ReadLimits = Readonly<typeof defaultReadLimits>;
 
 /** Ends with the read index: this node's copy is at least as new as the request. */
 export type ReadRequest = QueuedRequest<LogIndex>;
@@ -30,9 +40,9 @@ interface Round {
 }
 
 export interface ReadsOptions extends QueueParts {
-  appliedIndex(): LogIndex;
-  /** Steps the machine, which confirms or declines `read` sooner or later. */
-  requestReadIndex(read: number): void;
+  readonly limits: QueueParts["limits"] & ReadLimits;
+  readonly host: Pick<RaftHost, "step">;
+  readonly projection: Pick<KvProjection, "appliedIndex" | "isRestoring">;
 }
 
 export class Reads extends RequestQueue<ReadRequest, LogIndex> {
@@ -68,7 +78,7 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
    * none has arrived by the end of the turn, a read round fetches the commit index.
    */
   awaitApplied(index: LogIndex, timeoutMs: number, settle: Settle<LogIndex>): void {
-    if (index <= this.#options.appliedIndex()) {
+    if (index <= this.#readableIndex) {
       settle(index);
       return;
     }
@@ -82,7 +92,7 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
   }
 
   /** A former leader may never answer, so reads turn to the new one at once. */
-  override onRouteChanged(): void {
+  override onRoleChanged(): void {
     const route = this.parts.route();
     const asked = this.#round?.asked ?? "here";
     if (this.#round !== null && asked !== "here" && route !== null && route !== asked) {
@@ -92,7 +102,7 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
   }
 
   onConfirmed(read: number, readIndex: LogIndex): void {
-    const isApplied = readIndex <= this.#options.appliedIndex();
+    const isApplied = readIndex <= this.#readableIndex;
     for (const pending of this.#endRound(read)) {
       if (isApplied) this.settle(pending, readIndex);
       else if (this.isPending(pending)) this.#confirmed.set(pending, readIndex);
@@ -106,8 +116,15 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
     this.retryLater();
   }
 
-  /** This node's copy has come as far as `appliedIndex`. */
-  onApplied(appliedIndex: LogIndex): void {
+  /** Reads wait for the end of a restore, which changes the revision. */
+  get #readableIndex(): number {
+    const { appliedIndex, isRestoring } = this.#options.projection;
+    return isRestoring ? 0 : appliedIndex;
+  }
+
+  onApplied(): void {
+    if (this.#confirmed.size === 0) return;
+    const appliedIndex = this.#readableIndex;
     for (const [pending, readIndex] of this.#confirmed) {
       if (readIndex > appliedIndex) break;
       this.settle(pending, readIndex);
@@ -116,7 +133,8 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
 
   protected runHere(): void {
     if (!this.#isRoundDue()) return;
-    this.#options.requestReadIndex(this.#beginRound("here"));
+    // The machine calls `onConfirmed` or `onDeclined` for this round, sooner or later.
+    this.#options.host.step({ type: "client.readRequested", read: this.#beginRound("here") });
   }
 
   /** Asks once for all reads that wait. */
@@ -153,7 +171,7 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
 
   /** Twice the last wait, because a follower may be much farther away than the leader's quorum. */
   #timeoutMsFor(leader: NodeId): number {
-    const { readIndexTimeoutMs } = this.parts.limits;
+    const { readIndexTimeoutMs } = this.#options.limits;
     const lastMs = this.#lastWait?.leader === leader ? Math.ceil(this.#lastWait.ms) : 0;
     const timeoutMs = Math.max(readIndexTimeoutMs, 2 * lastMs);
     return Math.min(timeoutMs, BACKOFF_FACTOR_MAX * readIndexTimeoutMs);

@@ -13,10 +13,20 @@ import {
 } from "../../model/errors";
 import type { NodeId } from "../../model/types";
 import type { Clock } from "../clock";
-import type { NodeLimits } from "../limits";
+import type { Module } from "../module";
+import type { RoleStatus } from "../raft-host";
+import type { AdmissionLimits } from "./admission";
 import { Batcher } from "./batcher";
 import type { Deadline, Deadlines } from "./deadlines";
 import type { PeerRequests } from "./peer-requests";
+
+export const defaultQueueLimits = {
+  /** How long a request waits before it looks for a leader again. */
+  retryDelayMs: 20,
+  /** How long a batch is held back for more requests: see `Batcher`. */
+  batchDelayMsMax: 4,
+};
+export type QueueLimits = Readonly<typeof defaultQueueLimits>;
 
 /** Called once with the result, or with the reason why there is none. */
 export type Settle<Result> = (end: Result | RequestError) => void;
@@ -40,7 +50,7 @@ export interface Pending<Request> {
 export interface QueueParts {
   readonly clock: Clock;
   readonly deadlines: Deadlines;
-  readonly limits: NodeLimits;
+  readonly limits: QueueLimits & AdmissionLimits;
   readonly requests: PeerRequests;
   /** Where requests go now: to this node, to another, or nowhere yet. */
   route(): "here" | NodeId | null;
@@ -56,7 +66,9 @@ interface QueueWords {
   readonly pendingMax: number;
 }
 
-export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result> {
+export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result>
+  implements Module
+{
   protected readonly parts: QueueParts;
   readonly #untouched: "not_applied" | null;
   readonly #pendingMax: number;
@@ -119,8 +131,13 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
     return pending;
   }
 
-  /** The leader, or the way to it, has changed. */
-  onRouteChanged(): void {
+  /** There may be another leader now. */
+  onRoleChanged(_status: RoleStatus): void {
+    this.flushSoon();
+  }
+
+  /** The leader may be reachable now. */
+  onPeerMet(): void {
     this.flushSoon();
   }
 

@@ -3,25 +3,32 @@
  * beside the state that goes on serving, and takes it over when the chart says so.
  */
 
-import type { RaftEffect, RaftEvent } from "../../machines/raft/types";
+import type { RaftEffect } from "../../machines/raft/types";
 import { FatalError } from "../../model/errors";
 import { isSameSnapshot, type SnapshotInfo } from "../../model/types";
 import { type LogStore, NoSpaceError, SnapshotDamagedError } from "../../store/ports";
 import type { SnapshotReceiving, SnapshotStore } from "../../store/snapshots/snapshot-files";
 import type { LoadedSnapshot } from "../../store/snapshots/snapshot-loader";
 import type { Clock } from "../clock";
-import type { NodeLimits } from "../limits";
 import type { Logger } from "../logger";
+import type { Module } from "../module";
+import type { RaftHost } from "../raft-host";
+
+export const defaultInstallerLimits = {
+  /** The pause between two slices of loading, which leaves CPU to other processes. */
+  loadRestMs: 2,
+};
+export type InstallerLimits = Readonly<typeof defaultInstallerLimits>;
 
 type Effect<T extends RaftEffect["type"]> = Extract<RaftEffect, { type: T }>;
 
 export interface SnapshotInstallerOptions {
   readonly clock: Clock;
-  readonly limits: Pick<NodeLimits, "loadRestMs">;
+  readonly limits: InstallerLimits;
   readonly log: LogStore;
   readonly logger: Logger;
   readonly snapshots: SnapshotStore;
-  step(event: RaftEvent): void;
+  readonly host: Pick<RaftHost, "step">;
   /** The loaded state takes the place of the present one. */
   onInstalled(info: SnapshotInfo, loaded: LoadedSnapshot): void;
 }
@@ -33,7 +40,7 @@ interface Incoming {
   loaded: LoadedSnapshot | null;
 }
 
-export class SnapshotInstaller {
+export class SnapshotInstaller implements Module {
   readonly #options: SnapshotInstallerOptions;
   #incoming: Incoming | null = null;
   #toldFailure: string | null = null;
@@ -99,7 +106,7 @@ export class SnapshotInstaller {
   /** In slices, between which the node answers its leader. */
   #loadSlice(incoming: Incoming): void {
     if (this.#isStopped || incoming !== this.#incoming) return;
-    const { clock, limits, log, step } = this.#options;
+    const { clock, limits, host, log } = this.#options;
     const { receiving } = incoming;
     try {
       incoming.loaded = receiving.loadSlice();
@@ -117,7 +124,7 @@ export class SnapshotInstaller {
       return;
     }
     const { configuration } = incoming.loaded.head;
-    step({ type: "snapshot.loaded", snapshot: receiving.info, configuration });
+    host.step({ type: "snapshot.loaded", snapshot: receiving.info, configuration });
   }
 
   #fail({ receiving }: Incoming, why: string): void {
@@ -130,7 +137,7 @@ export class SnapshotInstaller {
       this.#options.logger("warn", "a snapshot from the leader cannot be used", facts);
     }
     this.#drop();
-    this.#options.step({ type: "snapshot.failed", snapshot: info });
+    this.#options.host.step({ type: "snapshot.failed", snapshot: info });
   }
 
   #drop(): void {

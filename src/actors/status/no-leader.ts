@@ -1,12 +1,15 @@
 /** Why a node knows no leader: for the log, for `GET /v1/why`, and for requests that fail. */
 import { mayVote, takesPart } from "../../machines/raft/context";
 import type { RaftContext } from "../../machines/raft/types";
+import type { ClusterView } from "../members/cluster-view";
 import {
   missingQuorumSentence,
   quorumAmong,
   type Reach,
+  reachOf,
   unreachableSentence,
 } from "../members/peer-reach";
+import type { RaftHost } from "../raft-host";
 
 export interface LeaderlessNode {
   readonly context: RaftContext;
@@ -42,4 +45,11 @@ export function explainNoLeader(node: LeaderlessNode): string {
     .filter(({ healthy, voter }) => voter && !healthy)
     .map((peer) => unreachableSentence(peer, uptimeMs));
   return [`${asking}: ${votes}`, ...missing].join("; ");
+}
+
+/** Explains why the running node knows no leader. */
+export function describeNoLeader(host: RaftHost, view: ClusterView): string {
+  const { context, standing } = host;
+  const peers = reachOf(host, view);
+  return explainNoLeader({ context, state: standing.state, peers, uptimeMs: view.uptimeMs });
 }

@@ -3,7 +3,7 @@ import { quorumHasRoom } from "../../machines/raft/context";
 import type { RaftContext, RaftTiming } from "../../machines/raft/types";
 import type { LogIndex, NodeId, Revision, Role } from "../../model/types";
 import type { Comparison } from "../health/state-comparison";
-import { quorumAmong, type Reach } from "../members/peer-reach";
+import { quorumAmong, type Reach, reachOf } from "../members/peer-reach";
 import type { ClusterStatus } from "../node-handle";
 import type { NodeSettings } from "../node-options";
 import type { NodeParts } from "../node-parts";
@@ -61,13 +61,13 @@ export function situationOf(
 ): Situation {
   const { applier, diskKeeper, host, proposals, reads } = parts;
   const { context, role, standing } = host;
-  const peers = parts.peers();
+  const peers = reachOf(host, parts.view);
   return {
     ...known,
     id: identity.nodeId,
     nowMs: clock.nowMs(),
     wallMs: clock.wallMs(),
-    uptimeMs: clock.nowMs() - parts.startedMs,
+    uptimeMs: parts.view.uptimeMs,
     role,
     leaderId: standing.leaderId,
     context,

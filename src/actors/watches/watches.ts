@@ -9,18 +9,36 @@ import { type Revision, revision } from "../../model/types";
 import type { Watch, WatchMessage, WatchRequest, WatchSink } from "../../model/watch";
 import type { KvProjection } from "../../store/kv/kv-projection";
 import type { Clock } from "../clock";
-import type { NodeLimits } from "../limits";
+import type { ReplicationLag } from "../health/replication-lag";
+import { every, type Interval, type Module } from "../module";
+import type { RaftHost } from "../raft-host";
 import { WatchIndex } from "./watch-index";
 import { WatchMessages } from "./watch-messages";
 
+export const defaultWatchLimits = {
+  /** Watches on this node. Further ones are rejected with `overloaded`. */
+  watchesMax: 100_000,
+  /** Changes in one message, and changes that a lagging watch reads in a row. */
+  watchMessageChanges: 1000,
+  /** Keys and values in one message. A single change always fits. */
+  watchMessageBytes: 1024 * 1024,
+  /** Messages sent, changes scanned and KiB read before other work gets a turn. */
+  watchWorkPerTurn: 5000,
+  /** How often a watch receives a progress notification. */
+  watchProgressMs: 5000,
+  /** How long a client may accept nothing before its watch is closed. */
+  watchStallMs: 30_000,
+};
+export type WatchLimits = Readonly<typeof defaultWatchLimits>;
+
 export interface WatchesOptions {
   readonly clock: Clock;
-  readonly limits: NodeLimits;
+  readonly limits: WatchLimits;
   readonly projection: Pick<KvProjection, "changes" | "revision">;
   /** Whether a leader is heard: without one this copy may be old, so clients go elsewhere. */
-  isLed(): boolean;
+  readonly host: Pick<RaftHost, "isLed">;
   /** Whether this node lags behind the leader. It then sends no progress and ends its watches. */
-  isLagging(): boolean;
+  readonly lag: Pick<ReplicationLag, "isLagging">;
 }
 
 interface Watcher extends Pick<WatchRequest, "spans" | "wantsPrevious"> {
@@ -41,8 +59,8 @@ interface Watcher extends Pick<WatchRequest, "spans" | "wantsPrevious"> {
   fullSinceMs: number;
 }
 
-export class Watches {
-  /** How many there are. No getter, because it is looked at for every entry. */
+export class Watches implements Module {
+  /** The number of open watches. */
   count = 0;
   readonly #options: WatchesOptions;
   readonly #watchers = new Set<Watcher>();
@@ -55,10 +73,14 @@ export class Watches {
   /** Messages of this turn to those that are current. */
   #told = 0;
   #isWalkDue = false;
-  #timer: unknown = null;
+  /** Sends each watcher the current revision regularly, so that a broken connection shows. */
+  readonly #interval: Interval;
 
   constructor(options: WatchesOptions) {
     this.#options = options;
+    this.#interval = every(options.clock, options.limits.watchProgressMs, () => {
+      for (const watcher of this.#watchers) this.#review(watcher);
+    });
   }
 
   /** `next`: the first revision that is told. */
@@ -84,7 +106,7 @@ export class Watches {
     };
     if (this.count++ === 0) {
       this.#noteSeen();
-      this.#awaitReview();
+      this.#interval.start();
     }
     this.#watchers.add(watcher);
     this.#index.add(watcher, spans);
@@ -98,8 +120,8 @@ export class Watches {
     };
   }
 
-  /** The next entry was applied. To be called only while there are watches. */
-  onApplied(): void {
+  onEntryApplied(): void {
+    if (this.count === 0) return;
     const { changes, revision } = this.#options.projection;
     const { end } = changes;
     for (let { place } = this.#seen; place < end; place++) {
@@ -250,29 +272,19 @@ export class Watches {
     this.#behind.delete(watcher);
     // One that begins with a later revision has not heard everything up to this one.
     if (!watcher.isProgressDue || watcher.next > nextOf(revision)) return;
-    if (this.#options.isLagging()) return;
+    if (this.#options.lag.isLagging) return;
     watcher.isProgressDue = false;
     watcher.next = nextOf(revision);
     this.#tell(watcher, { kind: "progress", revision });
   }
 
-  /** Tells every watcher the present revision now and then, so that a broken connection shows. */
-  #awaitReview(): void {
-    const { clock, limits } = this.#options;
-    this.#timer = clock.setTimeout(() => {
-      // Set first, so that removing the last watcher clears it.
-      this.#awaitReview();
-      for (const watcher of this.#watchers) this.#review(watcher);
-    }, limits.watchProgressMs);
-  }
-
   #review(watcher: Watcher): void {
-    const { clock, isLagging, isLed, limits } = this.#options;
+    const { clock, host, lag, limits } = this.#options;
     if (watcher.state === "full" && clock.nowMs() - watcher.fullSinceMs >= limits.watchStallMs) {
       this.#end(watcher, { kind: "end", reason: "too_slow" });
-    } else if (isLagging()) {
+    } else if (lag.isLagging) {
       this.#end(watcher, { kind: "end", reason: "lagging" });
-    } else if (watcher.state === "current" && isLed()) {
+    } else if (watcher.state === "current" && host.isLed) {
       this.#askForProgress(watcher);
     }
   }
@@ -292,7 +304,7 @@ export class Watches {
     watcher.state = "over";
     this.#behind.delete(watcher);
     this.#index.remove(watcher, watcher.spans);
-    if (--this.count === 0) this.#options.clock.clearTimeout(this.#timer);
+    if (--this.count === 0) this.#interval.stop();
   }
 
   #makeMessages(): WatchMessages {

@@ -40,7 +40,7 @@ function expiring(keysOfEach, limits = {}) {
     time,
     limits: { ...defaultLimits, ...limits },
     proposals: { proposeAsLeader: (command, _, settle) => proposed.push({ command, settle }) },
-    isServing: () => role.isServing,
+    host: role,
   });
   expiry.start();
   const pass = (ms) => {
@@ -122,8 +122,8 @@ describe("renewals", () => {
     const renewals = new Renewals({
       clock,
       deadlines: new Deadlines(clock),
-      limits: { renewalsEveryMs: 100, leasesRenewedMax: 4, renewalTimeoutMs: 5000 },
-      submit: ({ leases }, _, settle) => sent.push({ leases, settle }),
+      limits: { renewalsEveryMs: 100, renewalBatchLeasesMax: 4, renewalTimeoutMs: 5000 },
+      proposals: { propose: ({ leases }, _, settle) => sent.push({ leases, settle }) },
     });
     const ends = [];
     const renewWith = (options, leases) =>

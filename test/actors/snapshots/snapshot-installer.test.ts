@@ -35,7 +35,7 @@ test("a snapshot is loaded in slices, and whoever else runs here gets a turn in 
     log: { prepareReset: () => true } as unknown as LogStore,
     logger: () => {},
     snapshots: { receive: () => receiving } as unknown as SnapshotStore,
-    step: ({ type }) => steps.push(type),
+    host: { step: ({ type }) => steps.push(type) },
     onInstalled: () => {},
   });
   const startMs = clock.nowMs();

@@ -36,12 +36,12 @@ export function watching(limits: Partial<NodeLimits> = {}) {
     clock,
     projection,
     limits: { ...defaultLimits, ...limits },
-    isLed: () => role.isLed,
-    isLagging: () => role.isLagging,
+    host: role,
+    lag: role,
   });
   const apply = (entry: LogEntry) => {
     const result = projection.apply(entry);
-    if (watches.count > 0) watches.onApplied();
+    watches.onEntryApplied();
     return result;
   };
   const log = new AppliedLog({ apply });

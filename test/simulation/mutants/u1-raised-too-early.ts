@@ -1,4 +1,4 @@
-import { LEVEL_MAX } from "../../../src/actors/upkeep";
+import { LEVEL_MAX } from "../../../src/actors/levels";
 import type { Mutant } from "./mutant";
 
 export const raisedTooEarly: Mutant = {

@@ -242,8 +242,8 @@ export const watchMutants: readonly Mutant[] = [
     ports: telling((sink, { changes, ran, watches }) => {
       let told = 0;
       let hasEnded = false;
-      const onApplied = watches.onApplied.bind(watches);
-      watches.onApplied = () => {
+      const onApplied = watches.onEntryApplied.bind(watches);
+      watches.onEntryApplied = () => {
         onApplied();
         const compactedRevision = changes.oldestRevision;
         if (hasEnded || told >= compactedRevision) return;

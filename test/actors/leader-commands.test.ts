@@ -1,7 +1,8 @@
 /** What a leader proposes by itself, and when it tells the operator that there is no way back. */
 import { describe, expect, test } from "bun:test";
+import { defaultHistory, HistoryCompactor } from "../../src/actors/history-compactor";
+import { LEVEL_TARGET, Levels } from "../../src/actors/levels";
 import { defaultLimits } from "../../src/actors/limits";
-import { defaultHistory, LEVEL_TARGET, Upkeep } from "../../src/actors/upkeep";
 import { decodeCommand, encodeCommand } from "../../src/codec/commands";
 import { foundedBy } from "../../src/model/types";
 import { KvProjection } from "../../src/store/kv/kv-projection";
@@ -17,34 +18,33 @@ function leading({ history = defaultHistory, isNew = false, limits = {} } = {}) 
   const log = new AppliedLog(projection);
   if (!isNew) log.set("a", "1");
   const members = [1, 2, 3].map((id) => ({ id, peerAddress: `node-${id}:1`, diskId: null }));
-  const role = { isServing: true };
   const lines = [];
   const proposed = [];
+  const proposeAsLeader = (command, _, settle) =>
+    proposed.push({ command: encodeCommand(command), settle });
+  const role = {
+    isServing: true,
+    configuration: foundedBy(members),
+    get context() {
+      return { currentTerm: 1, log: { lastIndex: projection.appliedIndex } };
+    },
+    step: ({ commands: [command] }) => proposed.push({ command, settle: () => {} }),
+  };
+  let compactor: HistoryCompactor;
   const start = () => {
-    const upkeep = new Upkeep({
-      id: 1,
-      clock,
-      projection,
-      history,
-      limits: { ...defaultLimits, ...limits },
-      time: { timeMs: 0 },
-      logger: (_, line) => lines.push(line),
-      proposals: {
-        proposeAsLeader: (command, _, settle) =>
-          proposed.push({ command: encodeCommand(command), settle }),
-      },
-      configuration: () => foundedBy(members),
-      currentTerm: () => 1,
-      hasAppliedLog: () => true,
-      append: (command) => proposed.push({ command, settle: () => {} }),
-      isServing: () => role.isServing,
-    });
-    upkeep.start();
-    return upkeep;
+    const logger = (_, line) => lines.push(line);
+    const identity = { nodeId: 1 };
+    const shared = { clock, host: role, limits: { ...defaultLimits, ...limits }, projection };
+    const levels = new Levels({ ...shared, identity, logger });
+    levels.start();
+    compactor = new HistoryCompactor({ ...shared, history, proposals: { proposeAsLeader } });
+    compactor.start();
+    return levels;
   };
   return {
     ...{ clock, lines, log, role, projection, proposed, start },
-    upkeep: start(),
+    levels: start(),
+    compactor,
     /** What it has proposed within a second, which is not decided yet. */
     proposals: () => {
       clock.advance(SECOND_MS + 1);
@@ -63,51 +63,52 @@ const raised = { op: "raiseLevel", idempotencyKey: null, level: LEVEL_TARGET };
 
 describe("new commands come into use", () => {
   test("once every member can apply them, and has not been lost since", () => {
-    const { proposals, upkeep } = leading();
-    expect(upkeep.heldBackBy()).toEqual([2, 3]);
-    upkeep.onMet(2, LEVEL_TARGET);
-    upkeep.onMet(3, LEVEL_TARGET - 1);
-    expect(upkeep.heldBackBy()).toEqual([3]);
-    upkeep.onMet(3, LEVEL_TARGET);
-    upkeep.onLost(2);
-    expect(upkeep.heldBackBy()).toEqual([2]);
+    const { proposals, levels } = leading();
+    expect(levels.heldBackBy()).toEqual([2, 3]);
+    levels.onPeerMet({ nodeId: 2, levelMax: LEVEL_TARGET });
+    levels.onPeerMet({ nodeId: 3, levelMax: LEVEL_TARGET - 1 });
+    expect(levels.heldBackBy()).toEqual([3]);
+    levels.onPeerMet({ nodeId: 3, levelMax: LEVEL_TARGET });
+    levels.onPeerLost(2);
+    expect(levels.heldBackBy()).toEqual([2]);
     expect(proposals()).toEqual([]);
-    upkeep.onMet(2, LEVEL_TARGET);
+    levels.onPeerMet({ nodeId: 2, levelMax: LEVEL_TARGET });
     expect(proposals()).toEqual([raised]);
     // It waits for the answer.
     expect(proposals()).toEqual([raised]);
   });
 
   test("in a new cluster without members that nobody has heard, unless one lacks them", () => {
-    const { log, proposals, upkeep } = leading({ isNew: true });
-    upkeep.onMet(2, 0);
-    expect(upkeep.heldBackBy()).toEqual([2]);
+    const { log, proposals, levels } = leading({ isNew: true });
+    levels.onPeerMet({ nodeId: 2, levelMax: 0 });
+    expect(levels.heldBackBy()).toEqual([2]);
     expect(proposals()).toEqual([]);
-    upkeep.onMet(2, LEVEL_TARGET);
-    expect(upkeep.heldBackBy()).toEqual([]);
+    levels.onPeerMet({ nodeId: 2, levelMax: LEVEL_TARGET });
+    expect(levels.heldBackBy()).toEqual([]);
     // An answer that is remembered is data, too.
     log.delete("absent", { idempotencyKey: "once" });
-    expect(upkeep.heldBackBy()).toEqual([3]);
+    expect(levels.heldBackBy()).toEqual([3]);
   });
 
   test("for good: members that are away hold nothing back then", () => {
-    const { decide, proposals, upkeep } = leading();
-    for (const peer of [2, 3]) upkeep.onMet(peer, LEVEL_TARGET);
+    const { decide, proposals, levels } = leading();
+    for (const peer of [2, 3]) levels.onPeerMet({ nodeId: peer, levelMax: LEVEL_TARGET });
     proposals();
     decide();
-    for (const peer of [2, 3]) upkeep.onLost(peer);
-    expect(upkeep.heldBackBy()).toEqual([]);
+    for (const peer of [2, 3]) levels.onPeerLost(peer);
+    expect(levels.heldBackBy()).toEqual([]);
     expect(proposals()).toEqual([]);
   });
 
   test("by the leader alone", () => {
-    const { clock, role, proposals, upkeep } = leading();
-    for (const peer of [2, 3]) upkeep.onMet(peer, LEVEL_TARGET);
+    const { clock, compactor, role, proposals, levels } = leading();
+    for (const peer of [2, 3]) levels.onPeerMet({ nodeId: peer, levelMax: LEVEL_TARGET });
     role.isServing = false;
     expect(proposals()).toEqual([]);
     role.isServing = true;
     expect(proposals()).toEqual([raised]);
-    upkeep.stop();
+    levels.stop();
+    compactor.stop();
     expect(clock.pending).toBe(0);
   });
 });
@@ -168,8 +169,8 @@ describe("history", () => {
   });
 
   test("is compacted again where that was too much for one entry, at once", () => {
-    const { clock, log, projection, proposals, proposed, upkeep } = keeping(defaultHistory);
-    for (const peer of [2, 3]) upkeep.onMet(peer, LEVEL_TARGET);
+    const { clock, log, projection, proposals, proposed, levels } = keeping(defaultHistory);
+    for (const peer of [2, 3]) levels.onPeerMet({ nodeId: peer, levelMax: LEVEL_TARGET });
     for (let count = 0; count < 10_100; count++) log.set("a", "x");
     const all = compactedTo(projection.revision);
     log.command(all);

@@ -21,11 +21,31 @@ import type { KvProjection } from "../../store/kv/kv-projection";
 import { type LogStore, NoSpaceError } from "../../store/ports";
 import type { SnapshotStore, SnapshotWriting } from "../../store/snapshots/snapshot-files";
 import type { Clock } from "../clock";
-import type { NodeLimits } from "../limits";
 import type { Logger } from "../logger";
 import { hostMachine, type MachineHost } from "../machine-host";
 import type { MachineWatch } from "../machine-watch";
+import type { Module } from "../module";
 import { BREATH_MS, SLICES_PER_TURN_MAX, TURN_MS_MAX, WritingPace } from "./writing-pace";
+
+export const defaultSnapshotLimits = {
+  /**
+   * A snapshot is due once the log has grown by a KiB for each of `--snapshot-entries`, but within
+   * these bounds, and a part of the last snapshot besides: `dueBytes`. A directory stays below
+   *
+   *     4 · live data + 3 · that growth + 16 MiB of reserve + 10 MiB
+   *
+   * which is two segments beside the live data at the lower bound. That is so as long as the data
+   * neither shrinks nor compresses worse than it did, and while a snapshot is synced no more is
+   * logged than 3 MiB and a seventh of it: three times what is more comes on top. (Of the four only
+   * 3.75 are reckoned with, and of the 10 MiB segments round up by two at most. That leaves each of
+   * three syncs 2.7 MiB and a twelfth, beside the quarter that `writingBytes` leaves it.) Live data
+   * is keys and values, or a snapshot's file where that is longer: it holds the remembered answers
+   * too. A snapshot on its way to a peer, or from one, is extra. Units: bytes.
+   */
+  snapshotLogBytesMin: 2 * 1024 * 1024,
+  snapshotLogBytesMax: 64 * 1024 * 1024,
+};
+export type SnapshotLimits = Readonly<typeof defaultSnapshotLimits>;
 
 /** When a node takes snapshots, beside those that somebody asks for. */
 export interface CompactionSettings {
@@ -33,9 +53,9 @@ export interface CompactionSettings {
   readonly snapshotEntries: number;
 }
 
-export interface CompactionOptions {
+export interface SnapshotterOptions {
   readonly clock: Clock;
-  readonly limits: Pick<NodeLimits, "snapshotLogBytesMin" | "snapshotLogBytesMax">;
+  readonly limits: SnapshotLimits;
   readonly log: LogStore;
   readonly logger: Logger;
   readonly projection: KvProjection;
@@ -79,18 +99,18 @@ interface Writing {
   readonly pace: WritingPace;
 }
 
-export class Compaction {
-  readonly #options: CompactionOptions;
+export class Snapshotter implements Module {
+  readonly #options: SnapshotterOptions;
   #machine: MachineHost<typeof compactionMachine> | null = null;
   #writing: Writing | null = null;
   #isStopped = false;
   /** Whether the chart will soon hear of all that is applied until then. */
-  isTelling = false;
+  #isReportDue = false;
   #askers: ((end: SnapshotEnd) => void)[] = [];
   /** Asked while one was being written: theirs must hold what was applied before they asked. */
   #nextAskers: ((end: SnapshotEnd) => void)[] = [];
 
-  constructor(options: CompactionOptions) {
+  constructor(options: SnapshotterOptions) {
     this.#options = options;
   }
 
@@ -135,8 +155,8 @@ export class Compaction {
 
   /** Called for every batch: the chart hears of many at once, a little later. */
   onApplied(): void {
-    if (this.isTelling) return;
-    this.isTelling = true;
+    if (this.#isReportDue) return;
+    this.#isReportDue = true;
     this.#tellWithin(TELL_MS_MAX);
   }
 
@@ -147,8 +167,8 @@ export class Compaction {
       const chart = this.#machine?.snapshot();
       const news = { appliedIndex: projection.appliedIndex, logBytes: log.bytesWritten };
       const staysIdle = chart?.value === "idle" && !isDue({ ...chart.context, ...news });
-      this.isTelling = staysIdle && leftMs > TELL_MS;
-      if (this.isTelling) this.#tellWithin(leftMs - TELL_MS);
+      this.#isReportDue = staysIdle && leftMs > TELL_MS;
+      if (this.#isReportDue) this.#tellWithin(leftMs - TELL_MS);
       else this.#tellApplied();
     }, TELL_MS);
   }

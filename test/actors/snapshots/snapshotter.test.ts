@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { defaultLimits } from "../../../src/actors/limits";
 import { bytesBehindSnapshot } from "../../../src/actors/raft-input";
-import { Compaction } from "../../../src/actors/snapshots/compaction";
+import { Snapshotter } from "../../../src/actors/snapshots/snapshotter";
 import { TURN_MS_MAX } from "../../../src/actors/snapshots/writing-pace";
 import { dueIndexAfter, entriesBetween } from "../../../src/machines/snapshots/compaction-setup";
 import { logIndex, type SnapshotInfo, term } from "../../../src/model/types";
@@ -51,7 +51,7 @@ function compacting({ entries = 10, isDurable = true, snapshotEntries = 1000 } =
     lastIndex: logIndex(10),
     durableIndex: logIndex(100),
   };
-  const compaction = new Compaction({
+  const compaction = new Snapshotter({
     clock,
     limits: defaultLimits,
     log: log as unknown as LogStore,

@@ -1,0 +1,108 @@
+/** Makes the leader compact the history once it exceeds its limit of size or age. */
+import { HISTORY_LEVEL } from "../model/levels";
+import type { Revision } from "../model/types";
+import type { KvProjection } from "../store/kv/kv-projection";
+import type { Clock } from "./clock";
+import { every, type Interval, type Module } from "./module";
+import type { RaftHost } from "./raft-host";
+import type { Proposals } from "./requests/proposals";
+
+export const defaultCompactorLimits = {
+  /** How often the leader checks the size and age of the history. */
+  historyCheckMs: 1000,
+  /** The same interval while compacted history still has to be freed. */
+  collectMs: 50,
+  /** Changes that one automatic compaction deletes at most. */
+  eventsCompactedMax: 50_000,
+};
+export type CompactorLimits = Readonly<typeof defaultCompactorLimits>;
+
+/** How much history is retained. The limit that is reached first applies. */
+export interface HistorySettings {
+  readonly historyBytes: number;
+  /** 0 keeps everything until a client compacts it, or `historyBytes` are reached. */
+  readonly historyAgeMs: number;
+}
+
+export const defaultHistory: HistorySettings = {
+  historyBytes: 256 * 1024 * 1024,
+  historyAgeMs: 3_600_000,
+};
+
+export interface HistoryCompactorOptions {
+  readonly clock: Clock;
+  readonly limits: CompactorLimits;
+  readonly history: HistorySettings;
+  readonly projection: KvProjection;
+  readonly host: Pick<RaftHost, "isServing">;
+  readonly proposals: Pick<Proposals, "proposeAsLeader">;
+}
+
+/** How often the current revision is recorded with its time. */
+const MARK_MS = 60_000;
+/** A compaction for size keeps this share of `historyBytes`. */
+const KEPT_PART = 0.9;
+const COMMAND_TIMEOUT_MS = 5000;
+
+export class HistoryCompactor implements Module {
+  readonly #options: HistoryCompactorOptions;
+  readonly #interval: Interval;
+  /** The revision at earlier times, oldest first. Followers record it too, since they may lead. */
+  #marks: { readonly revision: Revision; readonly atMs: number }[] = [];
+  #isProposing = false;
+
+  constructor(options: HistoryCompactorOptions) {
+    this.#options = options;
+    const { clock, limits, projection } = options;
+    const delayMs = () => (projection.isCollecting ? limits.collectMs : limits.historyCheckMs);
+    this.#interval = every(clock, delayMs, () => {
+      this.#mark();
+      this.#compact();
+    });
+  }
+
+  start(): void {
+    this.#interval.start();
+  }
+
+  stop(): void {
+    this.#interval.stop();
+  }
+
+  #compact(): void {
+    const { host, projection, proposals } = this.#options;
+    if (!host.isServing || this.#isProposing) return;
+    if (projection.level < HISTORY_LEVEL || projection.isRestoring) return;
+    const revision = this.#revisionToKeep();
+    // Repeating the command frees what is already compacted, even if nothing else is written.
+    if (revision <= projection.compactedRevision && !projection.isCollecting) return;
+    this.#isProposing = true;
+    const command = { op: "compact", idempotencyKey: null, revision } as const;
+    proposals.proposeAsLeader(command, COMMAND_TIMEOUT_MS, () => {
+      this.#isProposing = false;
+    });
+  }
+
+  /** The oldest revision that is to stay readable. */
+  #revisionToKeep(): Revision {
+    const { clock, history, limits, projection } = this.#options;
+    let oldest = projection.compactedRevision;
+    if (projection.historyBytes > history.historyBytes) {
+      const excess = projection.historyBytes - history.historyBytes * KEPT_PART;
+      oldest = projection.revisionThatFrees(excess, limits.eventsCompactedMax);
+    }
+    if (history.historyAgeMs === 0) return oldest;
+    const atMs = clock.nowMs() - history.historyAgeMs;
+    const old = this.#marks.findLast((mark) => mark.atMs <= atMs);
+    return old !== undefined && old.revision > oldest ? old.revision : oldest;
+  }
+
+  #mark(): void {
+    const { clock, history, projection } = this.#options;
+    const atMs = clock.nowMs();
+    const last = this.#marks.at(-1);
+    if (last !== undefined && atMs < last.atMs + MARK_MS) return;
+    const isRecent = (mark: { atMs: number }) => mark.atMs > atMs - history.historyAgeMs - MARK_MS;
+    this.#marks = [...this.#marks.filter(isRecent), { revision: projection.revision, atMs }];
+  }
+}

@@ -1,0 +1,152 @@
+/**
+ * Tracks the command levels that members support. On the leader it appends the commands that must
+ * precede all writes: the end of a restore, and the next level once every member supports it.
+ */
+
+import { encodeCommand } from "../codec/commands";
+import { finalId } from "../model/cluster-id";
+import type { Command } from "../model/command";
+import type { Hello } from "../model/messages";
+import type { NodeId, StartId, Term } from "../model/types";
+import { membersOf } from "../model/types";
+import { restoredRevision } from "../store/directory/restore";
+import type { KvProjection } from "../store/kv/kv-projection";
+import { HISTORY_LEVEL, RESTORE_LEVEL } from "../store/kv/kv-state";
+import type { Identity } from "../store/ports";
+import type { Clock } from "./clock";
+import type { Logger } from "./logger";
+import { every, type Interval, type Module } from "./module";
+import type { RaftHost } from "./raft-host";
+
+export const defaultLevelLimits = {
+  /** How often an idle leader checks whether it can raise the level. */
+  levelCheckMs: 1000,
+  /** false makes a simulated node behave like a version without command levels. */
+  raisesLevel: true,
+};
+export type LevelLimits = Readonly<typeof defaultLevelLimits>;
+
+/** The commands that this version can apply. A greeting says it to the other members. */
+export const LEVEL_MAX = RESTORE_LEVEL;
+/** The level that a leader raises the cluster to. Only restored clusters need a higher one. */
+export const LEVEL_TARGET = HISTORY_LEVEL;
+
+export interface LevelsOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly limits: LevelLimits;
+  readonly projection: KvProjection;
+  readonly host: Pick<RaftHost, "configuration" | "context" | "isServing" | "step">;
+  /** Together with the disk ID, this makes the ID of a restored cluster random. */
+  readonly startId: StartId;
+  readonly identity: Pick<Identity, "diskId" | "nodeId">;
+}
+
+export class Levels implements Module {
+  readonly #options: LevelsOptions;
+  readonly #interval: Interval;
+  /** The highest level of each connected peer; 0 for versions that announce none. */
+  readonly #levels = new Map<NodeId, number>();
+  /** The term and the cluster's level when this node last appended a prerequisite. */
+  #prepared: { readonly term: Term; readonly level: number } | null = null;
+  /** The cluster's level at the last check. */
+  #level: number;
+  #isStopped = false;
+
+  constructor(options: LevelsOptions) {
+    this.#options = options;
+    this.#level = options.projection.level;
+    this.#interval = every(options.clock, options.limits.levelCheckMs, () => {
+      this.#noteLevel();
+      this.#prepareIfLeader();
+    });
+  }
+
+  start(): void {
+    this.#interval.start();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#interval.stop();
+  }
+
+  /** Finishes a restore without waiting for a write or the timer, because reads wait for it too. */
+  onApplied(): void {
+    const { clock, projection } = this.#options;
+    if (projection.isRestoring) clock.defer(() => this.#prepareIfLeader());
+  }
+
+  onPeerMet({ levelMax, nodeId }: Pick<Hello, "levelMax" | "nodeId">): void {
+    this.#levels.set(nodeId, levelMax);
+  }
+
+  onPeerLost(peer: NodeId): void {
+    this.#levels.delete(peer);
+  }
+
+  /** Whether a member whose link is open can apply the commands of `level`. */
+  canApply(member: NodeId, level: number): boolean {
+    return (this.#levels.get(member) ?? 0) >= level;
+  }
+
+  /**
+   * Members that cannot apply the next level's commands, or may not. An empty cluster does not wait
+   * for members that were never heard: those that come later are told to upgrade.
+   */
+  heldBackBy(): readonly NodeId[] {
+    const { host, identity, projection } = this.#options;
+    if (projection.level >= LEVEL_TARGET) return [];
+    const isEmpty = projection.revision === 0 && projection.answerCount === 0;
+    return membersOf(host.configuration)
+      .map((member) => member.id)
+      .filter((member) => member !== identity.nodeId && (!isEmpty || this.#levels.has(member)))
+      .filter((member) => !this.canApply(member, LEVEL_TARGET));
+  }
+
+  /**
+   * Called on a serving leader: appends the command that must precede the next write, if any, and
+   * returns whether writes may follow. They wait while part of the log is not applied, because that
+   * part may hold the command already, or show that the cluster is not empty. A write that follows
+   * the command in the same term cannot commit without it.
+   */
+  prepareForWrites(): boolean {
+    const { host, projection } = this.#options;
+    const command = this.#prerequisite();
+    if (command === null) return true;
+    const { currentTerm, log } = host.context;
+    const { appliedIndex, level } = projection;
+    if (this.#prepared?.term === currentTerm && this.#prepared.level === level) return true;
+    if (appliedIndex !== log.lastIndex) return false;
+    this.#prepared = { term: currentTerm, level };
+    host.step({ type: "client.proposed", commands: [encodeCommand(command)] });
+    return true;
+  }
+
+  #prepareIfLeader(): void {
+    if (!this.#isStopped && this.#options.host.isServing) this.prepareForWrites();
+  }
+
+  #prerequisite(): Command | null {
+    const { clock, identity, limits, projection, startId } = this.#options;
+    if (projection.isRestoring && projection.clusterId !== null) {
+      const clusterId = finalId(projection.clusterId, startId.toString(16) + identity.diskId);
+      const revision = restoredRevision(projection, clock.wallMs());
+      return { op: "finishRestore", idempotencyKey: null, clusterId, revision };
+    }
+    if (projection.level >= LEVEL_TARGET || !limits.raisesLevel) return null;
+    if (this.heldBackBy().length > 0) return null;
+    return { op: "raiseLevel", idempotencyKey: null, level: LEVEL_TARGET };
+  }
+
+  /** Logs when a downgrade becomes impossible. A new cluster never allowed one. */
+  #noteLevel(): void {
+    const { logger, projection } = this.#options;
+    const { compactedRevision, level } = projection;
+    const isRaised = level > this.#level;
+    this.#level = level;
+    if (!isRaised || compactedRevision === 0) return;
+    const noReturn = "versions without them can no longer open the data of this node";
+    logger("info", `commands of level ${level} are in use; ${noReturn}`);
+  }
+}
