@@ -24,7 +24,7 @@ describe("a batch", () => {
       clock.advance(4);
       expect(batcher.isDue(1, false)).toBe(true);
     }
-    expect(timeouts.length).toBeLessThan(10);
+    expect(timeouts.length).toBeLessThan(15);
     const waits = Array.from({ length: 300 }, () => {
       batcher.isDue(3, false);
       return !batcher.isDue(1, false);

@@ -7,14 +7,16 @@
  *   request as soon as they have a response, and leaving without them splits the group for good
  *   (Iyer and Druschel, "Anticipatory scheduling", SOSP 2001).
  *
- * Callers that arrive independently do not return, so waits for callers back off when they fail.
+ * Callers that arrive independently do not return, so unused waits cause a backoff.
  */
 import type { Clock } from "../clock";
 
 /** The share of the expected callers that completes a batch. */
 const CALLERS_SHARE = 0.8;
-/** How many waits for callers are skipped at most after one has failed. */
-const BACKOFF_MAX = 255;
+/** Unused waits that are tolerated, because an overloaded machine delays returning callers too. */
+const UNUSED_WAITS_TOLERATED = 3;
+/** Each further one doubles the number of waits that are skipped, up to 256. */
+const UNUSED_WAITS_MAX = UNUSED_WAITS_TOLERATED + 8;
 
 export interface BatcherOptions {
   readonly clock: Clock;
@@ -27,10 +29,11 @@ export class Batcher {
   readonly #options: BatcherOptions;
   /** The largest number of concurrent callers since the last timeout. */
   #expectedCallers = 0;
-  /** How many waits to skip after the next failure. Failures raise it, and successes lower it. */
-  #backoff = 0;
+  /** The number of callers when the current wait for more began; null if there is no such wait. */
+  #callersBeforeWait: number | null = null;
+  /** Counts waits during which no caller arrived. Any other wait halves it. */
+  #unusedWaits = 0;
   #waitsToSkip = 0;
-  #isAwaitingCallers = false;
   #timer: unknown = null;
   #isTimedOut = false;
 
@@ -44,7 +47,7 @@ export class Batcher {
       this.#timer ??= this.#startTimer();
       return false;
     }
-    if (this.#isAwaitingCallers) this.#adjustBackoff();
+    if (this.#callersBeforeWait !== null) this.#countWait(callers > this.#callersBeforeWait);
     this.#expectedCallers = this.#isTimedOut ? callers : Math.max(this.#expectedCallers, callers);
     this.reset();
     return true;
@@ -53,7 +56,7 @@ export class Batcher {
   /** Cancels the delay. After a batch completes, this gives its callers a full delay to return. */
   reset(): void {
     this.#isTimedOut = false;
-    this.#isAwaitingCallers = false;
+    this.#callersBeforeWait = null;
     if (this.#timer === null) return;
     this.#options.clock.clearTimeout(this.#timer);
     this.#timer = null;
@@ -62,15 +65,18 @@ export class Batcher {
   #awaitsCallers(callers: number): boolean {
     if (callers >= this.#expectedCallers * CALLERS_SHARE) return false;
     if (this.#waitsToSkip > 0) this.#waitsToSkip -= 1;
-    else this.#isAwaitingCallers = true;
-    return this.#isAwaitingCallers;
+    else this.#callersBeforeWait ??= callers;
+    return this.#callersBeforeWait !== null;
   }
 
-  #adjustBackoff(): void {
-    if (this.#isTimedOut) {
-      this.#waitsToSkip = this.#backoff;
-      this.#backoff = Math.min(4 * this.#backoff + 3, BACKOFF_MAX);
-    } else this.#backoff >>= 1;
+  #countWait(wasUsed: boolean): void {
+    if (wasUsed) {
+      this.#unusedWaits >>= 1;
+      return;
+    }
+    this.#unusedWaits = Math.min(this.#unusedWaits + 1, UNUSED_WAITS_MAX);
+    const excess = this.#unusedWaits - UNUSED_WAITS_TOLERATED;
+    if (excess > 0) this.#waitsToSkip = 2 ** excess;
   }
 
   #startTimer(): unknown {
