@@ -45,7 +45,12 @@ test("a follower keeps its tail behind a snapshot", () => {
     // For one that was heard of late the leader would keep what it needs.
     kit.run(1000);
     compact(kit, old);
-    kit.set("key", "held by two", { on: old }).wait();
+    const lastIndex = next.running.log.lastIndex;
+    const written = kit.set("key", "held by two", { on: old });
+    // The link is cut before the commit notification can cross it.
+    kit.until(() => next.running.log.lastIndex > lastIndex);
+    kit.cut(old, next);
+    written.wait();
     kit.takeSnapshot(old).wait();
 
     // The next leader holds all of it, but is not told any more that it is committed.

@@ -68,7 +68,7 @@ const steppedDown = shown("L check-quorum", (stage) => {
 
 const progress = noticed("L progress");
 // The time that ends leases goes on with each heartbeat.
-const beating = noticed("L progress", "L leases");
+const beating = noticed("L progress", "L leases", "L freshness");
 
 export const omissions: Readonly<Record<string, Noticed | string>> = {
   deliver: progress,
