@@ -24,7 +24,6 @@ import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "../model/
 import type { AccountId } from "../model/types";
 import type { Authenticator } from "./auth/authenticator";
 import { catchUp, catchUpTimeoutMs } from "./auth/catch-up";
-import { validate } from "./validation";
 
 export interface AuditRecord extends AuditLine {
   /** null for a caller without an account. */
@@ -88,14 +87,13 @@ export class Caller {
     return uniqueId(this.environment.cryptography);
   }
 
-  /** Validates, authorizes, carries out and audits a request, or one step of a request. */
+  /** Authorizes, carries out and audits a request, or one step of a request. */
   async run<Kind extends ServiceKind>(
     request: ServiceRequestOf<Kind>,
     timeoutMs = this.options.timeoutMs,
   ): Promise<ServiceResponseOf<Kind>> {
     const { audit, handlers, node } = this.environment;
     const rules = rulesOf<Kind>(request.kind);
-    validate(request, this.options.valueBytesMax);
     // The request may remove its own account.
     const account = audit === null ? null : (this.account?.name ?? null);
     let response: ServiceResponseOf<Kind>;

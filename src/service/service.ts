@@ -10,6 +10,7 @@ import { type AccountId, NOBODY } from "../model/types";
 import { Authenticator, type AuthenticatorOptions, type Credentials } from "./auth/authenticator";
 import { type Audit, Caller, type CallOptions, type Environment, uniqueId } from "./caller";
 import { HANDLERS } from "./handlers/index";
+import { validate } from "./validation";
 
 export type { Audit, AuditRecord, CallOptions } from "./caller";
 export type { Credentials };
@@ -60,7 +61,7 @@ export class Service {
   }
 
   /**
-   * Authenticates the caller, admits a write, runs the request (see `Caller.run`) and counts it.
+   * Authenticates the caller, admits a write, and validates, runs and counts the request.
    * Rejects only with a `RequestError`. If the response has a `release` function, call it after
    * the response has been sent.
    */
@@ -72,18 +73,21 @@ export class Service {
     const { authenticator } = this.#environment;
     const startMs = this.clock.nowMs();
     const kind: Kind = pending.kind;
-    const isOpen = rulesOf(kind).right === null;
-    let request = isUnread(pending) ? null : pending;
+    const rules = rulesOf(kind);
+    const isOpen = rules.right === null;
+    const isTxn = kind === "txn";
+    let isRead = !isTxn;
     let code: RequestErrorCode | "ok" = "ok";
     let release: (() => void) | undefined;
     try {
       const account = isOpen
         ? NOBODY
         : (authenticator.identify(credentials) ?? (await authenticator.authenticate(credentials)));
-      const isWrite = kind === "txn";
-      if (isWrite && this.#mustWait(options)) release = await this.#admit(options, startMs);
-      request = isUnread(pending) ? await pending.read() : pending;
-      const timeoutMs = isWrite ? this.#timeLeftMs(options, startMs) : options.timeoutMs;
+      if (isTxn && this.#mustWait(options)) release = await this.#admit(options, startMs);
+      const request = isUnread(pending) ? await pending.read() : pending;
+      validate(request, options.valueBytesMax);
+      isRead = rules.isRead(request);
+      const timeoutMs = isTxn ? this.#timeLeftMs(options, startMs) : options.timeoutMs;
       try {
         return await this.#callerOf(account, options).run<Kind>(request, timeoutMs);
       } catch (error) {
@@ -98,10 +102,9 @@ export class Service {
       throw failure;
     } finally {
       release?.();
-      const { accessesKeys, isRead } = rulesOf(kind);
-      const rate = request !== null && isRead(request) ? "reads" : "writes";
+      const rate = isRead ? "reads" : "writes";
       const seconds = (this.clock.nowMs() - startMs) / 1_000;
-      this.requests.count(kind, code, seconds, accessesKeys ? rate : null);
+      this.requests.count(kind, code, seconds, rules.accessesKeys ? rate : null);
     }
   }
 

@@ -2,8 +2,8 @@
 import { drainMicrotasks } from "bun:jsc";
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
-import { LockService } from "../../src/service/locks";
 import { simulate } from "../../src/simulation";
+import { serviceOn } from "./test-service";
 
 const TIMEOUT_MS = 1_000;
 const LAG_NOTICED_MS = defaultLimits.lagMsMax + defaultLimits.watchProgressMs;
@@ -24,21 +24,15 @@ function withHolder() {
     run(ms, () => results.length > 0);
     return results[0];
   };
-  // A wait never runs out, so only its watch can end it.
-  const clock = {
-    nowMs: () => sim.nowMs,
-    sleep: (_, signal) => new Promise((resolve) => signal.addEventListener("abort", resolve)),
-  };
-  const locksOn = (node) => new LockService(node.running.actor.handle, clock);
+  const locksOn = ({ running }) =>
+    serviceOn(running.actor.handle, { clock: running.clock, timeoutMs: TIMEOUT_MS }).locks;
+  // The wait is longer than any test, so only its watch can end it.
   const acquire = (node, idempotencyKey) =>
-    locksOn(node).acquire(
-      { name: "job", lease: { ttlMs: 60_000 }, value: { kind: "text", text: "" }, waitMs: 60_000 },
-      { idempotencyKey, timeoutMs: TIMEOUT_MS, signal: new AbortController().signal },
-    );
+    locksOn(node).acquire({ lease: { ttlMs: 600_000 }, waitMs: 600_000 }, { idempotencyKey });
   const { token } = settled(acquire(leader, null));
   const releaseUnseen = () => {
     follower.running.actor.handle.parts.applier.stop();
-    settled(locksOn(leader).release("job", token, TIMEOUT_MS));
+    settled(locksOn(leader).release("job", token));
   };
   return { acquire, follower, leader, locksOn, releaseUnseen, run, settled, token };
 }
@@ -47,7 +41,7 @@ test("a waiter gets a retryable error, and its retry on another node keeps its p
   const { acquire, follower, leader, locksOn, releaseUnseen, run, settled } = withHolder();
   const waiting = acquire(follower, "waiter");
   run(500);
-  const [, entry] = settled(locksOn(leader).queue("job", TIMEOUT_MS));
+  const [, entry] = settled(locksOn(leader).queue("job"));
   releaseUnseen();
   expect(settled(waiting, LAG_NOTICED_MS + 2 * TIMEOUT_MS)).toMatchObject({
     code: "timeout",
@@ -62,13 +56,13 @@ test("a waiter that cannot be retried leaves the queue", () => {
   run(500);
   releaseUnseen();
   expect(settled(waiting, LAG_NOTICED_MS + 4 * TIMEOUT_MS)).toMatchObject({ code: "timeout" });
-  expect(settled(locksOn(leader).queue("job", TIMEOUT_MS))).toEqual([]);
+  expect(settled(locksOn(leader).queue("job"))).toEqual([]);
 });
 
 test("an observer's stream ends instead of showing the former leader forever", () => {
   const { follower, locksOn, releaseUnseen, run, settled, token } = withHolder();
   const messages = [];
-  settled(locksOn(follower).observe("job", TIMEOUT_MS, (message) => messages.push(message) > 0));
+  settled(locksOn(follower).observe("job", (message) => messages.push(message) > 0));
   run(100);
   releaseUnseen();
   run(LAG_NOTICED_MS + TIMEOUT_MS);

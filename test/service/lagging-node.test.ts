@@ -2,14 +2,23 @@
 import { drainMicrotasks } from "bun:jsc";
 import { expect, test } from "bun:test";
 import { configurationOf } from "../../src/machines/raft/context";
-import { NOBODY } from "../../src/model/types";
-import { GuardedNode } from "../../src/service/guarded-node";
 import { simulate } from "../../src/simulation";
 import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
+import { command, serviceOn } from "./test-service";
 
 const TIMEOUT_MS = 3_000;
 const rights = { read: [""], write: [""], cluster: "administer" };
 const administrator = { ...rights, id: 1, name: "admin", proof: { kind: "certificate" } };
+
+function requestsOn({ running: { actor, clock } }, credentials) {
+  const { call } = serviceOn(actor.handle, { clock, credentials, timeoutMs: TIMEOUT_MS });
+  return {
+    renewLeases: (leases) => call({ ...command("renew", { leases }), isUrgent: false }),
+    compactHistory: (revision) => call(command("compact", { revision })),
+    changeMembers: (change) => call({ kind: "changeMembers", change }),
+    transferLeadership: (to) => call({ kind: "transferLeadership", to }),
+  };
+}
 
 /** A cluster with a lease, and a follower that reaches its leader but applies nothing more. */
 function withLaggard({ isEnabled }) {
@@ -30,7 +39,7 @@ function withLaggard({ isEnabled }) {
   const { handle } = follower.running.actor;
   handle.parts.applier.stop();
   propose({ op: "access", basis: 0, access: { isEnabled, lastId: 1, accounts: [administrator] } });
-  const guarded = new GuardedNode(handle, NOBODY, () => false);
+  const guarded = requestsOn(follower, {});
   return { follower, guarded, leader, lease, settled, sim };
 }
 
@@ -38,24 +47,27 @@ test("a lagging node renews no lease for a caller who needs an account", () => {
   const { guarded, leader, lease, settled } = withLaggard({ isEnabled: true });
   const deadlineMs = () => leader.running.projection.leases.get(lease).deadlineMs;
   const before = deadlineMs();
-  expect(settled(guarded.renewLeases([lease], { timeoutMs: TIMEOUT_MS })).code).toBe("timeout");
+  expect(settled(guarded.renewLeases([lease])).code).toBe("timeout");
   expect(deadlineMs()).toBe(before);
 });
 
 test("a lagging node compacts no history for a caller who needs an account", () => {
-  const { guarded, settled } = withLaggard({ isEnabled: true });
-  expect(settled(guarded.compactHistory(2, TIMEOUT_MS))).toMatchObject({ reason: "forbidden" });
+  const { guarded, leader, settled } = withLaggard({ isEnabled: true });
+  expect(settled(guarded.compactHistory(2))).toMatchObject(REFUSED);
+  expect(leader.running.projection.compactedRevision).toBeLessThan(2);
 });
 
 const LEARNER = { kind: "add", id: 4, peerAddress: "127.0.0.1:9084", stays: true };
 const FORBIDDEN = { code: "forbidden", facts: { outcome: "not_applied" } };
+/** After the leader has refused a caller without an account, the node tries to catch up. */
+const REFUSED = { code: "timeout", facts: { outcome: "not_applied" } };
 const learnersAt = (node) => configurationOf(node.running.actor.handle.parts.host.context).learners;
 
 test("the leader refuses changes of members and leader that a lagging node passes on", () => {
   const { guarded, leader, settled, sim } = withLaggard({ isEnabled: true });
-  expect(settled(guarded.changeMembers(LEARNER, TIMEOUT_MS))).toMatchObject(FORBIDDEN);
-  expect(settled(guarded.transferLeadership(null, TIMEOUT_MS))).toMatchObject(FORBIDDEN);
-  expect(settled(guarded.transferLeadership(leader.id, TIMEOUT_MS))).toMatchObject(FORBIDDEN);
+  expect(settled(guarded.changeMembers(LEARNER))).toMatchObject(REFUSED);
+  expect(settled(guarded.transferLeadership(null))).toMatchObject(REFUSED);
+  expect(settled(guarded.transferLeadership(leader.id))).toMatchObject(REFUSED);
   expect(sim.leader().id).toBe(leader.id);
   expect(learnersAt(leader)).toEqual([]);
 });
@@ -64,21 +76,21 @@ test("a lagging node passes on no change to a leader of an earlier version", () 
   const { follower, guarded, leader, settled } = withLaggard({ isEnabled: true });
   follower.running.actor.handle.parts.view.judgesOperators = () => false;
   const refusal = { code: "timeout", facts: { outcome: "not_applied", retryable: true } };
-  expect(settled(guarded.changeMembers(LEARNER, TIMEOUT_MS))).toMatchObject(refusal);
-  expect(settled(guarded.transferLeadership(null, TIMEOUT_MS))).toMatchObject(refusal);
+  expect(settled(guarded.changeMembers(LEARNER))).toMatchObject(refusal);
+  expect(settled(guarded.transferLeadership(null))).toMatchObject(refusal);
   expect(learnersAt(leader)).toEqual([]);
 });
 
 test("a lagging node passes on changes of members and leader where no account is needed", () => {
   const { guarded, leader, settled, sim } = withLaggard({ isEnabled: false });
-  expect(settled(guarded.changeMembers(LEARNER, TIMEOUT_MS))).toMatchObject({ isPending: false });
+  expect(settled(guarded.changeMembers(LEARNER))).toMatchObject({ isPending: false });
   const successor = sim.others(leader)[1].id;
-  expect(settled(guarded.transferLeadership(successor, TIMEOUT_MS))).toBe(successor);
+  expect(settled(guarded.transferLeadership(successor))).toBe(successor);
 });
 
 test.each([
-  ["a change of members", (node) => node.changeMembers(LEARNER, TIMEOUT_MS)],
-  ["a transfer", (node) => node.transferLeadership(null, TIMEOUT_MS)],
+  ["a change of members", (node) => node.changeMembers(LEARNER)],
+  ["a transfer", (node) => node.transferLeadership(null)],
 ])("refuses %s behind a revocation that is appended and not committed yet", (_, ask) => {
   const { leader, settled, sim } = withLaggard({ isEnabled: true });
   const { handle } = leader.running.actor;
@@ -86,7 +98,7 @@ test.each([
   const revocation = { op: "access", idempotencyKey: null, basis: handle.access.index, access };
   handle.submit(revocation, TIMEOUT_MS, () => {}, 1);
   sim.until(() => handle.parts.proposals.isChangingAccess);
-  expect(settled(ask(new GuardedNode(handle, 1, () => false)))).toMatchObject(FORBIDDEN);
+  expect(settled(ask(requestsOn(leader, { account: 1 })))).toMatchObject(FORBIDDEN);
   expect(sim.leader().id).toBe(leader.id);
   expect(learnersAt(leader)).toEqual([]);
 });
@@ -96,13 +108,13 @@ test("a new leader changes no members before it has applied what earlier leaders
   const { handle } = sim.leader().running.actor;
   expect(settled(handle.transferLeadership(follower.id, TIMEOUT_MS, 1))).toBe(follower.id);
   const notYet = { facts: { outcome: "not_applied", retryable: true } };
-  expect(settled(guarded.changeMembers(LEARNER, TIMEOUT_MS))).toMatchObject(notYet);
-  expect(settled(guarded.transferLeadership(null, TIMEOUT_MS))).toMatchObject(notYet);
+  expect(settled(guarded.changeMembers(LEARNER))).toMatchObject(notYet);
+  expect(settled(guarded.transferLeadership(null))).toMatchObject(notYet);
   expect(learnersAt(follower)).toEqual([]);
 });
 
 test("a lagging node renews and compacts where no account is needed", () => {
   const { guarded, lease, settled } = withLaggard({ isEnabled: false });
-  expect(settled(guarded.renewLeases([lease], { timeoutMs: TIMEOUT_MS }))).toEqual([60_000]);
-  expect(settled(guarded.compactHistory(2, TIMEOUT_MS))).toMatchObject({ kind: "compacted" });
+  expect(settled(guarded.renewLeases([lease]))).toEqual([{ id: lease, ttlMs: 60_000 }]);
+  expect(settled(guarded.compactHistory(2))).toMatchObject({ kind: "compacted" });
 });

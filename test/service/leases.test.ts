@@ -1,71 +1,53 @@
 import { describe, expect, test } from "bun:test";
-import { keyOfText } from "../../src/model/key";
-import { revision } from "../../src/model/types";
-import { KeyService } from "../../src/service/keys";
-import { LeaseService } from "../../src/service/leases";
-import { testNode } from "../api/test-node";
+import { ALWAYS, IF_ABSENT, ifRevision, setTxn } from "../../src/model/single-key";
+import { codeOf, command, testService, text } from "./test-service";
 
-const options = { idempotencyKey: null, timeoutMs: 1000 };
-const code = (promise) => promise.then(() => "done").catch((error) => error.code);
-
-function service() {
-  const node = testNode();
-  const keys = new KeyService(node.handle, () => 0);
-  return {
-    node,
-    leases: new LeaseService(node.handle),
-    set: (key, lease, condition = null) =>
-      keys.set(async () => ({ key: keyOfText(key), value: { kind: "text", text: "1" }, lease }), {
-        condition,
-        idempotencyKey: null,
-        deadlineMs: 1000,
-        bodyBytes: 1,
-        isAbandoned: () => false,
-      }),
-  };
-}
+const consistency = "linearizable";
+const grant = (ttlMs, lease = 0) => command("grant", { lease, ttlMs });
+const renew = (...leases) => ({ ...command("renew", { leases }), isUrgent: false });
+const revoke = (lease) => command("revoke", { leases: [lease], isExpiry: false });
+const read = (lease) => ({ kind: "lease", lease, keysMax: 10, consistency });
+const set = (lease, when = ALWAYS) => command("txn", setTxn("a", text("1"), when, lease));
 
 describe("a lease", () => {
-  test("is granted for 2 seconds at least, renewed, shown and revoked", async () => {
-    const { leases, node, set } = service();
-    const { id, ttlMs } = await leases.grant({ ttlMs: 10 }, options);
+  test("is granted for at least 2 seconds, renewed, read and revoked", async () => {
+    const { call, node } = testService();
+    const { id, ttlMs } = await call(grant(10));
     expect(ttlMs).toBe(2000);
-    await set("a", id);
+    await call(set(id));
     node.run(500);
-    expect(await leases.get(id, 1000)).toEqual({
+    expect(await call(read(id))).toMatchObject({
       id,
       ttlMs,
       expiresInMs: expect.closeTo(1500, -2),
       keyCount: 1,
       keys: ["a"],
     });
-    expect(await leases.renew(id, { timeoutMs: 1000 })).toEqual({ id, ttlMs });
-    expect((await leases.list({ after: 0, limit: 1 }, 1000)).leases).toMatchObject([{ id }]);
-    expect(await leases.revoke(id, 1000)).toMatchObject({ changes: 1 });
+    expect(await call(renew(id, 77))).toEqual([{ id, ttlMs }]);
+    const page = await call({ kind: "leases", after: 0, limit: 1, consistency });
+    expect(page.leases).toMatchObject([{ id }]);
+    expect(await call(revoke(id))).toMatchObject({ changes: 1 });
     expect(node.items.size).toBe(0);
   });
 
-  test("that has ended is told so, and so is one that cannot be", async () => {
-    const { leases, set } = service();
-    expect(await code(leases.renew(7, { timeoutMs: 1000 }))).toBe("lease_not_found");
-    expect(await code(leases.revoke(7, 1000))).toBe("lease_not_found");
-    expect(await code(leases.get(7, 1000))).toBe("lease_not_found");
-    expect(await code(set("a", 7))).toBe("lease_not_found");
-    const tooLong = leases.grant({ ttlMs: 9_000_000_000_001 }, options);
-    expect(await code(tooLong)).toBe("invalid_request");
-    await leases.grant({ id: 7, ttlMs: 5000 }, options);
-    expect(await code(leases.grant({ id: 7, ttlMs: 5000 }, options))).toBe("precondition_failed");
+  test("is refused if it does not exist, lasts too long, or exists already", async () => {
+    const { call } = testService();
+    for (const request of [revoke(7), read(7), set(7)]) {
+      expect(await codeOf(call(request))).toBe("lease_not_found");
+    }
+    expect(await codeOf(call(grant(9_000_000_000_001)))).toBe("invalid_request");
+    await call(grant(5000, 7));
+    expect(await codeOf(call(grant(5000, 7)))).toBe("precondition_failed");
   });
 });
 
 test("a set with a lease changes nothing if its condition does not hold", async () => {
-  const { leases, set } = service();
-  const { id } = await leases.grant({ ttlMs: 5000 }, options);
-  const revisionIs = (value) => ({ kind: "revisionIs", revision: revision(value) });
-  const keyIsAbsent = { kind: "keyIsAbsent" };
-  expect(await code(set("a", id, revisionIs(0)))).toBe("precondition_failed");
-  expect(await set("a", id, keyIsAbsent)).toMatchObject({ kind: "set", revision: 1 });
-  expect(await code(set("a", id, keyIsAbsent))).toBe("precondition_failed");
-  expect(await code(set("a", id, revisionIs(2)))).toBe("precondition_failed");
-  expect(await set("a", id, revisionIs(1))).toMatchObject({ kind: "set", revision: 2 });
+  const { call } = testService();
+  const { id } = await call(grant(5000));
+  const results = [];
+  for (const when of [ifRevision(0), IF_ABSENT, IF_ABSENT, ifRevision(2), ifRevision(1)]) {
+    const { revision, succeeded } = await call(set(id, when));
+    results.push(succeeded && revision);
+  }
+  expect(results).toEqual([false, 1, false, false, 2]);
 });

@@ -1,26 +1,18 @@
 /** What counts as a place in a lock's queue, and what is left of one after a failure. */
 import { describe, expect, test } from "bun:test";
-import { isLockEntry } from "../../src/service/lock-queue";
-import { LockService } from "../../src/service/locks";
-import { testNode } from "../api/test-node";
+import { isLockEntry } from "../../src/service/handlers/lock-queue";
+import { testService, text } from "./test-service";
 
-const text = (value) => ({ kind: "text", text: value });
 const until = async (isSo) => {
   while (!isSo()) await Bun.sleep(1);
 };
 
 function service() {
-  const node = testNode();
-  const locks = new LockService(node.handle);
-  const acquire = (wish = {}, options = {}) =>
-    locks.acquire(
-      { name: "job", lease: { ttlMs: 5000 }, value: text(""), waitMs: 0, ...wish },
-      { idempotencyKey: null, timeoutMs: 1000, signal: new AbortController().signal, ...options },
-    );
+  const { locks, node } = testService();
   const grant = (ttlMs = 5000) => node.grant(ttlMs);
   const put = (key, lease = 0, value = "data") => node.put([[key, value]], lease);
-  const keys = async () => (await locks.queue("job", 1000)).map(({ key }) => key);
-  return { acquire, grant, keys, locks, node, put };
+  const keys = async () => (await locks.queue("job")).map(({ key }) => key);
+  return { acquire: locks.acquire, grant, keys, locks, node, put };
 }
 
 describe("a waiter", () => {
@@ -65,7 +57,7 @@ describe("data under the name of a lock", () => {
     const token = await put("job/status");
     await put("job/ff");
     const leaders = [];
-    const watch = await locks.observe("job", 1000, (message) => {
+    const watch = await locks.observe("job", (message) => {
       if (message.kind === "leader") leaders.push(message.leader?.key ?? null);
       return true;
     });
@@ -74,14 +66,14 @@ describe("data under the name of a lock", () => {
     await put("job/progress");
     const next = acquire({ waitMs: 5000 });
     await until(() => node.items.size === 5);
-    await locks.release("job", first.token, 1000);
+    await locks.release("job", first.token);
     const second = await next;
     expect(await keys()).toEqual([second.key]);
     const missing = { code: "not_found" };
-    await expect(locks.release("job", token, 1000)).rejects.toMatchObject(missing);
+    await expect(locks.release("job", token)).rejects.toMatchObject(missing);
     const said = { token, value: text("x") };
-    await expect(locks.proclaim("job", said, 1000)).rejects.toMatchObject(missing);
-    for (const key of ["job/status", "job/ff", second.key]) await locks.releaseKey(key, 1000);
+    await expect(locks.proclaim("job", said)).rejects.toMatchObject(missing);
+    for (const key of ["job/status", "job/ff", second.key]) await locks.releaseKey(key);
     expect([...node.items.keys()].sort()).toEqual(["job/ff", "job/progress", "job/status"]);
     expect(leaders).toEqual([null, first.key, second.key, null]);
     watch.cancel();
@@ -97,7 +89,7 @@ describe("data under the name of a lock", () => {
       });
     }
     expect(await keys()).toEqual([]);
-    await expect(locks.release("job", token, 1000)).rejects.toMatchObject({ code: "not_found" });
+    await expect(locks.release("job", token)).rejects.toMatchObject({ code: "not_found" });
     expect([...node.items.keys()]).toEqual(["job/cart"]);
   });
 
@@ -134,4 +126,14 @@ test("a lock waits for a nested one, but a nested one does not wait for it", asy
   await expect(acquire({ name: "one" })).rejects.toMatchObject({ code: "lock_held" });
   await acquire({ name: "two" });
   expect((await acquire({ name: "two/a" })).key).toStartWith("two/a/");
+});
+
+test("a queue beside data may be longer than the limits of a client's transaction", async () => {
+  const { keys, put, grant } = service();
+  await put("job/status");
+  for (let count = 0; count < 130; count++) {
+    const lease = await grant(60_000);
+    await put(`job/${lease.toString(16)}`, lease);
+  }
+  expect(await keys()).toHaveLength(130);
 });

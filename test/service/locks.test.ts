@@ -1,24 +1,15 @@
 import { describe, expect, test } from "bun:test";
 import { noLeader } from "../../src/model/errors";
 import { keyOfText } from "../../src/model/key";
-import { KeyService } from "../../src/service/keys";
-import { LockService } from "../../src/service/locks";
-import { testNode } from "../api/test-node";
+import { command, testService, text } from "./test-service";
 
 const NO_VALUE = { kind: "text", text: "" };
-const text = (value) => ({ kind: "text", text: value });
 
 /** The services over one node, and how requests for the lock "job" end. */
 function service() {
-  const node = testNode();
-  const locks = new LockService(node.handle);
-  const acquire = (wish = {}, options = {}) =>
-    locks.acquire(
-      { name: "job", lease: { ttlMs: 5000 }, value: NO_VALUE, waitMs: 0, ...wish },
-      { idempotencyKey: null, timeoutMs: 1000, signal: new AbortController().signal, ...options },
-    );
+  const { call, locks, node } = testService();
   const leaseOf = (ttlMs) => node.grant(ttlMs);
-  return { acquire, leaseOf, locks, node };
+  return { acquire: locks.acquire, call, leaseOf, locks, node };
 }
 
 const codeOf = (promise) => promise.then(() => "held").catch((error) => error.code ?? error);
@@ -37,8 +28,8 @@ describe("a lock", () => {
       facts: { holder: first.key, token: first.token, outcome: "not_applied" },
     });
     expect([...node.items.keys()]).toEqual([first.key]);
-    expect(await codeOf(locks.release("job", 99, 1000))).toBe("not_found");
-    await locks.release("job", first.token, 1000);
+    expect(await codeOf(locks.release("job", 99))).toBe("not_found");
+    await locks.release("job", first.token);
     const second = await acquire();
     expect(second.token).toBeGreaterThan(first.token);
   });
@@ -51,13 +42,13 @@ describe("a lock", () => {
       await until(() => node.items.size === place + 1);
       const lock = await acquire({ waitMs: 5000, value: text(name) });
       order.push(name);
-      await locks.release("job", lock.token, 1000);
+      await locks.release("job", lock.token);
     });
     await until(() => node.items.size === 4);
-    const queue = await locks.queue("job", 1000);
+    const queue = await locks.queue("job");
     expect(queue.map(({ value }) => value.text)).toEqual(["", "first", "second", "third"]);
     // One that gives up lets the next one pass.
-    await locks.release("job", holder.token, 1000);
+    await locks.release("job", holder.token);
     await Promise.all(waiting);
     expect(order).toEqual(["first", "second", "third"]);
     expect(node.items.size).toBe(0);
@@ -86,7 +77,7 @@ describe("a lock", () => {
     expect(await codeOf(waiting)).toBe("invalid_request");
     expect(await codeOf(kept)).toBe("invalid_request");
     expect(node.items.size).toBe(2);
-    await locks.release("job", holder.token, 1000);
+    await locks.release("job", holder.token);
     const lock = await acquire({}, { idempotencyKey: "k" });
     expect(await acquire({}, { idempotencyKey: "k" })).toEqual(lock);
     await node.revoke(lock.lease.id);
@@ -101,10 +92,10 @@ describe("a lock", () => {
     ]) {
       const { acquire, node } = service();
       await acquire();
-      node.overrides.watch = async () => {
-        delete node.overrides.watch;
+      node.overrides.openWatch = (_request, _timeoutMs, _sink, done) => {
+        delete node.overrides.openWatch;
         if (!isBack) node.failWith(noLeader("nobody leads"));
-        throw noLeader("nobody leads");
+        done(noLeader("nobody leads"));
       };
       const waiting = acquire({ waitMs: 5000 }, { idempotencyKey });
       await expect(waiting).rejects.toMatchObject({ code: "no_leader", facts: { outcome } });
@@ -133,7 +124,7 @@ describe("a lock", () => {
     const wish = { lease: { id: await leaseOf(5000) }, waitMs: 20 };
     const first = await acquire(wish, { idempotencyKey: "k" });
     expect((await acquire(wish, { idempotencyKey: "k" })).token).toBe(first.token);
-    await locks.release("job", first.token, 1000);
+    await locks.release("job", first.token);
     const holder = await acquire();
     expect(await codeOf(acquire(wish, { idempotencyKey: "k" }))).toBe("lock_held");
     expect([...node.items.keys()]).toEqual([holder.key]);
@@ -146,7 +137,7 @@ describe("a lock", () => {
     expect(await codeOf(acquire(wish, { idempotencyKey: "k" }))).toBe("lock_held");
     const retry = acquire({ ...wish, waitMs: 5000 }, { idempotencyKey: "k" });
     await Promise.race([retry, until(() => node.items.size === 2)]);
-    await locks.release("job", holder.token, 1000);
+    await locks.release("job", holder.token);
     expect((await retry).token).toBeGreaterThan(holder.token);
   });
 
@@ -158,7 +149,7 @@ describe("a lock", () => {
     const retry = acquire({ lease, waitMs: 5000 }, { idempotencyKey: "k" });
     expect(await first).toBe("lock_held");
     const next = acquire({ waitMs: 5000 });
-    await locks.release("job", holder.token, 1000);
+    await locks.release("job", holder.token);
     await locks.release("job", (await Promise.race([next, retry])).token, 1000);
     expect((await retry).token).not.toBe((await next).token);
   });
@@ -172,7 +163,7 @@ describe("a lock", () => {
     await until(() => node.items.size === 2);
     const late = await codeOf(acquire(wish, { idempotencyKey: "k" }));
     expect([late, node.items.size]).toEqual(["lock_held", 2]);
-    await locks.release("job", holder.token, 1000);
+    await locks.release("job", holder.token);
     await later;
   });
 
@@ -182,7 +173,7 @@ describe("a lock", () => {
     node.on("txn", async ({ command }, proceed) => {
       if (command.success[0]?.op !== "delete") return proceed();
       node.intercept = null;
-      await locks.release("job", holder.token, 1000);
+      await locks.release("job", holder.token);
       return proceed();
     });
     const { key } = await acquire({ lease: { id: await leaseOf(5000) }, waitMs: 20 });
@@ -200,31 +191,23 @@ describe("a lock", () => {
     });
     const next = acquire({ lease: { ttlMs: 2000 }, waitMs: 5000 });
     await until(() => isRenewing);
-    await locks.release("job", holder.token, 1000);
+    await locks.release("job", holder.token);
     expect((await next).token).toBeGreaterThan(holder.token);
   });
 
   test("lets a former holder write nothing with its token", async () => {
-    const { acquire, locks, node } = service();
+    const { acquire, call, locks } = service();
     const { key, token } = await acquire();
-    const keys = new KeyService(node.handle, () => 0);
     const write = () =>
-      keys.transact(
-        async () => ({
+      call(
+        command("txn", {
           compares: [{ key, end: null, target: "create", relation: "equal", operand: token }],
           success: [{ op: "put", key: "n", value: text("1"), lease: 0, wantsPrevious: false }],
           failure: [],
         }),
-        {
-          condition: null,
-          idempotencyKey: null,
-          deadlineMs: 1000,
-          bodyBytes: 1,
-          isAbandoned: () => false,
-        },
       );
     expect((await write()).succeeded).toBe(true);
-    await locks.release("job", token, 1000);
+    await locks.release("job", token);
     expect((await write()).succeeded).toBe(false);
   });
 
@@ -245,13 +228,12 @@ describe("a lock", () => {
     expect(node.items.size).toBe(0);
     const holder = await acquire({ value: text(most) });
     const said = { token: holder.token, value: text(`${most}x`) };
-    expect(await codeOf(locks.proclaim("job", said, 1000))).toBe("too_large");
+    expect(await codeOf(locks.proclaim("job", said))).toBe("too_large");
     const waiting = Array.from({ length: 5 }, () => acquire({ waitMs: 5000, value: text(most) }));
     await until(() => node.items.size === 6);
-    await locks.release("job", holder.token, 1000);
+    await locks.release("job", holder.token);
     await locks.release("job", (await Promise.race(waiting)).token, 1000);
-    for (const place of [...node.items.values()])
-      await locks.release("job", place.createRevision, 1000);
+    for (const place of [...node.items.values()]) await locks.release("job", place.createRevision);
     await Promise.allSettled(waiting);
   });
 
@@ -266,17 +248,17 @@ describe("a lock", () => {
 test("an election tells every leader, and what it says of itself", async () => {
   const { acquire, locks } = service();
   const told = [];
-  const watch = await locks.observe("job", 1000, (message) => {
+  const watch = await locks.observe("job", (message) => {
     if (message.kind === "leader") told.push(message.leader?.value.text ?? null);
     return true;
   });
   await until(() => told.length === 1);
   const ada = await acquire({ value: text("ada") });
   const bob = acquire({ value: text("bob"), waitMs: 5000 });
-  await locks.proclaim("job", { token: ada.token, value: text("ada 2") }, 1000);
-  await locks.release("job", ada.token, 1000);
-  await locks.release("job", (await bob).token, 1000);
+  await locks.proclaim("job", { token: ada.token, value: text("ada 2") });
+  await locks.release("job", ada.token);
+  await locks.release("job", (await bob).token);
   expect(told).toEqual([null, "ada", "ada 2", "bob", null]);
-  expect(await codeOf(locks.proclaim("job", { ...ada, value: NO_VALUE }, 1000))).toBe("not_found");
+  expect(await codeOf(locks.proclaim("job", { ...ada, value: NO_VALUE }))).toBe("not_found");
   watch.cancel();
 });
