@@ -3,7 +3,7 @@ import { codeOf, testService } from "./test-service";
 
 const a = { key: "a", end: null };
 
-test("a watch starts at the next revision at the latest, and has 1 to 128 valid spans", async () => {
+test("a watch starts by the next revision, and has 1 to 128 valid spans", async () => {
   const { call, node } = testService();
   const watch = (request) =>
     codeOf(call({ kind: "watch", spans: [a], from: null, sink: () => true, ...request }));

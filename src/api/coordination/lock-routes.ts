@@ -37,6 +37,10 @@ interface Wish {
   readonly query: (typeof LockQuery)["static"];
 }
 
+interface Release extends Pick<Wish, "credentials" | "params"> {
+  readonly query: (typeof ReleaseQuery)["static"];
+}
+
 export interface LockRouteParts {
   readonly service: Service;
   readonly replies: Replies;
@@ -57,14 +61,14 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
     const members = `${nameMember(name)},${keyMember(key)},"token":${token}`;
     return replies.json(`{${members},${grantedMembers(lease)}}`);
   };
-  const release = async (
-    credentials: Credentials,
-    { name }: (typeof LockParams)["static"],
-    { timeout, token }: (typeof ReleaseQuery)["static"],
-  ) => {
-    const unlock = { kind: "unlock", name: keyFromText(name), token: revision(token) } as const;
-    await service.call(credentials, unlock, callOptions({ timeout }));
-    return replies.json(`{${nameMember(name)},"token":${token}}`);
+  const release = async ({ credentials, params: { name }, query }: Release) => {
+    const unlock = {
+      kind: "unlock",
+      name: keyFromText(name),
+      token: revision(query.token),
+    } as const;
+    await service.call(credentials, unlock, callOptions(query));
+    return replies.json(`{${nameMember(name)},"token":${query.token}}`);
   };
   const queueOf = (credentials: Credentials, name: string, timeout: string | undefined) =>
     service.call(
@@ -90,14 +94,7 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
         detail: { summary: "Who holds a lock, and who waits for it", tags },
       },
     )
-    .delete(
-      "/v1/locks/:name",
-      ({ credentials, params, query }) => release(credentials, params, query),
-      {
-        ...releasing,
-        detail: { summary: "Release a lock, or give up waiting for it", tags },
-      },
-    )
+    .delete("/v1/locks/:name", release, releasing("Release a lock, or give up waiting for it"))
     .post("/v1/elections/:name", acquire, acquiring("Stand for election, and be elected"))
     .put(
       "/v1/elections/:name",
@@ -138,14 +135,7 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
         },
       },
     )
-    .delete(
-      "/v1/elections/:name",
-      ({ credentials, params, query }) => release(credentials, params, query),
-      {
-        ...releasing,
-        detail: { summary: "Resign", tags },
-      },
-    );
+    .delete("/v1/elections/:name", release, releasing("Resign"));
 
   async function observe(
     credentials: Credentials,
@@ -174,11 +164,12 @@ const acquiring = (summary: string) => ({
   response: { 200: LockAnswer, ...lockProblems },
   detail: { summary, description: WAITS, tags },
 });
-const releasing = {
+const releasing = (summary: string) => ({
   params: LockParams,
   query: ReleaseQuery,
   response: { 200: ReleaseAnswer, 404: Problem, ...changeProblems },
-};
+  detail: { summary, tags },
+});
 
 const nameMember = (name: string): string => `"name":${JSON.stringify(name)}`;
 
