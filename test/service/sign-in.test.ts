@@ -111,9 +111,9 @@ describe("a session token", () => {
     const sim = simulate({ seed: 1, nodes: 3 });
     const { handle } = sim.leader().running.actor;
     const [older, newer] = sim.others(sim.leader());
-    handle.parts.view.onMet({ nodeId: older.id, sessionKey: null });
-    handle.parts.view.onMet({ nodeId: newer.id, sessionKey: "member" });
-    handle.parts.view.onMet({ nodeId: 9, sessionKey: "not a member" });
+    handle.parts.view.onPeerMet({ nodeId: older.id, sessionKey: null });
+    handle.parts.view.onPeerMet({ nodeId: newer.id, sessionKey: "member" });
+    handle.parts.view.onPeerMet({ nodeId: 9, sessionKey: "not a member" });
     expect(new Set(handle.peerSessionKeys)).toEqual(new Set([null, "member"]));
   });
 
