@@ -47,7 +47,6 @@ import {
 } from "./idempotency";
 import type { ItemFields } from "./item-bytes";
 import type { KeyId } from "./key-index";
-import { spanOfPage } from "./key-pages";
 import { KvState } from "./kv-state";
 import { grant, renew, revoke } from "./lease-fold";
 import type { LeaseTable } from "./leases";
@@ -196,20 +195,6 @@ export class KvProjection {
     const { leases, versions } = this.state;
     const ids = leases.keysOf(id).values().take(limit);
     return [...ids.map((keyId) => versions.open(versions.newest(keyId)).key())];
-  }
-
-  // TEMPORARY: until the fake node of the API tests is gone.
-  list(page: Parameters<typeof spanOfPage>[0]) {
-    const range = this.range({ ...page, ...spanOfPage(page) });
-    return { items: range.items(), more: range.more };
-  }
-  within(span: RangeQuery, options: Omit<RangeQuery, "key" | "end">) {
-    const range = this.range({ ...span, ...options, countsAll: true });
-    return { items: range.items(), count: range.count };
-  }
-  changesOf(key: Key, query: HistoryQuery) {
-    const { changes, more } = this.history(key, query);
-    return { changes: changes(), more };
   }
 
   /** Keeps the present state readable until it is released, while entries are applied. */
