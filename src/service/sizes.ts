@@ -1,6 +1,8 @@
 /** How large keys and values may be. Every function's **errors**: `RequestError`. */
+
 import { invalidRequest, refused } from "../model/errors";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../model/limits";
+import { valueBytes } from "../model/txn-summary";
 import type { Value } from "../model/types";
 
 export function assertKeySize(bytes: number): void {
@@ -17,20 +19,11 @@ export function assertPrefixSize(bytes: number): void {
 }
 
 export function assertValueSize(value: Value, limit = VALUE_BYTES_MAX): void {
-  const actual = sizeOf(value);
+  assertValueBytes(valueBytes(value), limit);
+}
+
+export function assertValueBytes(actual: number, limit = VALUE_BYTES_MAX): void {
   if (actual <= limit) return;
   const detail = `the value has ${actual} bytes; at most ${limit} are taken`;
   throw refused("too_large", detail, { actual, limit });
-}
-
-/** **Units**: bytes of the text's UTF-8, of the bytes, or of the compact JSON. */
-export function sizeOf(value: Value): number {
-  switch (value.kind) {
-    case "text":
-      return Buffer.byteLength(value.text);
-    case "json":
-      return Buffer.byteLength(value.json);
-    case "bytes":
-      return value.bytes.byteLength;
-  }
 }

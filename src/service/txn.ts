@@ -1,4 +1,5 @@
 /** What is checked of a transaction before it is proposed, and writes that need one. */
+
 import type { TxnAnswer } from "../actors/node-handle";
 import type { Condition } from "../model/command";
 import { invalidRequest, refused } from "../model/errors";
@@ -18,6 +19,7 @@ import {
   type Relation,
   type Txn,
 } from "../model/txn";
+import { summarize } from "../model/txn-summary";
 import {
   type Key,
   type LeaseId,
@@ -26,18 +28,21 @@ import {
   revision,
   type Value,
 } from "../model/types";
-import { assertKeySize, assertPrefixSize, assertValueSize, sizeOf } from "./sizes";
+import { assertKeySize, assertPrefixSize, assertValueBytes } from "./sizes";
 
 /** **Errors**: `invalid_request`, `too_large`. */
 export function assertTxn(txn: Txn, valueBytesMax?: number): void {
-  assertCount(conditionsIn(txn), TXN_CONDITIONS_MAX, "conditions");
-  for (const branch of [txn.success, txn.failure]) {
-    assertCount(operationsIn(branch), TXN_OPERATIONS_MAX, "operations in one branch");
-  }
-  if (depthOf(txn) > TXN_DEPTH_MAX) {
+  const { bytes: actual, ...summary } = summarize(txn);
+  assertCount(summary.compareCount, TXN_CONDITIONS_MAX, "conditions");
+  assertCount(summary.operationCount, TXN_OPERATIONS_MAX, "operations in one branch");
+  if (summary.depth > TXN_DEPTH_MAX) {
     throw invalidRequest(`transactions are nested more than ${TXN_DEPTH_MAX} deep`);
   }
-  const actual = bytesOf(txn, valueBytesMax);
+  for (const { end, key } of [...summary.reads, ...summary.writes]) {
+    if (end === null) assertKeySize(key.length);
+    else assertPrefixSize(key.length);
+  }
+  assertValueBytes(summary.largestValueBytes, valueBytesMax);
   if (actual > TXN_BYTES_MAX) {
     const detail = `the transaction has ${actual} bytes of keys and values; at most`;
     const facts = { actual, limit: TXN_BYTES_MAX };
@@ -55,48 +60,6 @@ function assertCount(count: number, max: number, what: string): void {
   if (count <= max) return;
   const within = "those of transactions within it included";
   throw invalidRequest(`the transaction has ${count} ${what}, ${within}; at most ${max} are taken`);
-}
-
-const sum = <Item>(items: readonly Item[], count: (item: Item) => number): number =>
-  items.reduce((total, item) => total + count(item), 0);
-
-const conditionsIn = ({ compares, failure, success }: Txn): number =>
-  compares.length +
-  sum([...success, ...failure], (inner) => (inner.op === "txn" ? conditionsIn(inner) : 0));
-
-const operationsIn = (operations: readonly Operation[]): number =>
-  sum(operations, (operation) =>
-    operation.op === "txn"
-      ? 1 + operationsIn(operation.success) + operationsIn(operation.failure)
-      : 1,
-  );
-
-const depthOf = ({ failure, success }: Txn): number =>
-  1 +
-  Math.max(
-    0,
-    ...[...success, ...failure].map((inner) => (inner.op === "txn" ? depthOf(inner) : 0)),
-  );
-
-/** Checks each key and value on the way. */
-const bytesOf = ({ compares, failure, success }: Txn, valueBytesMax?: number): number =>
-  sum(compares, ({ operand, ...span }) => {
-    return spanBytes(span) + (operand instanceof Uint8Array ? operand.length : 0);
-  }) +
-  sum([...success, ...failure], (operation) => {
-    if (operation.op === "txn") return bytesOf(operation, valueBytesMax);
-    if (operation.op !== "put") return spanBytes(operation);
-    const { key, value } = operation;
-    assertKeySize(key.length);
-    if (value === null) return key.length;
-    assertValueSize(value, valueBytesMax);
-    return key.length + sizeOf(value);
-  });
-
-function spanBytes({ end, key }: KeySpan): number {
-  if (end === null) assertKeySize(key.length);
-  else assertPrefixSize(key.length);
-  return key.length + (end?.length ?? 0);
 }
 
 interface Writes {
@@ -139,7 +102,7 @@ function writesOfOne(operation: Operation): Writes {
       // Only one of the two happens, so both may write the same key.
       const [success, failure] = [writesOf(operation.success), writesOf(operation.failure)];
       return {
-        puts: success.puts.union(failure.puts),
+        puts: new Set([...success.puts, ...failure.puts]),
         deletes: [...success.deletes, ...failure.deletes],
       };
     }

@@ -206,7 +206,7 @@ export class TestNode {
 
   /** The current keys, in order. */
   get items(): ReadonlyMap<string, KeyValue> {
-    const { items } = this.projection.list({ prefix: "", after: null, limit: 1e6, bytesMax: 1e9 });
+    const items = this.projection.range({ key: "", end: "" }).items();
     return new Map(items.map((item) => [item.key, item]));
   }
 
