@@ -6,12 +6,12 @@
 import { encodeCommand } from "../codec/commands";
 import { finalId } from "../model/cluster-id";
 import type { Command } from "../model/command";
+import { BASE_LEVEL, LEVEL_MAX, RAISED_LEVELS } from "../model/levels";
 import type { Hello } from "../model/messages";
 import type { NodeId, StartId, Term } from "../model/types";
 import { membersOf } from "../model/types";
 import { restoredRevision } from "../store/directory/restore";
 import type { KvProjection } from "../store/kv/kv-projection";
-import { HISTORY_LEVEL, RESTORE_LEVEL } from "../store/kv/kv-state";
 import type { Identity } from "../store/ports";
 import type { Clock } from "./clock";
 import type { Logger } from "./logger";
@@ -25,11 +25,6 @@ export const defaultLevelLimits = {
   raisesLevel: true,
 };
 export type LevelLimits = Readonly<typeof defaultLevelLimits>;
-
-/** The commands that this version can apply. A greeting says it to the other members. */
-export const LEVEL_MAX = RESTORE_LEVEL;
-/** The level that a leader raises the cluster to. Only restored clusters need a higher one. */
-export const LEVEL_TARGET = HISTORY_LEVEL;
 
 export interface LevelsOptions {
   readonly clock: Clock;
@@ -90,18 +85,21 @@ export class Levels implements Module {
     return (this.#levels.get(member) ?? 0) >= level;
   }
 
-  /**
-   * Members that cannot apply the next level's commands, or may not. An empty cluster does not wait
-   * for members that were never heard: those that come later are told to upgrade.
-   */
+  /** The members that do not support the next level, or are not known to. */
   heldBackBy(): readonly NodeId[] {
+    const next = RAISED_LEVELS.find((level) => level > this.#options.projection.level);
+    return next === undefined ? [] : this.#membersWithout(next);
+  }
+
+  /** A new cluster does not wait for members that it has not met. It rejects older ones later. */
+  #membersWithout(level: number): readonly NodeId[] {
     const { host, identity, projection } = this.#options;
-    if (projection.level >= LEVEL_TARGET) return [];
-    const isEmpty = projection.revision === 0 && projection.answerCount === 0;
+    const { answerCount, revision } = projection;
+    const isNew = projection.level === BASE_LEVEL && revision === 0 && answerCount === 0;
     return membersOf(host.configuration)
       .map((member) => member.id)
-      .filter((member) => member !== identity.nodeId && (!isEmpty || this.#levels.has(member)))
-      .filter((member) => !this.canApply(member, LEVEL_TARGET));
+      .filter((member) => member !== identity.nodeId && (!isNew || this.#levels.has(member)))
+      .filter((member) => !this.canApply(member, level));
   }
 
   /**
@@ -134,9 +132,11 @@ export class Levels implements Module {
       const revision = restoredRevision(projection, clock.wallMs());
       return { op: "finishRestore", idempotencyKey: null, clusterId, revision };
     }
-    if (projection.level >= LEVEL_TARGET || !limits.raisesLevel) return null;
-    if (this.heldBackBy().length > 0) return null;
-    return { op: "raiseLevel", idempotencyKey: null, level: LEVEL_TARGET };
+    if (projection.level >= LEVEL_MAX || !limits.raisesLevel) return null;
+    const level = RAISED_LEVELS.findLast(
+      (next) => next > projection.level && this.#membersWithout(next).length === 0,
+    );
+    return level === undefined ? null : { op: "raiseLevel", idempotencyKey: null, level };
   }
 
   /** Logs when a downgrade becomes impossible. A new cluster never allowed one. */
@@ -144,8 +144,9 @@ export class Levels implements Module {
     const { logger, projection } = this.#options;
     const { compactedRevision, level } = projection;
     const isRaised = level > this.#level;
+    const wasNew = this.#level === BASE_LEVEL && compactedRevision === 0;
     this.#level = level;
-    if (!isRaised || compactedRevision === 0) return;
+    if (!isRaised || wasNew) return;
     const noReturn = "versions without them can no longer open the data of this node";
     logger("info", `commands of level ${level} are in use; ${noReturn}`);
   }

@@ -175,6 +175,7 @@ export class StateReader implements Module {
     if (lease === undefined) return null;
     return {
       id,
+      owner: lease.owner,
       ttlMs: lease.ttlMs,
       expiresInMs: Math.max(0, lease.deadlineMs - time.timeMs),
       keyCount: projection.leases.keysOf(id).size,

@@ -204,5 +204,3 @@ function copyOf({ bytes, end, kind, start }: ValueInPlace): Value {
   const text = readUtf8(bytes, start, end);
   return kind === "text" ? { kind, text } : { kind, json: text };
 }
-
-export { decodeStored as decodeCommandInPlace };

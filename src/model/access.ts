@@ -123,7 +123,7 @@ export function mayShareLease(access: AccessTable, account: Account, owner: Owne
 export function mayUseLease(
   access: AccessTable,
   account: Account,
-  { keys, owner = null }: { readonly keys: Iterable<Key>; readonly owner?: Owner },
+  { keys, owner }: { readonly keys: Iterable<Key>; readonly owner: Owner },
 ): boolean {
   if (!mayShareLease(access, account, owner)) return false;
   let isEmpty = true;

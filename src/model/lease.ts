@@ -4,7 +4,8 @@ import type { Key, LeaseId } from "./types";
 
 export interface LeaseStatus {
   readonly id: LeaseId;
-  readonly owner?: Owner;
+  /** For checking rights. Responses do not include it. */
+  readonly owner: Owner;
   readonly ttlMs: number;
   /** As far as this node knows: the time of a heartbeat may have to come off. */
   readonly expiresInMs: number;

@@ -1,7 +1,8 @@
 /** A cluster enables its features before its first write, unless an older member prevents it. */
+
 import { expect, test } from "bun:test";
-import { LEVEL_TARGET } from "../../src/actors/levels";
 import { keyOfText } from "../../src/model/key";
+import { LEVEL_MAX } from "../../src/model/levels";
 import { simulate } from "../../src/simulation";
 import { EarlierVersion } from "../simulation/earlier-version";
 
@@ -13,7 +14,7 @@ function expectHistory(sim, on) {
   sim.set("first", "2", { on }).wait();
   sim.run(200);
   for (const { running } of sim.nodes.filter((node) => node.running)) {
-    expect(running.projection.level).toBe(LEVEL_TARGET);
+    expect(running.projection.level).toBe(LEVEL_MAX);
     expect(running.projection.changes.oldestRevision).toBeLessThanOrEqual(revision);
     expect(running.projection.get(key, revision)?.value).toEqual({ kind: "text", text: "1" });
   }

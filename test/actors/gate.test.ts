@@ -1,7 +1,8 @@
 /** Who may speak to this node. */
+
 import { describe, expect, test } from "bun:test";
-import { LEVEL_MAX } from "../../src/actors/levels";
 import { Gate, PROTOCOL_VERSION } from "../../src/actors/links/gate";
+import { LEVEL_MAX } from "../../src/model/levels";
 import type { Hello } from "../../src/model/messages";
 import {
   type Configuration,

@@ -1,9 +1,11 @@
 /** What a leader proposes by itself, and when it tells the operator that there is no way back. */
+
 import { describe, expect, test } from "bun:test";
 import { defaultHistory, HistoryCompactor } from "../../src/actors/history-compactor";
-import { LEVEL_TARGET, Levels } from "../../src/actors/levels";
+import { Levels } from "../../src/actors/levels";
 import { defaultLimits } from "../../src/actors/limits";
 import { decodeCommand, encodeCommand } from "../../src/codec/commands";
+import { LEVEL_MAX } from "../../src/model/levels";
 import { foundedBy } from "../../src/model/types";
 import { KvProjection } from "../../src/store/kv/kv-projection";
 import { StillClock } from "../still-clock";
@@ -59,20 +61,20 @@ function leading({ history = defaultHistory, isNew = false, limits = {} } = {}) 
   };
 }
 
-const raised = { op: "raiseLevel", idempotencyKey: null, level: LEVEL_TARGET };
+const raised = { op: "raiseLevel", idempotencyKey: null, level: LEVEL_MAX };
 
 describe("new commands come into use", () => {
   test("once every member can apply them, and has not been lost since", () => {
     const { proposals, levels } = leading();
     expect(levels.heldBackBy()).toEqual([2, 3]);
-    levels.onPeerMet({ nodeId: 2, levelMax: LEVEL_TARGET });
-    levels.onPeerMet({ nodeId: 3, levelMax: LEVEL_TARGET - 1 });
+    levels.onPeerMet({ nodeId: 2, levelMax: LEVEL_MAX });
+    levels.onPeerMet({ nodeId: 3, levelMax: 0 });
     expect(levels.heldBackBy()).toEqual([3]);
-    levels.onPeerMet({ nodeId: 3, levelMax: LEVEL_TARGET });
+    levels.onPeerMet({ nodeId: 3, levelMax: LEVEL_MAX });
     levels.onPeerLost(2);
     expect(levels.heldBackBy()).toEqual([2]);
     expect(proposals()).toEqual([]);
-    levels.onPeerMet({ nodeId: 2, levelMax: LEVEL_TARGET });
+    levels.onPeerMet({ nodeId: 2, levelMax: LEVEL_MAX });
     expect(proposals()).toEqual([raised]);
     // It waits for the answer.
     expect(proposals()).toEqual([raised]);
@@ -83,7 +85,7 @@ describe("new commands come into use", () => {
     levels.onPeerMet({ nodeId: 2, levelMax: 0 });
     expect(levels.heldBackBy()).toEqual([2]);
     expect(proposals()).toEqual([]);
-    levels.onPeerMet({ nodeId: 2, levelMax: LEVEL_TARGET });
+    levels.onPeerMet({ nodeId: 2, levelMax: LEVEL_MAX });
     expect(levels.heldBackBy()).toEqual([]);
     // An answer that is remembered is data, too.
     log.delete("absent", { idempotencyKey: "once" });
@@ -92,7 +94,7 @@ describe("new commands come into use", () => {
 
   test("for good: members that are away hold nothing back then", () => {
     const { decide, proposals, levels } = leading();
-    for (const peer of [2, 3]) levels.onPeerMet({ nodeId: peer, levelMax: LEVEL_TARGET });
+    for (const peer of [2, 3]) levels.onPeerMet({ nodeId: peer, levelMax: LEVEL_MAX });
     proposals();
     decide();
     for (const peer of [2, 3]) levels.onPeerLost(peer);
@@ -100,9 +102,25 @@ describe("new commands come into use", () => {
     expect(proposals()).toEqual([]);
   });
 
+  test("one level at a time while a member supports only level 4", () => {
+    const { decide, levels, lines, proposals } = leading({ isNew: true });
+    levels.onPeerMet({ nodeId: 2, levelMax: LEVEL_MAX });
+    levels.onPeerMet({ nodeId: 3, levelMax: 4 });
+    expect(levels.heldBackBy()).toEqual([]);
+    expect(proposals()).toEqual([{ ...raised, level: 4 }]);
+    decide();
+    // The cluster has no data yet, but it must not shut out a member that is restarting.
+    levels.onPeerLost(3);
+    expect([proposals(), levels.heldBackBy(), lines]).toEqual([[], [3], []]);
+    levels.onPeerMet({ nodeId: 3, levelMax: LEVEL_MAX });
+    expect(proposals()).toEqual([raised]);
+    decide();
+    expect([proposals(), lines]).toEqual([[], [expect.stringContaining("level 5")]]);
+  });
+
   test("by the leader alone", () => {
     const { clock, compactor, role, proposals, levels } = leading();
-    for (const peer of [2, 3]) levels.onPeerMet({ nodeId: peer, levelMax: LEVEL_TARGET });
+    for (const peer of [2, 3]) levels.onPeerMet({ nodeId: peer, levelMax: LEVEL_MAX });
     role.isServing = false;
     expect(proposals()).toEqual([]);
     role.isServing = true;
@@ -121,7 +139,7 @@ describe("the operator is told", () => {
     log.command(raised);
     clock.advance(3 * SECOND_MS);
     expect(lines).toHaveLength(1);
-    expect(lines[0]).toStartWith("commands of level 4 are in use; versions without them can no");
+    expect(lines[0]).toStartWith("commands of level 5 are in use; versions without them can no");
     start();
     clock.advance(3 * SECOND_MS);
     expect(lines).toHaveLength(1);
@@ -170,7 +188,7 @@ describe("history", () => {
 
   test("is compacted again where that was too much for one entry, at once", () => {
     const { clock, log, projection, proposals, proposed, levels } = keeping(defaultHistory);
-    for (const peer of [2, 3]) levels.onPeerMet({ nodeId: peer, levelMax: LEVEL_TARGET });
+    for (const peer of [2, 3]) levels.onPeerMet({ nodeId: peer, levelMax: LEVEL_MAX });
     for (let count = 0; count < 10_100; count++) log.set("a", "x");
     const all = compactedTo(projection.revision);
     log.command(all);

@@ -3,10 +3,10 @@
  * they are, cut off from the core. Then the cluster must come to work again, and stay so.
  */
 
-import { LEVEL_TARGET } from "../../src/actors/levels";
 import type { NodeHandle } from "../../src/actors/node-handle";
 import type { KeyCommand } from "../../src/model/command";
 import { keyOfText } from "../../src/model/key";
+import { LEVEL_MAX } from "../../src/model/levels";
 import { membersOf } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { SLOW_SYNC_MS_MAX } from "./actions/slow-disk";
@@ -237,7 +237,7 @@ function demandLevel(run: Run, core: Core): void {
     demandAgreement(run, core, PROGRESS_MS_MAX);
   }
   const isWhole = membersOf(configuration).every(({ id }) => core.some((node) => node.id === id));
-  const isRaised = () => core.every(({ running }) => running?.projection.level === LEVEL_TARGET);
+  const isRaised = () => core.every(({ running }) => running?.projection.level === LEVEL_MAX);
   if (!isWhole || cluster.runUntil(isRaised, PROGRESS_MS_MAX)) return;
   cluster.violate("L level", "not all commands are in force, though every member knows them");
 }

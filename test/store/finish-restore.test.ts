@@ -1,14 +1,15 @@
 /** The entry that tells two restores of one backup apart. */
+
 import { describe, expect, test } from "bun:test";
 import { decodeCommand, encodeCommand } from "../../src/codec/commands";
 import { finalId, isProvisional, isSameCluster, provisionalId } from "../../src/model/cluster-id";
+import { OWNER_LEVEL } from "../../src/model/levels";
 import {
   RESTORE_STEP,
   RESTORED_REVISION_MAX,
   restoredRevision,
 } from "../../src/store/directory/restore";
 import { KvProjection } from "../../src/store/kv/kv-projection";
-import { RESTORE_LEVEL } from "../../src/store/kv/kv-state";
 import { loadSnapshot } from "../../src/store/snapshots/snapshot-loader";
 import { AppliedLog } from "./kv/applied-log";
 import { foldOf, itemsOf, SnapshotRig, snapshotOf, sourceOf } from "./snapshots/snapshot-rig";
@@ -56,7 +57,7 @@ describe("finishRestore", () => {
 
   test("sets the id and the revision, keeps the keys, and starts the history", () => {
     const { log, projection } = restore();
-    expect(projection).toMatchObject({ isRestoring: true, level: RESTORE_LEVEL });
+    expect(projection).toMatchObject({ isRestoring: true, level: OWNER_LEVEL });
     log.command(finish(FIRST_ID, 5e13));
     expect(projection).toMatchObject({ isRestoring: false, clusterId: FIRST_ID, revision: 5e13 });
     expect(itemsOf(projection)).toEqual(itemsOf(foldOf(30)));

@@ -3,10 +3,10 @@
 import { configurationOf, isRemoved, trustedDisk } from "../../machines/raft/context";
 import type { RaftContext } from "../../machines/raft/types";
 import { isSameCluster } from "../../model/cluster-id";
+import { LEVEL_MAX } from "../../model/levels";
 import type { Hello, Refusal } from "../../model/messages";
 import { type Address, type ClusterId, membersOf, type StartId } from "../../model/types";
 import type { Identity } from "../../store/ports";
-import { LEVEL_MAX } from "../levels";
 
 export const PROTOCOL_VERSION = 1;
 

@@ -1,5 +1,5 @@
 /** Writes: a command waits here until the leader has committed it and this node has its result. */
-import { decodeCommandInPlace, encodeCommand, encodeCommandOf } from "../../codec/commands";
+import { decodeCommand, encodeCommand, encodeCommandOf } from "../../codec/commands";
 import { ANONYMOUS } from "../../model/access";
 import type { Command, CommandResult } from "../../model/command";
 import { noLeader, outcomeUnknown, RequestError, timedOut } from "../../model/errors";
@@ -80,7 +80,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   get isChangingAccess(): boolean {
     return this.#appended
       .values()
-      .some(({ write }) => decodeCommandInPlace(write.request.command).op === "access");
+      .some(({ write }) => decodeCommand(write.request.command).op === "access");
   }
 
   /** A local write has passed admission before its body was read. A forwarded one does so here. */

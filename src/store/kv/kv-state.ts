@@ -4,7 +4,7 @@
  */
 import { assert } from "../../base/assert";
 import { type AccessTable, NO_ACCESS } from "../../model/access";
-import { HISTORY_LEVEL, OWNER_LEVEL } from "../../model/levels";
+import { HISTORY_LEVEL } from "../../model/levels";
 import {
   type ClusterId,
   type Key,
@@ -24,7 +24,7 @@ import { type Lease, LeaseTable } from "./leases";
 import type { RememberedAnswer } from "./remembered-answer";
 import { digestOf, StateHash, type StateMarks } from "./state-hash";
 
-export { HISTORY_LEVEL, OWNER_LEVEL as RESTORE_LEVEL };
+export { HISTORY_LEVEL };
 
 /** What a version takes in memory beside its key and value, for the bound of the history. */
 const VERSION_BYTES = 40;

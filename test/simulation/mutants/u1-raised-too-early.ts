@@ -1,4 +1,4 @@
-import { LEVEL_MAX } from "../../../src/actors/levels";
+import { LEVEL_MAX } from "../../../src/model/levels";
 import type { Mutant } from "./mutant";
 
 export const raisedTooEarly: Mutant = {
