@@ -53,7 +53,7 @@ test("answers alike whether a key is there or not to those who may not read it",
       ["PUT", `/v1/kv/${key}`, { "If-None-Match": "*" }, "2"],
       ["PUT", `/v1/kv/${key}`, { "If-Match": "*" }, "2"],
       ["PUT", `/v1/kv/${key}`, { "If-Match": '"2"' }, "2"],
-      ["PUT", `/v1/kv/${key}?lease=${lease.lease}`, {}, "2"],
+      ["PUT", `/v1/kv/${key}?lease=${lease.lease}`, { "If-None-Match": "*" }, "2"],
       txn({ if: [{ key, exists: true }], then: [{ get: "a/b/1" }] }),
       txn({ if: [{ prefix: "a/", version: 1 }], then: [{ get: "a/b/1" }] }),
       txn({ then: [{ set: "a/b/1", value: 1 }], else: [{ get: key }] }),
@@ -78,6 +78,9 @@ test("answers alike whether a key is there or not to those who may not read it",
   // Setting a key without a condition tells nothing, so the right to write is enough.
   for (const key of ["a/1", "a/3"]) {
     expect((await ask("PUT", `/v1/kv/${key}`, { ...blind, body: "2" })).status).toBe(200);
+    const withLease = `/v1/kv/${key}?lease=${lease.lease}`;
+    expect((await ask("PUT", withLease, { ...blind, body: "2" })).status).toBe(200);
+    expect((await ask("PUT", withLease, { ...stranger, body: "2" })).status).toBe(403);
   }
 });
 
