@@ -23,14 +23,6 @@ export interface Credentials {
  */
 export const trusting = (ca: string) => ({ ca, allowPartialTrustChain: true }) as const;
 
-/** Who has connected to a port that asks for certificates. */
-export interface Visitor {
-  /** The common name of a certificate that was accepted; null where none was asked for. */
-  readonly name: string | null;
-  /** Why the certificate is not accepted, or that there is none; null where all is well. */
-  readonly flaw: string | null;
-}
-
 /**
  * PEM text with each block on lines of its own. Joined files leave byte order marks and lines
  * without an end in between, YAML indents them, and settings write `\\n` for the end of a line.

@@ -3,11 +3,11 @@
  * limit of its own, and closes on request only those on which it has answered before.
  */
 import { ptr } from "bun:ffi";
-import type { Server } from "bun";
 import { parseHostAndPort } from "../base/addresses";
 import type { Address } from "../model/types";
 import { type CLibrary, cLibrary } from "../platform/libc";
 import { connectionFilesMax, isShortOfFiles, keepFilesBack } from "../platform/open-files";
+import type { Listener } from "./listener";
 
 /** How often open files are counted. **Units**: ms. */
 const CHECK_MS = 100;
@@ -18,15 +18,8 @@ const UNDER_WAY_MS = 6_000;
 /** Longer than etcd's clients are silent, which are asked for a sign of life. **Units**: ms. */
 const ETCD_MS = 65_000;
 
-export interface ClientPort {
-  /** Where clients connect. */
-  readonly address: Address;
-  /** What answers them, perhaps behind another port; another one may take its place. */
-  readonly server: Server<undefined>;
-}
-
 /** Closes connections of clients from now on whenever the process is short of open files. */
-export function limitConnections(api: ClientPort, etcd: ClientPort | null): void {
+export function limitConnections(api: Listener, etcd: Listener | null): void {
   keepFilesBack();
   const check = () => {
     if (!isShortOfFiles()) return;

@@ -48,9 +48,10 @@ export function upgrade<Data>(
   socket: Socket<Data>,
   bytes: Uint8Array,
   options: Bun.TLSUpgradeOptions<Data>,
-): void {
+): Socket<Data> {
   const accepted: AcceptedTls<Data> = { ...options, isServer: true, initialData: bytes };
-  socket.upgradeTLS(accepted);
+  const [, secured] = socket.upgradeTLS(accepted);
+  return secured;
 }
 
 const FLAWS: Readonly<Record<string, string>> = {

@@ -3,7 +3,6 @@
 import type { Logger } from "../actors/logger";
 import type { ExecutingNode } from "../actors/node-handle";
 import { createApi } from "../api/app";
-import { type ApiSecurity, listenApi } from "../api/listen";
 import {
   formatAddress,
   type HostAndPort,
@@ -15,14 +14,13 @@ import { escapeControls } from "../base/control-characters";
 import type { Cryptography } from "../base/cryptography";
 import { admit } from "../etcd/admission";
 import { Gateway } from "../etcd/gateway";
-import { type EtcdPort, listenEtcd } from "../etcd/listen";
 import { etcdCalls } from "../etcd/service";
 import { OPERATOR } from "../model/access";
 import { type Outcome, RequestError } from "../model/errors";
 import type { Address, NodeId } from "../model/types";
 import type { CertificateFiles } from "../net/certificate-files";
 import { limitConnections } from "../net/client-connections";
-import { FrontDoor } from "../net/front-door";
+import type { Listener } from "../net/listener";
 import type { Observatory } from "../observe/observatory";
 import { describeExposure, type Reachability } from "../observe/why/exposure";
 import { bunClock } from "../platform/clock";
@@ -30,6 +28,7 @@ import { AccessService } from "../service/access";
 import { catchUp } from "../service/auth/catch-up";
 import { issueSession } from "../service/auth/sessions";
 import { type Audit, Service } from "../service/service";
+import { listenApi, listenEtcd } from "./client-ports";
 import type { Config } from "./config";
 import { describeEnd } from "./exit";
 import { badFlag } from "./flags";
@@ -93,9 +92,10 @@ export function serveClients(
     onRefused: ({ code, message }, { method }) =>
       logger("debug", "refused a request", { method, code, detail: message }),
     observatory,
-    certificateName: (request) => server.visitorOf(request)?.name ?? null,
+    certificateName: (request) => server.certificateName(request),
   });
-  const server = listenApi(api, config.api, securityOf(config, certificate));
+  const tls = certificate && { certificate, acceptsPlain: config.acceptsPlain };
+  const server = listenApi(api, config.api, tls);
   const etcd = config.etcd && serveEtcd(config.etcd, { access, certificate, onInternalError });
   limitConnections(server, etcd);
   logger("info", "serving", { api: server.address, ...(etcd && { etcd: etcd.address }) });
@@ -143,18 +143,6 @@ export const reachOf = ({ api, apiCertificate, etcd }: Config): Reachability => 
   hasTls: apiCertificate !== null,
 });
 
-/** How clients connect: only a door takes those without TLS, or tells whose certificate it was. */
-function securityOf(
-  { acceptsPlain, api: { host, port }, apiCertificate }: Config,
-  certificate: CertificateFiles | null,
-): ApiSecurity | null {
-  if (certificate === null) return null;
-  const needsDoor = acceptsPlain || apiCertificate?.ca !== null;
-  const openDoor = (serverPort: number) =>
-    new FrontDoor({ hostname: host, port: port ?? 0, serverPort, certificate, acceptsPlain });
-  return { certificate, openDoor: needsDoor ? openDoor : null };
-}
-
 /** Appends a line to `file` for each record. **Errors**: `StartupError`. */
 function auditTo(file: string, node: NodeId): Audit {
   let stream: LogStream;
@@ -180,20 +168,14 @@ function serveEtcd(
     readonly certificate: CertificateFiles | null;
     readonly onInternalError: (error: unknown) => void;
   },
-): EtcdPort {
+): Listener {
   const calls = etcdCalls(access);
   const gateway = new Gateway(access, calls, onInternalError);
-  const tlsOf = ({ credentials }: CertificateFiles) => ({
-    ...credentials,
-    requestCert: credentials.ca !== undefined,
-  });
-  const port = listenEtcd({
+  return listenEtcd({
     at,
     calls,
     admit: (path, headers) => admit(access, path, headers),
     gateway: (request) => gateway.answer(request),
-    tls: certificate && tlsOf(certificate),
+    certificate,
   });
-  certificate?.onRenewed(() => port.renew(tlsOf(certificate)));
-  return port;
 }

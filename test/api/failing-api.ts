@@ -1,6 +1,7 @@
 /** A process that ends as a node does. An assertion in its API fails at the place it is told. */
-import { listenApi } from "../../src/api/listen";
+
 import { assert } from "../../src/base/assert";
+import { listenApi } from "../../src/program/client-ports";
 import { exitWith } from "../../src/program/exit";
 import { testApi } from "./asking";
 

@@ -2,8 +2,8 @@
 import { describe, expect, test } from "bun:test";
 import { connect, createServer } from "node:net";
 import { networkInterfaces } from "node:os";
-import { listenApi } from "../../src/api/listen";
 import { StartupError } from "../../src/model/errors";
+import { listenApi } from "../../src/program/client-ports";
 import { replacePieces, testApi } from "./asking";
 import { sendAndClose, serve } from "./serving";
 

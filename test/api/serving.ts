@@ -1,10 +1,11 @@
 /** Serves an API on a real socket, and talks to it in raw bytes. */
 import { afterEach } from "bun:test";
 import { connect } from "node:net";
-import { type ApiSecurity, type ApiServer, listenApi } from "../../src/api/listen";
+import type { Listener, ListenerTls } from "../../src/net/listener";
+import { listenApi } from "../../src/program/client-ports";
 import { type TestApiOptions, testApi } from "./asking";
 
-const servers: ApiServer[] = [];
+const servers: Listener[] = [];
 afterEach(async () => {
   await Promise.all(servers.splice(0).map((server) => server.stop(0)));
 });
@@ -12,14 +13,14 @@ afterEach(async () => {
 /** The API of a simulated node, on a socket of its own until the test ends. */
 export function serve(
   host = "127.0.0.1",
-  security: ApiSecurity | null = null,
+  security: ListenerTls | null = null,
   options: TestApiOptions = {},
 ) {
   const made = testApi({
     ...options,
-    certificateName: (request: Request) => server.visitorOf(request)?.name ?? null,
+    certificateName: (request: Request) => server.certificateName(request),
   });
-  const server: ApiServer = listenApi(made.api, { host, port: 0 }, security);
+  const server: Listener = listenApi(made.api, { host, port: 0 }, security);
   servers.push(server);
   const scheme = security === null ? "http" : "https";
   return { ...made, server, url: `${scheme}://${server.address}` };

@@ -3,10 +3,8 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { ApiSecurity } from "../../src/api/listen";
 import type { Credentials } from "../../src/base/certificates";
 import { type ClientOptions, createClient } from "../../src/client";
-import { FrontDoor } from "../../src/net/front-door";
 import { projectRoot } from "../architecture/source";
 import { credentialsOf, ours, PAST, theirs } from "../certificates";
 import { serve } from "./serving";
@@ -15,13 +13,10 @@ const HOST = "127.0.0.1";
 const { cert, key } = credentialsOf({ hosts: [HOST] });
 const ca = ours.certificate;
 
-/** How a node serves with `credentials`, behind a door if `acceptsPlain` is given. */
-function securityOf(credentials: Credentials, acceptsPlain?: boolean): ApiSecurity {
-  const certificate = { credentials, onRenewed: () => {} };
-  if (acceptsPlain === undefined) return { certificate, openDoor: null };
-  const door = { hostname: HOST, port: 0, certificate, acceptsPlain };
-  return { certificate, openDoor: (serverPort) => new FrontDoor({ ...door, serverPort }) };
-}
+const securityOf = (credentials: Credentials, acceptsPlain = false) => ({
+  certificate: { credentials, onRenewed() {} },
+  acceptsPlain,
+});
 
 /** What becomes of a write with these options. */
 const outcomeOf = (endpoint: string, options: Partial<ClientOptions>): Promise<string> =>
@@ -57,7 +52,7 @@ describe("a node with a certificate", () => {
       renew = listener;
     };
     const certificate = { credentials: { cert, key }, onRenewed };
-    const { server } = serve(HOST, { certificate, openDoor: null });
+    const { server } = serve(HOST, { certificate, acceptsPlain: false });
     const client = createClient({ endpoints: [server.address], ca });
     await client.set("k", 1);
     const renewed = credentialsOf({ hosts: [HOST], authority: theirs });
@@ -87,21 +82,6 @@ describe("a node that moves to TLS", () => {
 describe("a node that asks clients for certificates", () => {
   const secured = () => serve(HOST, securityOf({ cert, key, ca }, false));
 
-  test("knows them by their names", async () => {
-    const { server, url } = secured();
-    const app = credentialsOf({ name: "app" });
-    expect(await outcomeOf(url, app)).toBe("revision 1");
-    const names: unknown[] = [];
-    server.server.reload({
-      fetch: (request) => {
-        names.push(server.visitorOf(request));
-        return new Response();
-      },
-    });
-    await fetch(url, { tls: app });
-    expect(names).toEqual([{ name: "app", flaw: null }]);
-  });
-
   test("lets them use the account of that name, also for keys with slashes", async () => {
     const { ask, url } = secured();
     const account = { name: "app", certificate: true, read: ["app/"], write: ["app/"] };
@@ -113,27 +93,6 @@ describe("a node that asks clients for certificates", () => {
     expect([await set("app%2Fa"), await set("app/a"), await set("b/a")]).toEqual([200, 200, 403]);
   });
 
-  test("forgets a name with its connection, whose port another program may get", async () => {
-    const sources: (Bun.SocketAddress | null)[] = [];
-    await using server = Bun.serve({
-      port: 0,
-      hostname: HOST,
-      fetch(request, self) {
-        const source = self.requestIP(request);
-        sources.push(source);
-        return new Response(door.visitorAt(source)?.name);
-      },
-    });
-    const certificate = { credentials: { cert, key, ca } };
-    const at = { hostname: HOST, port: 0, serverPort: server.port ?? 0 };
-    const door = new FrontDoor({ ...at, certificate, acceptsPlain: false });
-    const tls = credentialsOf({ name: "app" });
-    const answer = await fetch(`https://${HOST}:${door.port}`, { tls, keepalive: false });
-    expect(await answer.text()).toBe("app");
-    while (sources.some((source) => door.visitorAt(source) !== undefined)) await Bun.sleep(1);
-    door.stop();
-  });
-
   test("tells others at once what is wrong", async () => {
     const { node, server, url } = secured();
     expect(await outcomeOf(url, { ca })).toContain("it shows no certificate");
@@ -141,7 +100,7 @@ describe("a node that asks clients for certificates", () => {
     expect(await outcomeOf(url, expired)).toContain("its certificate has expired");
     const foreign = credentialsOf({ name: "app", authority: theirs });
     expect(await outcomeOf(url, foreign)).toContain("an authority that is not trusted");
-    // Behind the door there is a port that everybody on this machine can reach.
+    // Every local process can reach the loopback port behind the relay.
     const behind = `http://${HOST}:${server.server.port}`;
     expect(await outcomeOf(behind, {})).toContain("this port is for the node itself");
     expect(node.entries).toEqual([]);

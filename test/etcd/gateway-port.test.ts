@@ -9,10 +9,10 @@ import { connect as connectTls } from "node:tls";
 import { JSON_STRUCTURE_MAX } from "../../src/api/http/strict-json";
 import { admit } from "../../src/etcd/admission";
 import { GATEWAY_BODY_BYTES_MAX, GATEWAY_BODY_ITEMS_MAX, Gateway } from "../../src/etcd/gateway";
-import { type EtcdPortOptions, listenEtcd } from "../../src/etcd/listen";
 import { NESTED_MESSAGES_MAX } from "../../src/grpc/grpc";
 import { BODY_BYTES_MAX, SMALL_BODY_BYTES_MAX } from "../../src/model/limits";
 import type { Key } from "../../src/model/types";
+import { type EtcdPortOptions, listenEtcd } from "../../src/program/client-ports";
 import { loginOf } from "../../src/service/secrets";
 import { serve as serveApi } from "../api/serving";
 import { credentialsOf, ours } from "../certificates";
@@ -39,7 +39,7 @@ function serve(options: Partial<EtcdPortOptions> = {}) {
     ...options,
   });
   closers.push(() => port.stop(0));
-  const url = `${options.tls ? "https" : "http"}://${port.address}`;
+  const url = `${options.certificate ? "https" : "http"}://${port.address}`;
   const http2 = () => {
     const session = connect(url, { ca: ours.certificate, ALPNProtocols: ["h2", "http/1.1"] });
     closers.push(() => session.destroy());
@@ -110,7 +110,9 @@ describe("health checks of load balancers", () => {
 
 test("a TLS client that offers only http/1.0 gets a health check", async () => {
   const { cert, key } = credentialsOf({ hosts: ["127.0.0.1"] });
-  const { hostname: host, port } = new URL(serve({ tls: { cert, key } }).url);
+  const { hostname: host, port } = new URL(
+    serve({ certificate: { credentials: { cert, key } } }).url,
+  );
   const options = { ca: ours.certificate, ALPNProtocols: ["http/1.0"] };
   const socket = connectTls({ host, port: Number(port), ...options });
   socket.write("GET /health HTTP/1.0\r\n\r\n");
@@ -120,7 +122,7 @@ test("a TLS client that offers only http/1.0 gets a health check", async () => {
 describe("over HTTP/2", () => {
   test("a TLS client that offers both protocols gets gRPC, the gateway and metrics", async () => {
     const { cert, key } = credentialsOf({ hosts: ["127.0.0.1"] });
-    const session = serve({ tls: { cert, key } }).http2();
+    const session = serve({ certificate: { credentials: { cert, key } } }).http2();
     expect((await request(session, GRPC_PUT, framed(put()))).headers["grpc-status"]).toBe("0");
     const value = Buffer.alloc(1_500_000, 7).toBase64();
     await request(session, { ":path": "/v3/kv/put" }, JSON.stringify({ key: "aw==", value }));

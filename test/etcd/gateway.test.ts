@@ -4,10 +4,11 @@ import { connect } from "node:net";
 import type { Calls } from "../../src/etcd/calls";
 import { etcdError } from "../../src/etcd/errors";
 import { Gateway } from "../../src/etcd/gateway";
-import { type EtcdPort, listenEtcd } from "../../src/etcd/listen";
+import type { Listener } from "../../src/net/listener";
+import { listenEtcd } from "../../src/program/client-ports";
 import { testEtcd } from "./calling";
 
-const ports: EtcdPort[] = [];
+const ports: Listener[] = [];
 afterEach(async () => {
   await Promise.all(ports.splice(0).map((port) => port.stop(0)));
 });

@@ -1,8 +1,9 @@
 import { afterEach, describe, expect, test } from "bun:test";
 import { connect, type SecureClientSessionOptions } from "node:http2";
 import type { Calls } from "../../src/etcd/calls";
-import { type EtcdPort, type EtcdPortOptions, listenEtcd } from "../../src/etcd/listen";
 import { encode } from "../../src/etcd/protocol/binary";
+import type { Listener } from "../../src/net/listener";
+import { type EtcdPortOptions, listenEtcd } from "../../src/program/client-ports";
 import { credentialsOf, ours, theirs } from "../certificates";
 import { framed, put } from "../grpc/frame-client";
 
@@ -19,10 +20,10 @@ const calls: Calls = {
 /** Sends back what it got. */
 const gateway = async (request: Request) => new Response(await request.arrayBuffer());
 
-const ports: EtcdPort[] = [];
+const ports: Listener[] = [];
 afterEach(() => Promise.all(ports.splice(0).map((port) => port.stop(0))));
 
-function listen(options: Partial<EtcdPortOptions> = {}): EtcdPort {
+function listen(options: Partial<EtcdPortOptions> = {}): Listener {
   const port = listenEtcd({ at: { host: "127.0.0.1", port: null }, calls, gateway, ...options });
   ports.push(port);
   return port;
@@ -61,8 +62,8 @@ describe("the port for etcd's clients", () => {
     expect(Buffer.compare(await echoed.bytes(), body)).toBe(0);
   });
   test("does both with TLS, and knows the name in a client's certificate", async () => {
-    const requested = { ...credentialsOf({ hosts: ["localhost"] }), requestCert: true };
-    const { address } = listen({ tls: { ...requested, rejectUnauthorized: true } });
+    const credentials = credentialsOf({ hosts: ["localhost"] });
+    const { address } = listen({ certificate: { credentials } });
     const url = `https://localhost:${address.split(":")[1]}`;
     const tls = credentialsOf({ name: "ada" });
     expect(await call(url, tls)).toBe(answerTo("ada"));
@@ -75,19 +76,13 @@ describe("the port for etcd's clients", () => {
       const { cert, key } = credentialsOf({ hosts: ["127.0.0.1"], authority });
       return { cert, key };
     };
-    const port = listen({ tls: certificateOf(ours) });
+    const certificate = { credentials: certificateOf(ours) };
+    const port = listen({ certificate });
     const url = `https://${port.address}`;
     expect(await call(url, { ca: ours.certificate })).toBe(answerTo("nobody"));
-    port.renew(certificateOf(theirs));
+    certificate.credentials = certificateOf(theirs);
     expect(await call(url, { ca: theirs.certificate })).toBe(answerTo("nobody"));
     await expect(call(url, { ca: ours.certificate })).rejects.toThrow();
-  });
-  test("keeps its port and certificate where the new one cannot be used", async () => {
-    const { cert, key } = credentialsOf({ hosts: ["127.0.0.1"], authority: ours });
-    const port = listen({ tls: { cert, key } });
-    expect(() => port.renew({ cert, key: "no key" })).toThrow("cannot listen");
-    const url = `https://${port.address}`;
-    expect(await call(url, { ca: ours.certificate })).toBe(answerTo("nobody"));
   });
 
   test("says that its address is in use", () => {

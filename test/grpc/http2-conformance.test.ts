@@ -3,9 +3,9 @@ import { expect, test } from "bun:test";
 import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
 import type { Calls } from "../../src/etcd/calls";
-import { listenEtcd } from "../../src/etcd/listen";
 import { ERROR, FLAG, FRAME, PREFACE, SETTING, WINDOW_MAX } from "../../src/grpc/h2/frames";
 import { encodeHeaders } from "../../src/grpc/h2/hpack";
+import { listenEtcd } from "../../src/program/client-ports";
 import { credentialsOf, ours } from "../certificates";
 import { FrameClient, framed, put, setting, uint32 } from "./frame-client";
 
@@ -71,7 +71,7 @@ test.each(["TCP", "TLS"])("a stop delivers a large response to a slow %s client"
     at: { host: "127.0.0.1", port: 0 },
     calls: { "/etcdserverpb.KV/Put": async () => ({ prev_kv: { value } }) },
     gateway: () => new Response(),
-    tls: kind === "TLS" ? { cert, key } : null,
+    certificate: kind === "TLS" ? { credentials: { cert, key } } : null,
   });
   const at = { host: "127.0.0.1", port: Number(port.address.split(":")[1]) };
   const socket = kind === "TLS" ? connectTls({ ...at, ca: ours.certificate }) : connect(at);

@@ -4,7 +4,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Calls, EtcdError, STATUS } from "../../../src/etcd/calls";
-import { type EtcdPort, listenEtcd } from "../../../src/etcd/listen";
+import type { Listener } from "../../../src/net/listener";
+import { listenEtcd } from "../../../src/program/client-ports";
 import { credentialsOf } from "../../certificates";
 
 const calls: Calls = {
@@ -32,7 +33,7 @@ async function* quietly(): AsyncGenerator<string> {
   await Bun.sleep(QUIET_MS);
   yield " and after";
 }
-const ports: EtcdPort[] = [];
+const ports: Listener[] = [];
 const [plain, secured] = ["plain", "with TLS"];
 const addresses = new Map<string, readonly string[]>();
 
@@ -65,9 +66,9 @@ const hasCurl = has("curl", "apt-get install curl", "curl", "--version");
 beforeAll(async () => {
   ports.push(listenEtcd({ at, calls, gateway }));
   addresses.set(plain, [ports[0]?.address ?? ""]);
-  const tls = credentialsOf({ hosts: ["localhost"] });
-  await Bun.write(authority, tls.ca);
-  const port = listenEtcd({ at, calls, gateway, tls });
+  const { ca, cert, key } = credentialsOf({ hosts: ["localhost"] });
+  await Bun.write(authority, ca);
+  const port = listenEtcd({ at, calls, gateway, certificate: { credentials: { cert, key } } });
   ports.push(port);
   addresses.set(secured, [port.address.replace("127.0.0.1", "localhost"), authority]);
 });

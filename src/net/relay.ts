@@ -1,0 +1,118 @@
+/** Passes the bytes of client connections to an HTTP server of this process, and back. */
+import type { Socket, SocketAddress } from "bun";
+
+/** Where the HTTP server behind a `Relay` listens. */
+export const RELAY_HOST = "127.0.0.1";
+
+/** A relayed connection. Its owner reports the events of the client's socket to it. */
+export interface Pipe {
+  onData(bytes: Uint8Array): void;
+  onDrain(): void;
+  onClose(): void;
+}
+
+/**
+ * Relays client connections to an HTTP server of this process on a loopback port. Other local
+ * processes can reach that port too, so a server that relies on TLS must check `identityOf`.
+ */
+export class Relay<Identity> {
+  /** By the source port of the connection to the server. */
+  readonly #identities = new Map<number, Identity>();
+
+  constructor(private readonly serverPort: number) {}
+
+  /** The client behind a connection to the server; undefined if it was not relayed. */
+  identityOf(source: Pick<SocketAddress, "address" | "port"> | null): Identity | undefined {
+    return source?.address === RELAY_HOST ? this.#identities.get(source.port) : undefined;
+  }
+
+  /** `onDelivered` is called if the server closes and none of its bytes are left to relay. */
+  open(client: Socket<unknown>, identity: Identity, onDelivered: () => void): Pipe {
+    const toServer = new Flow(client);
+    let toClient: Flow | null = null;
+    let port = 0;
+    const connecting = Bun.connect({
+      hostname: RELAY_HOST,
+      port: this.serverPort,
+      socket: {
+        binaryType: "uint8array",
+        open: (server) => {
+          server.setNoDelay(true);
+          port = server.localPort;
+          this.#identities.set(port, identity);
+          toClient = new Flow(server);
+          toClient.begin(client);
+          toServer.begin(server);
+        },
+        data: (_, bytes) => toClient?.pass(bytes),
+        drain: () => toServer.drain(),
+        close: () => {
+          // The system may now give the port to another process.
+          this.#identities.delete(port);
+          toClient?.end();
+          // A TLS socket stays open until the client confirms the close, which an idle one may
+          // never do. Only a client that has been slow is worth waiting for.
+          if (!toClient?.wasBlocked) onDelivered();
+        },
+      },
+    });
+    connecting.catch(() => client.terminate());
+    return {
+      onData: (bytes) => toServer.pass(bytes),
+      onDrain: () => toClient?.drain(),
+      onClose: () => toServer.end(),
+    };
+  }
+}
+
+/** Bytes on their way to a socket. */
+class Flow {
+  /** Whether the receiver has ever taken less than it was given. */
+  wasBlocked = false;
+  #to: Socket<unknown> | null = null;
+  #waiting: Uint8Array[] = [];
+  #isEnding = false;
+  #hasPaused = false;
+
+  /** `from` is paused while the receiver takes no more. */
+  constructor(private readonly from: Socket<unknown>) {}
+
+  begin(to: Socket<unknown>): void {
+    this.#to = to;
+    this.drain();
+  }
+
+  pass(bytes: Uint8Array): void {
+    this.#waiting.push(bytes);
+    if (this.#waiting.length === 1) this.drain();
+    if (this.#waiting.length === 0) return;
+    this.#hasPaused = true;
+    this.from.pause();
+  }
+
+  drain(): void {
+    const to = this.#to;
+    if (to === null) return;
+    for (let first = this.#waiting[0]; first !== undefined; first = this.#waiting[0]) {
+      const taken = Math.max(0, to.write(first));
+      if (taken < first.length) {
+        this.#waiting[0] = first.subarray(taken);
+        this.wasBlocked = true;
+        return;
+      }
+      this.#waiting.shift();
+    }
+    if (this.#isEnding) {
+      to.end();
+    } else if (this.#hasPaused) {
+      this.#hasPaused = false;
+      this.from.resume();
+    }
+  }
+
+  /** Closes behind what is on its way. */
+  end(): void {
+    this.#isEnding = true;
+    if (this.#waiting.length === 0) this.#to?.end();
+  }
+}

@@ -1,0 +1,65 @@
+/** Puts each front end on a listener. */
+import type { Api } from "../api/app";
+import { isOpen } from "../api/http/callers";
+import { problemOf } from "../api/http/problem";
+import type { HostAndPort } from "../base/addresses";
+import type { Calls } from "../etcd/calls";
+import { etcdGrpc } from "../etcd/grpc";
+import { type Admit, isGrpc } from "../grpc/grpc";
+import { type HttpHandler, serveHttp } from "../grpc/h2/http-exchange";
+import { unauthenticated } from "../model/errors";
+import { IDLE_TIMEOUT_SECONDS } from "../model/limits";
+import { type Listener, type ListenerTls, listen } from "../net/listener";
+
+/** **Errors**: `StartupError`. */
+export const listenApi = (api: Api, at: HostAndPort, tls: ListenerTls | null = null): Listener =>
+  listen({
+    at,
+    name: "the API address",
+    flag: "--api",
+    tls,
+    fetch: api.fetch,
+    idleTimeoutSeconds: IDLE_TIMEOUT_SECONDS,
+    fetchUnverified: (request, flaw) =>
+      isOpen(request) ? api.fetch(request) : notAdmitted(flaw, request.method),
+    onServer(server) {
+      api.server = server;
+    },
+  });
+
+function notAdmitted(flaw: string, method: string): Response {
+  const error = unauthenticated(`this client is not admitted: ${flaw}`);
+  const { body, headers, status } = problemOf(error, method);
+  return new Response(body, {
+    status,
+    headers: { ...headers, "content-type": "application/problem+json" },
+  });
+}
+
+export interface EtcdPortOptions {
+  readonly at: HostAndPort;
+  readonly calls: Calls;
+  /** Authenticates a gRPC call before its messages are decoded. */
+  readonly admit?: Admit;
+  /** Handles every request that is not gRPC, over HTTP/1 or HTTP/2. */
+  readonly gateway: HttpHandler;
+  readonly certificate?: ListenerTls["certificate"] | null;
+}
+
+/** **Errors**: `StartupError`. */
+export function listenEtcd({ admit, at, calls, certificate, gateway }: EtcdPortOptions): Listener {
+  const acceptCall = etcdGrpc(calls, admit);
+  return listen({
+    at,
+    name: "the etcd address",
+    flag: "--etcd",
+    tls: certificate ? { certificate, acceptsPlain: false } : null,
+    fetch: gateway,
+    http2: (stream, fields, certificateName) =>
+      fields === null || isGrpc(fields)
+        ? acceptCall(stream, fields, certificateName)
+        : serveHttp(stream, fields, gateway),
+    // Watches may be quiet for hours, and clients keep idle connections.
+    idleTimeoutSeconds: 0,
+  });
+}
