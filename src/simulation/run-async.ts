@@ -3,10 +3,13 @@ import type { SimulatedCluster } from "./cluster";
 
 const WAIT_MS_MAX = 60_000;
 
+/** Browsers lack it. */
+const { setImmediate } = globalThis as { setImmediate?: (callback: () => void) => void };
+
 /** Resolves in a later task of the real event loop, and so after all pending microtasks. */
 function nextTask(): Promise<void> {
   return new Promise((resolve) => {
-    if (typeof setImmediate === "function") {
+    if (setImmediate !== undefined) {
       setImmediate(resolve);
       return;
     }

@@ -2,7 +2,9 @@
  * The transport over links: one dialled link to each peer to send on, and accepted links to receive
  * on. Each link has a statechart of its own.
  */
+
 import { assert } from "../../base/assert";
+import { type Deferred, deferred } from "../../base/deferred";
 import type { Hello, Refusal } from "../../model/messages";
 import type { Address, NodeId } from "../../model/types";
 import type { Clock } from "../clock";
@@ -42,7 +44,7 @@ export class PeerLinks implements Transport {
   private handlers: TransportHandlers | null = null;
   private listener: StreamListener | null = null;
   /** Settled when the last link has closed; null before `stop`. */
-  private stopping: PromiseWithResolvers<void> | null = null;
+  private stopping: Deferred<void> | null = null;
 
   constructor(private readonly options: PeerLinksOptions) {
     const { network, clock, seed } = options;
@@ -105,7 +107,7 @@ export class PeerLinks implements Transport {
 
   stop(): Promise<void> {
     if (this.stopping !== null) return this.stopping.promise;
-    this.stopping = Promise.withResolvers();
+    this.stopping = deferred();
     this.listener?.stop();
     for (const link of [...this.dialled.values(), ...this.accepted]) link.stop();
     this.settleStop();

@@ -78,9 +78,9 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
 
   /** Whether a change of accounts is among the commands that were appended and not applied yet. */
   get isChangingAccess(): boolean {
-    return this.#appended
-      .values()
-      .some(({ write }) => decodeCommand(write.request.command).op === "access");
+    return [...this.#appended.values()].some(
+      ({ write }) => decodeCommand(write.request.command).op === "access",
+    );
   }
 
   /** A local write has passed admission before its body was read. A forwarded one does so here. */

@@ -1,5 +1,7 @@
 /** Locks, and elections: locks whose holder says something of itself. */
+
 import { Elysia } from "elysia";
+import { utf8Bytes } from "../../base/bytes";
 import type { LeaderMessage, LockEntry } from "../../model/service-request";
 import { revision } from "../../model/types";
 import type { Credentials, Service } from "../../service/service";
@@ -7,7 +9,7 @@ import { keyFromText } from "../../service/validation";
 import { readLockBody, readProclaimBody } from "../http/bodies";
 import type { Replies } from "../http/replies";
 import { callOptions, readWaitMs, requestState, wantsType } from "../http/requests";
-import { EVENT_STREAM, EVENTS } from "../http/streams";
+import { EVENT_STREAM, EVENTS, eventText } from "../http/server-events";
 import { keyMember, valueMembers } from "../keys/json";
 import { LockParams, LockQuery, ReleaseQuery, TimeoutQuery } from "../request-schemas";
 import { Problem, readProblems, writeProblems } from "../schemas";
@@ -23,7 +25,6 @@ import {
 } from "./schemas";
 
 const tags = ["Coordination"];
-const encoder = new TextEncoder();
 const { 412: _, 422: mismatch, ...changeProblems } = writeProblems;
 const lockProblems = { 404: Problem, 409: Problem, ...changeProblems, 422: mismatch };
 const WAITS =
@@ -149,7 +150,7 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
       begin: (sink) => service.call(credentials, { kind: "observe", name: key, sink }, options),
       encode: (message) =>
         message.kind === "leader"
-          ? encoder.encode(`event: leader\ndata: ${leaderJson(name, message.leader)}\n\n`)
+          ? utf8Bytes(eventText("leader", leaderJson(name, message.leader)))
           : encodedMessage(message),
     });
     return replies.body(body, EVENTS);

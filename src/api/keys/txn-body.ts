@@ -1,6 +1,8 @@
 /** Reads a transaction from JSON. */
+
 import type { Static, TSchema } from "@sinclair/typebox";
 import { type TypeCheck, TypeCompiler } from "@sinclair/typebox/compiler";
+import { utf8Bytes } from "../../base/bytes";
 import { partsOf } from "../../base/json-parts";
 import { invalidRequest, RequestError } from "../../model/errors";
 import { LIST_ITEMS_MAX, TXN_DEPTH_MAX, TXN_OPERATIONS_MAX } from "../../model/limits";
@@ -180,7 +182,7 @@ function readValue({ place }: Part, text: string, encoding: unknown): Value {
 /** As a raw read answers it. */
 function bytesOf(value: Value): Uint8Array {
   if (value.kind === "bytes") return value.bytes;
-  return Buffer.from(value.kind === "text" ? value.text : value.json);
+  return utf8Bytes(value.kind === "text" ? value.text : value.json);
 }
 
 type Encoding = "base64" | undefined;

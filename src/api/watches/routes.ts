@@ -8,7 +8,7 @@ import type { Service } from "../../service/service";
 import { prefixFromText } from "../../service/validation";
 import type { Replies } from "../http/replies";
 import { callOptions, queryOf, requestState } from "../http/requests";
-import { EVENT_STREAM, EVENTS } from "../http/streams";
+import { EVENT_STREAM, EVENTS } from "../http/server-events";
 import { readKey } from "../keys/json";
 import { WatchQuery } from "../request-schemas";
 import { keyReadProblems } from "../schemas";
