@@ -19,8 +19,9 @@ export class RequestSeries {
     this.byResult.set(result, (this.byResult.get(result) ?? 0) + 1);
     this.count++;
     this.secondsTotal += seconds;
-    const bucket = BUCKETS.findIndex((bound) => seconds <= bound);
-    if (bucket >= 0) this.buckets[bucket] = (this.buckets[bucket] ?? 0) + 1;
+    let bucket = 0;
+    while (seconds > (BUCKETS[bucket] ?? Number.POSITIVE_INFINITY)) bucket++;
+    if (bucket < BUCKETS.length) this.buckets[bucket] = (this.buckets[bucket] ?? 0) + 1;
   }
 }
 

@@ -45,7 +45,7 @@ export interface CallOptions {
   readonly valueBytesMax?: number;
 }
 
-/** Carries out a valid, authorized request. */
+/** Carries out a valid, authorized request. It rejects instead of throwing. */
 export type Handler<Kind extends ServiceKind> = (
   caller: Caller,
   request: ServiceRequestOf<Kind>,
@@ -88,34 +88,52 @@ export class Caller {
   }
 
   /** Authorizes, carries out and audits a request, or one step of a request. */
-  async run<Kind extends ServiceKind>(
+  run<Kind extends ServiceKind>(
     request: ServiceRequestOf<Kind>,
     timeoutMs = this.options.timeoutMs,
   ): Promise<ServiceResponseOf<Kind>> {
     const { audit, handlers, node } = this.environment;
     const rules = rulesOf<Kind>(request.kind);
-    // The request may remove its own account.
-    const account = audit === null ? null : (this.account?.name ?? null);
-    let response: ServiceResponseOf<Kind>;
-    try {
-      // Leaders of earlier versions do not check the right, so this node must be up to date.
-      const isLastCheck = rules.isCheckedByLeader && !node.leaderJudgesOperators;
-      if (isLastCheck || this.refusal(request) !== null) await this.confirm(request, timeoutMs);
-      const handler: Handler<Kind> = handlers[request.kind as Kind];
-      response = await handler(this, request, timeoutMs);
-    } catch (error) {
-      const line = audit && rules.audit(request);
-      if (line) audit({ account, ...line, ...failureOf(error) });
-      throw error;
-    }
-    const refusal = node.access.isEnabled && rules.isRead(request) ? this.refusal(request) : null;
-    if (refusal !== null) {
-      discard(response);
-      throw refusal;
-    }
-    const line = audit && rules.audit(request, response);
-    if (line) audit({ account, ...line, outcome: line.outcome ?? "applied" });
-    return response;
+    const handler: Handler<Kind> = handlers[request.kind as Kind];
+    // Leaders of earlier versions do not check the right, so this node must be up to date.
+    const isLastCheck = rules.isCheckedByLeader && !node.leaderJudgesOperators;
+    let done =
+      isLastCheck || this.refusal(request) !== null
+        ? this.confirm(request, timeoutMs).then(() => handler(this, request, timeoutMs))
+        : handler(this, request, timeoutMs);
+    if (rules.isRead(request)) done = done.then((response) => this.#recheck(request, response));
+    if (audit !== null) this.#audit(request, done, audit);
+    return done;
+  }
+
+  #recheck<Kind extends ServiceKind, Response>(
+    request: ServiceRequestOf<Kind>,
+    response: Response,
+  ): Response {
+    const refusal = this.refusal(request);
+    if (refusal === null) return response;
+    discard(response);
+    throw refusal;
+  }
+
+  #audit<Kind extends ServiceKind>(
+    request: ServiceRequestOf<Kind>,
+    done: Promise<ServiceResponseOf<Kind>>,
+    audit: Audit,
+  ): void {
+    const rules = rulesOf<Kind>(request.kind);
+    // Read now, because the request may remove its own account.
+    const account = this.account?.name ?? null;
+    done.then(
+      (response) => {
+        const line = rules.audit(request, response);
+        if (line !== null) audit({ account, ...line, outcome: line.outcome ?? "applied" });
+      },
+      (error: unknown) => {
+        const line = rules.audit(request);
+        if (line !== null) audit({ account, ...line, ...failureOf(error) });
+      },
+    );
   }
 
   /** Passes a request to the node without checking it. Only for the handler of a checked one. */

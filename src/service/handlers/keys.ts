@@ -7,16 +7,16 @@ import type { Handlers } from "../caller";
 import { decidedAs, errorOf } from "../decisions";
 
 export const keyHandlers: Handlers<"txn" | "compact" | "watch"> = {
-  async txn(caller, request, timeoutMs) {
-    const result = await caller.execute(request, timeoutMs);
-    const { command, resultsBytesMax = LIST_BYTES_MAX } = request;
-    if (result.kind === "txn" && (result.results !== null || !summarize(command).isReadOnly)) {
-      return result;
-    }
-    result.release?.();
-    if (result.kind !== "txn") throw errorOf(result);
-    throw refused("too_large", `the answer would have more than ${resultsBytesMax} bytes`);
-  },
+  txn: (caller, request, timeoutMs) =>
+    caller.execute(request, timeoutMs).then((result) => {
+      const { command, resultsBytesMax = LIST_BYTES_MAX } = request;
+      if (result.kind === "txn" && (result.results !== null || !summarize(command).isReadOnly)) {
+        return result;
+      }
+      result.release?.();
+      if (result.kind !== "txn") throw errorOf(result);
+      throw refused("too_large", `the answer would have more than ${resultsBytesMax} bytes`);
+    }),
 
   compact: async (caller, request, timeoutMs) =>
     decidedAs(["compacted"], await caller.execute(request, timeoutMs, caller.operatorId)),
