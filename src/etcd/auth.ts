@@ -1,42 +1,24 @@
-/** Who calls. Accounts and their rights are managed by `balsa auth`. */
+/** Signing in. Accounts and their rights are managed by `balsa auth`. */
+import type { Handlers } from "./calls";
+import { etcdError, withErrors } from "./errors";
+import { METHODS } from "./protocol/methods";
 
-import { NOBODY } from "../model/types";
-import type { AccessService } from "../service/access";
-import type { Calls } from "./calls";
-import { asEtcd, etcdError } from "./errors";
-import { Headers } from "./mapping";
-import type { Message } from "./protocol/messages";
-import { METHODS, type MethodPath } from "./protocol/methods";
+const refuse = () => Promise.reject(etcdError("managedElsewhere"));
+const managed = Object.entries(METHODS).filter(([, { request }]) => request === "AccountRequest");
 
-/** More than any name with its password has. Units: characters. */
-const LOGIN_LENGTH_MAX = 4_096;
+export const authHandlers = {
+  ...Object.fromEntries(managed.map(([path]) => [path, refuse])),
 
-/** For everybody: who signs in has no rights yet. */
-export function authCalls(access: AccessService): Calls {
-  const { node } = access.of(NOBODY);
-  const refuse = async () => {
-    throw etcdError("managedElsewhere");
-  };
-  const paths = Object.keys(METHODS) as MethodPath[];
-  const managed = paths.filter((path) => METHODS[path].request === "AccountRequest");
-  return {
-    ...Object.fromEntries(managed.map((path) => [path, refuse])),
-    "/etcdserverpb.Auth/AuthStatus": async () => {
-      const { index, isEnabled } = node.access;
-      return { header: new Headers(node).at(), enabled: isEnabled, authRevision: index };
-    },
-    "/etcdserverpb.Auth/Authenticate": async ({
-      name,
-      password,
-    }: Message<"AuthenticateRequest">) => {
-      // A client that is told this sends no token from then on, so an old copy must not say it.
-      if (!node.access.isEnabled) await asEtcd(access.catchUp());
-      if (!node.access.isEnabled) throw etcdError("authNotEnabled");
-      // A login is kept while it waits to be compared, and a message may have megabytes.
-      if (name.length + password.length > LOGIN_LENGTH_MAX) throw etcdError("wrongPassword");
-      const session = access.startSession({ name, password });
-      const token = await asEtcd(session, { unauthenticated: "wrongPassword" });
-      return { header: new Headers(node).at(), token };
-    },
-  };
-}
+  "/etcdserverpb.Auth/AuthStatus": async (_, { headers, service }) => {
+    const { index, isEnabled } = service.node.access;
+    return { header: headers.at(), enabled: isEnabled, authRevision: index };
+  },
+
+  "/etcdserverpb.Auth/Authenticate": async ({ name, password }, call) => {
+    const token = await withErrors(call.send({ kind: "signIn", name, password }), {
+      unauthenticated: "wrongPassword",
+    });
+    if (token === null) throw etcdError("authNotEnabled");
+    return { header: call.headers.at(), token };
+  },
+} satisfies Handlers;

@@ -1,29 +1,69 @@
-/** What answers the calls of etcd's API, whoever brings them: requests and answers are objects. */
+/** The types of etcd's handlers, and the one way from a handler into the service. */
 import type { CallContext, Streaming, Unary } from "../grpc/calls";
+import { TXN_BYTES_MAX } from "../model/limits";
+import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "../model/service-request";
+import type { CallOptions, Credentials, Service } from "../service/service";
+import type { Headers } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
 import type { METHODS, MethodPath } from "./protocol/methods";
 
-export {
-  type CallContext,
-  GrpcError as EtcdError,
-  STATUS,
-  type Streaming,
-  type Unary,
-} from "../grpc/calls";
-
-/** etcd's own limit: 5 s and two election timeouts. Units: ms. */
-const CALL_MS_MAX = 7_000;
-
-/** How long a call may still take. */
-export const timeLeftMs = ({ deadlineMs }: Pick<CallContext, "deadlineMs">): number =>
-  deadlineMs === null
-    ? CALL_MS_MAX
-    : Math.max(1, Math.min(CALL_MS_MAX, deadlineMs - performance.now()));
-
 type Methods = typeof METHODS;
-type CallOf<M extends MethodPath> = Methods[M]["kind"] extends "unary"
-  ? Unary<Message<Methods[M]["request"]>, Draft<Methods[M]["answer"]>>
-  : Streaming<Message<Methods[M]["request"]>, Draft<Methods[M]["answer"]>>;
+type RequestOf<M extends MethodPath> = Message<Methods[M]["request"]>;
+type ResponseOf<M extends MethodPath> = Draft<Methods[M]["answer"]>;
 
-/** What answers each call. One that is missing is answered with UNIMPLEMENTED. */
-export type Calls = { readonly [M in MethodPath]?: CallOf<M> };
+/** What gRPC and the gateway serve. A missing method responds with UNIMPLEMENTED. */
+export type Calls = {
+  readonly [M in MethodPath]?: Methods[M]["kind"] extends "unary"
+    ? Unary<RequestOf<M>, ResponseOf<M>>
+    : Streaming<RequestOf<M>, ResponseOf<M>>;
+};
+
+/** Handlers only translate messages. `etcdCalls` translates the errors that they throw. */
+export type Handlers = {
+  readonly [M in MethodPath]?: Methods[M]["kind"] extends "unary"
+    ? (request: RequestOf<M>, call: Call) => Promise<ResponseOf<M>>
+    : (requests: AsyncIterable<RequestOf<M>>, call: Call) => AsyncIterable<ResponseOf<M>>;
+};
+
+/** etcd's own limit: 5 s and two election timeouts. */
+const CALL_MS_MAX = 7_000;
+/** A client that stops reading may block the large responses of others for this long. */
+export const RESPONSE_HOLD_MS_MAX = 30_000;
+
+/** One call of a client. */
+export class Call {
+  constructor(
+    readonly service: Service,
+    readonly headers: Headers,
+    readonly context: CallContext,
+    readonly credentials: Credentials,
+  ) {}
+
+  /** Makes a request of the service, by default within the time that the client has left. */
+  send<Kind extends ServiceKind>(
+    request: ServiceRequestOf<Kind>,
+    { bodyBytes = 0, timeoutMs = this.#timeLeftMs() }: Partial<CallOptions> = {},
+  ): Promise<ServiceResponseOf<Kind>> {
+    // For etcd, a value may be as large as a whole request.
+    const valueBytesMax = TXN_BYTES_MAX;
+    const options = { timeoutMs, bodyBytes, connection: this.context, valueBytesMax };
+    return this.service.call<Kind>(this.credentials, request, options);
+  }
+
+  /** Keeps the memory of a large response reserved until the client has received it. */
+  holdUntilSent(release: (() => void) | undefined): void {
+    if (release === undefined) return;
+    const { clock } = this.service;
+    const timer = clock.setTimeout(release, RESPONSE_HOLD_MS_MAX);
+    this.context.whenSent(() => {
+      clock.clearTimeout(timer);
+      release();
+    });
+  }
+
+  #timeLeftMs(): number {
+    const { deadlineMs } = this.context;
+    if (deadlineMs === null) return CALL_MS_MAX;
+    return Math.max(1, Math.min(CALL_MS_MAX, deadlineMs - this.service.clock.nowMs()));
+  }
+}

@@ -1,100 +1,61 @@
-/** Who takes part. */
-import type { MemberStatus, NodeHandle } from "../actors/node-handle";
+/** Members: listing, adding, moving, promoting and removing them. */
 import { readReachableAddress } from "../base/addresses";
+import type { MemberStatus } from "../model/cluster-status";
 import { type NodeId, nodeId } from "../model/types";
-import type { KeyService } from "../service/keys";
-import type { MemberService } from "../service/members";
-import { type CallContext, type Calls, timeLeftMs } from "./calls";
-import { asEtcd, etcdError } from "./errors";
-import { type Headers, NO_KEYS } from "./mapping";
-import type { Draft, Message } from "./protocol/messages";
+import type { Call, Handlers } from "./calls";
+import { etcdError, withErrors } from "./errors";
+import type { Draft } from "./protocol/messages";
 
-interface Parts {
-  readonly node: NodeHandle;
-  readonly members: MemberService;
-  readonly keys: KeyService;
-  readonly headers: Headers;
-}
+/** Too short to query other nodes, so the response has what this node already knows. */
+export const LOCAL_VIEW = { timeoutMs: 1 };
 
-export const clusterCalls = (parts: Parts) => {
-  const calls = new ClusterCalls(parts);
-  return {
-    "/etcdserverpb.Cluster/MemberList": (request, context) => calls.list(request, context),
-    "/etcdserverpb.Cluster/MemberAdd": (request, context) => calls.add(request, context),
-    "/etcdserverpb.Cluster/MemberRemove": (request, context) => calls.remove(request, context),
-    "/etcdserverpb.Cluster/MemberUpdate": (request, context) => calls.update(request, context),
-    "/etcdserverpb.Cluster/MemberPromote": (request, context) => calls.promote(request, context),
-  } satisfies Calls;
-};
+export const clusterHandlers = {
+  "/etcdserverpb.Cluster/MemberList": async ({ linearizable }, call) => {
+    if (linearizable) await call.send({ kind: "catchUp" });
+    return memberList(call);
+  },
 
-/** What this node knows of the others without asking them. Units: ms. */
-const LOCAL_VIEW_MS = 1;
-
-class ClusterCalls {
-  constructor(private readonly parts: Parts) {}
-
-  async list(
-    { linearizable }: Message<"MemberListRequest">,
-    context: CallContext,
-  ): Promise<Draft<"MemberListResponse">> {
-    if (linearizable) await this.#confirmLeader(context);
-    return this.#answer();
-  }
-
-  /** With the next id that is free. A node that is no learner is promoted once it keeps up. */
-  async add(
-    { isLearner, peerURLs }: Message<"MemberAddRequest">,
-    context: CallContext,
-  ): Promise<Draft<"MemberAddResponse">> {
+  /** Takes the next free ID. Unless it is a learner, the node is promoted once it has caught up. */
+  "/etcdserverpb.Cluster/MemberAdd": async ({ isLearner: stays, peerURLs }, call) => {
     const peerAddress = addressIn(peerURLs);
-    const { members, removed } = await this.parts.node.members(LOCAL_VIEW_MS);
-    // kubeadm goes on where it finds that the member it adds is there.
+    const { members, removed } = await call.send({ kind: "members" }, LOCAL_VIEW);
+    // kubeadm continues if it finds that the member already exists.
     if (members.some((member) => member.peerAddress === peerAddress)) {
       throw etcdError("peerUrlExists");
     }
     const id = nodeId(Math.max(...members.map((member) => member.id), ...removed, 0) + 1);
-    const options = { timeoutMs: timeLeftMs(context), waits: false };
-    const added = this.parts.members.add({ id, peerAddress, stays: isLearner }, options);
-    const { member } = await asEtcd(added);
-    return { ...(await this.#answer()), member: { ...memberOf(member), isLearner } };
-  }
+    const { member } = await call.send({ kind: "addMember", id, peerAddress, stays, waits: false });
+    return { ...(await memberList(call)), member: { ...memberOf(member), isLearner: stays } };
+  },
 
-  remove({ ID }: Message<"MemberRemoveRequest">, context: CallContext) {
+  "/etcdserverpb.Cluster/MemberRemove": async ({ ID }, call) => {
     const change = { kind: "remove", id: idOf(ID), force: false } as const;
-    return this.#after(this.parts.node.changeMembers(change, timeLeftMs(context)));
-  }
+    await call.send({ kind: "changeMembers", change });
+    return memberList(call);
+  },
 
-  update({ ID, peerURLs }: Message<"MemberUpdateRequest">, context: CallContext) {
-    const update = { peerAddress: addressIn(peerURLs) };
-    return this.#after(this.parts.members.update(idOf(ID), update, timeLeftMs(context)));
-  }
+  "/etcdserverpb.Cluster/MemberUpdate": async ({ ID, peerURLs }, call) => {
+    await call.send({ kind: "updateMember", peerAddress: addressIn(peerURLs), id: idOf(ID) });
+    return memberList(call);
+  },
 
-  async promote({ ID }: Message<"MemberPromoteRequest">, context: CallContext) {
-    const timeoutMs = timeLeftMs(context);
-    const { state } = await asEtcd(this.parts.members.get(idOf(ID), LOCAL_VIEW_MS));
+  "/etcdserverpb.Cluster/MemberPromote": async ({ ID }, call) => {
+    const id = idOf(ID);
+    const { state } = await call.send({ kind: "member", id }, LOCAL_VIEW);
     if (state === "voter") throw etcdError("notALearner");
-    const promoted = this.parts.members.update(idOf(ID), { learner: false }, timeoutMs);
-    return this.#after(asEtcd(promoted, { membership_conflict: "learnerNotReady" }));
-  }
+    await withErrors(call.send({ kind: "updateMember", id, learner: false }), {
+      membership_conflict: "learnerNotReady",
+    });
+    return memberList(call);
+  },
+} satisfies Handlers;
 
-  async #after(change: Promise<unknown>): Promise<Draft<"MemberListResponse">> {
-    await asEtcd(change);
-    return this.#answer();
-  }
-
-  async #answer(): Promise<Draft<"MemberListResponse">> {
-    const { members } = await this.parts.node.members(LOCAL_VIEW_MS);
-    return { header: this.parts.headers.withoutRevision(), members: members.map(memberOf) };
-  }
-
-  /** **Errors**: `noLeader`, `timeout`. */
-  async #confirmLeader(context: CallContext): Promise<void> {
-    const options = { limit: 0, keysOnly: true, consistency: "linearizable" } as const;
-    await asEtcd(this.parts.keys.within(NO_KEYS, { ...options, timeoutMs: timeLeftMs(context) }));
-  }
+async function memberList(call: Call): Promise<Draft<"MemberListResponse">> {
+  const { members } = await call.send({ kind: "members" }, LOCAL_VIEW);
+  return { header: call.headers.withoutRevision(), members: members.map(memberOf) };
 }
 
-/** One that was never met has no name: clients pass over it. */
+/** A member that has never connected has no name, so clients skip it. */
 const memberOf = ({ etcdUrl, id, peerAddress, state }: MemberStatus): Draft<"Member"> => ({
   ID: BigInt(id),
   name: state === "joining" ? "" : `node-${id}`,
@@ -103,13 +64,12 @@ const memberOf = ({ etcdUrl, id, peerAddress, state }: MemberStatus): Draft<"Mem
   isLearner: state !== "voter",
 });
 
-/** **Errors**: `memberNotFound`. */
 function idOf(id: bigint): NodeId {
   if (id < 1n || id > BigInt(Number.MAX_SAFE_INTEGER)) throw etcdError("memberNotFound");
   return nodeId(Number(id));
 }
 
-/** A member has one address here. **Errors**: `invalidUrls`. */
+/** A member has exactly one address. */
 function addressIn(urls: readonly string[]): string {
   const [url = "", ...others] = urls;
   const address = url.replace(/^https?:\/\//, "").replace(/\/$/, "");

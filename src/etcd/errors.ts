@@ -1,6 +1,6 @@
 /** What etcd says when it refuses something. Its clients compare code and text to the letter. */
+import { GrpcError, STATUS } from "../grpc/calls";
 import { RequestError } from "../model/errors";
-import { EtcdError, STATUS } from "./calls";
 
 /** Source: `api/v3rpc/rpctypes/error.go` of etcd-io/etcd. Every text begins with `etcdserver: `. */
 const ERRORS = {
@@ -40,20 +40,15 @@ const ERRORS = {
   forbidden: [STATUS.PERMISSION_DENIED, "permission denied"],
   authNotEnabled: [STATUS.FAILED_PRECONDITION, "authentication is not enabled"],
   managedElsewhere: [STATUS.UNIMPLEMENTED, "accounts are managed by balsa auth"],
-  accountsLearnt: [STATUS.UNAVAILABLE, "accounts are needed now; call again"],
+  authEnabled: [STATUS.UNAVAILABLE, "accounts are needed now; call again"],
   noSnapshot: [STATUS.UNIMPLEMENTED, "no snapshot in etcd's format; use balsa backup"],
 } as const;
 export type EtcdErrorName = keyof typeof ERRORS;
 
-export function etcdError(name: EtcdErrorName): EtcdError {
+export function etcdError(name: EtcdErrorName): GrpcError {
   const [code, text] = ERRORS[name];
-  return new EtcdError(code, `etcdserver: ${text}`);
+  return new GrpcError(code, `etcdserver: ${text}`);
 }
-
-/** Whether a call was refused for want of an account or a right. */
-export const isDenial = (error: unknown): boolean =>
-  error instanceof EtcdError &&
-  (error.code === STATUS.UNAUTHENTICATED || error.code === STATUS.PERMISSION_DENIED);
 
 const NAMES: Partial<Record<RequestError["code"], EtcdErrorName>> = {
   compacted: "compacted",
@@ -75,37 +70,35 @@ const NAMES: Partial<Record<RequestError["code"], EtcdErrorName>> = {
 const STATUSES: Partial<Record<RequestError["code"], number>> = {
   membership_conflict: STATUS.FAILED_PRECONDITION,
   not_enabled: STATUS.UNAVAILABLE,
-  internal: STATUS.INTERNAL,
 };
 
 /**
  * The error that a client of etcd is told in place of one of ours. Where nobody knows what became
  * of a write, only a timeout says so: clients may repeat a write after any other error.
  */
-export function etcdErrorOf({ code, facts }: RequestError): EtcdError {
+export function etcdErrorOf({ code, facts }: RequestError): GrpcError {
+  if (code === "internal") return new GrpcError(STATUS.INTERNAL, "internal error");
   if (facts.outcome === "unknown") return etcdError("timeout");
   const name = NAMES[code];
   if (name !== undefined) return etcdError(name);
-  return new EtcdError(STATUSES[code] ?? STATUS.INVALID_ARGUMENT, `etcdserver: ${facts.detail}`);
+  return new GrpcError(STATUSES[code] ?? STATUS.INVALID_ARGUMENT, `etcdserver: ${facts.detail}`);
 }
 
-/** The answer; null where the lease or key does not exist. **Errors**: all others, as etcd's. */
-export const ifThere = <Answer>(answer: Promise<Answer>): Promise<Answer | null> =>
-  asEtcd(
-    answer.catch((error: unknown) => {
-      const code = error instanceof RequestError ? error.code : null;
-      if (code === "not_found" || code === "lease_not_found") return null;
-      throw error;
-    }),
-  );
+/** Resolves to null if the lease or lock entry does not exist. */
+export const nullIfMissing = <Response>(response: Promise<Response>): Promise<Response | null> =>
+  response.catch((error: unknown) => {
+    const code = error instanceof RequestError ? error.code : null;
+    if (code === "not_found" || code === "lease_not_found") return null;
+    throw error;
+  });
 
-/** Waits for `answer`, whose refusals become etcd's; `others` names those that need a context. */
-export const asEtcd = <Answer>(
-  answer: Promise<Answer>,
-  others: Partial<Record<RequestError["code"], EtcdErrorName>> = {},
-): Promise<Answer> =>
-  answer.catch((error: unknown) => {
-    if (!(error instanceof RequestError)) throw error;
-    const name = error.facts.outcome === "unknown" ? undefined : others[error.code];
-    throw name === undefined ? etcdErrorOf(error) : etcdError(name);
+/** Translates the errors whose meaning depends on the method. All others pass unchanged. */
+export const withErrors = <Response>(
+  response: Promise<Response>,
+  names: Partial<Record<RequestError["code"], EtcdErrorName>>,
+): Promise<Response> =>
+  response.catch((error: unknown) => {
+    const isKnown = error instanceof RequestError && error.facts.outcome !== "unknown";
+    const name = isKnown ? names[error.code] : undefined;
+    throw name === undefined ? error : etcdError(name);
   });

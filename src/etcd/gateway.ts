@@ -2,23 +2,19 @@
  * etcd's API as JSON over HTTP: `POST /v3/kv/range` and the like. A call that answers several
  * messages sends each as one line, and as one chunk, because some clients read chunk by chunk.
  */
-import { setImmediate as nextTurn } from "node:timers/promises";
-import { endIfAssertionFailed } from "../base/assert";
 import { concatBytes, utf8Bytes } from "../base/bytes";
 import { BodyWriter } from "../base/streams";
+import { type CallContext, GrpcError, STATUS } from "../grpc/calls";
 import { MalformedMessage } from "../grpc/schema";
-import { SMALL_BODY_BYTES_MAX } from "../model/limits";
-import { NOBODY } from "../model/types";
-import type { AccessService } from "../service/access";
+import { PIECE_LENGTH, SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../model/limits";
 import { challengeFor } from "../service/challenge";
-import { seesTotals } from "../service/judges";
-import { admit, isOpenCall } from "./admission";
-import { type CallContext, type Calls, EtcdError, STATUS } from "./calls";
-import { asEtcd, etcdError, etcdErrorOf } from "./errors";
-import { answerProbe, METRICS_PATH } from "./probes";
+import type { Service } from "../service/service";
+import type { Calls } from "./calls";
+import { etcdError } from "./errors";
+import { answerProbe, metricsResponse } from "./probes";
 import { fromJson, type JsonObject, toJson } from "./protocol/json";
 import { METHODS, type MethodPath } from "./protocol/methods";
-import { credentialsIn } from "./service";
+import { admit, credentialsIn, isOpenCall, statusOf } from "./service";
 
 /** Source: `runtime/errors.go` of grpc-gateway. */
 const HTTP_STATUS: Readonly<Record<number, number>> = {
@@ -53,10 +49,10 @@ for (const [path, method] of Object.entries(METHODS)) {
 
 export class Gateway {
   constructor(
-    private readonly access: AccessService,
+    private readonly service: Service,
     private readonly calls: Calls,
-    /** Called with every error that is no refusal; its text is kept from the client. */
-    private readonly onInternalError: (error: unknown) => void,
+    /** The memory of the process, for `/metrics`. */
+    private readonly residentBytes: () => number | null = () => null,
   ) {}
 
   async answer(request: Request): Promise<Response> {
@@ -92,13 +88,10 @@ export class Gateway {
 
   /** Health is for everybody; metrics are for those who have an account, as by the other API. */
   async #probe(url: URL, { headers }: Request): Promise<Response | null> {
-    if (url.pathname === METRICS_PATH) {
-      const credentials = credentialsIn({ metadata: new Map(headers), certificateName: null });
-      const caller = await asEtcd(this.access.admit(credentials));
-      const refusal = this.access.of(caller).node.refusal(seesTotals);
-      if (refusal !== null) throw etcdErrorOf(refusal);
-    }
-    return answerProbe(this.access.of(NOBODY).node, url);
+    if (url.pathname !== "/metrics") return answerProbe(this.service.node, url);
+    const credentials = credentialsIn({ metadata: new Map(headers), certificateName: null });
+    await this.service.call(credentials, { kind: "inspect" }, { timeoutMs: TIMEOUT_MS_DEFAULT });
+    return metricsResponse(this.service, this.residentBytes());
   }
 
   async #call(path: MethodPath, request: Request): Promise<Response> {
@@ -106,20 +99,30 @@ export class Gateway {
     if (call === undefined) throw unimplemented(path);
     const method = METHODS[path];
     const client = new AbortController();
+    const onSent: (() => void)[] = [];
     const context: CallContext = {
       metadata: new Map(request.headers),
       signal: AbortSignal.any([request.signal, client.signal]),
       deadlineMs: null,
       certificateName: null,
-      abort: ({ code, message }) => client.abort(new EtcdError(code, message)),
+      abort: ({ code, message }) => client.abort(new GrpcError(code, message)),
+      whenSent: (callback) => void onSent.push(callback),
     };
     const bytesMax = isOpenCall(path) ? SMALL_BODY_BYTES_MAX : GATEWAY_BODY_BYTES_MAX;
     if (Number(request.headers.get("content-length")) > bytesMax) throw etcdError("tooLarge");
-    await admit(this.access, path, context);
+    await admit(this.service, path, context);
     const message = fromJson(method.request, await readBody(request, bytesMax));
     if (method.kind === "unary") {
-      const answer = await (call as AnyUnary)(message, context);
-      return json(200, toJson(method.answer, answer));
+      const release = () => {
+        for (const callback of onSent) callback();
+      };
+      try {
+        const body = toJson(method.answer, await (call as AnyUnary)(message, context));
+        return onSent.length === 0 ? json(200, body) : largeJson(body, release);
+      } catch (error) {
+        release();
+        throw error;
+      }
     }
     const answers = (call as AnyStreaming)(only(message), context);
     const lineOf = (answer: object) => ({ result: toJson(method.answer, answer) });
@@ -136,12 +139,13 @@ export class Gateway {
     const next = async (): Promise<JsonObject | null> => {
       try {
         const { done, value } = await iterator.next();
-        if (client.signal.reason instanceof EtcdError) throw client.signal.reason;
+        if (client.signal.reason instanceof GrpcError) throw client.signal.reason;
         return done ? null : lineOf(value);
       } catch (error) {
         return { error: streamError(this.#errorOf(error)) };
       }
     };
+    const { clock } = this.service;
     const writer: BodyWriter = new BodyWriter({
       bufferBytes: 1,
       async pull() {
@@ -150,7 +154,7 @@ export class Gateway {
         const bytes = utf8Bytes(`${JSON.stringify(line)}\n`);
         if ("error" in line) writer.end(bytes);
         else writer.write(bytes);
-        await nextTurn();
+        await new Promise<void>((resume) => clock.defer(resume));
       },
       release() {
         client.abort();
@@ -161,14 +165,10 @@ export class Gateway {
     return writer.body;
   }
 
-  #errorOf(error: unknown): EtcdError {
-    if (error instanceof EtcdError) return error;
-    if (error instanceof MalformedMessage) {
-      return new EtcdError(STATUS.INVALID_ARGUMENT, error.message);
-    }
-    endIfAssertionFailed(error);
-    this.onInternalError(error);
-    return new EtcdError(STATUS.INTERNAL, "internal error");
+  #errorOf(error: unknown): GrpcError {
+    return error instanceof MalformedMessage
+      ? new GrpcError(STATUS.INVALID_ARGUMENT, error.message)
+      : statusOf(this.service, error);
   }
 }
 
@@ -213,15 +213,31 @@ const JSON_TYPE = { "content-type": "application/json" };
 const json = (status: number, body: JsonObject): Response =>
   new Response(JSON.stringify(body), { status, headers: JSON_TYPE });
 
+/** Sends the body in pieces, and calls `release` after the last one or when the client is gone. */
+function largeJson(body: JsonObject, release: () => void): Response {
+  let rest = utf8Bytes(JSON.stringify(body));
+  const writer: BodyWriter = new BodyWriter({
+    bufferBytes: 1,
+    pull() {
+      if (rest.length === 0) return writer.end();
+      const piece = rest.subarray(0, PIECE_LENGTH);
+      rest = rest.subarray(PIECE_LENGTH);
+      writer.write(piece);
+    },
+    release,
+  });
+  return new Response(writer.body, { headers: JSON_TYPE });
+}
+
 const unimplemented = (path: string) =>
-  new EtcdError(STATUS.UNIMPLEMENTED, `unknown method ${path}`);
+  new GrpcError(STATUS.UNIMPLEMENTED, `unknown method ${path}`);
 
 /** Clients of different ages look for the text under `error` or `message`. */
-function refusal({ code, message }: EtcdError): Response {
+function refusal({ code, message }: GrpcError): Response {
   return json(HTTP_STATUS[code] ?? 500, { error: message, message, code });
 }
 
-const streamError = ({ code, message }: EtcdError): JsonObject => ({
+const streamError = ({ code, message }: GrpcError): JsonObject => ({
   grpc_code: code,
   http_code: HTTP_STATUS[code] ?? 500,
   message,

@@ -1,26 +1,28 @@
-/** Keys and values: reads, writes, transactions and compaction. */
+/** Keys and values. Every read becomes a range, and every write a transaction. */
+import type { TxnResult } from "../model/command";
 import { keyOfBytes } from "../model/key";
-import type { Revision } from "../model/types";
-import type { KeyService, WriteOptions } from "../service/keys";
-import { type CallContext, type Calls, timeLeftMs } from "./calls";
-import { asEtcd, etcdError } from "./errors";
-import { fromEtcd, type Headers, NO_KEYS, spanOf, valueFrom } from "./mapping";
+import { deleteTxn, setTxn } from "../model/single-key";
+import type { Txn } from "../model/txn";
+import { summarize } from "../model/txn-summary";
+import type { Call, Handlers } from "./calls";
+import { etcdError, withErrors } from "./errors";
+import { fromEtcd, leaseOf, NO_KEYS, spanOf, valueFrom } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
 import { assertRange, readingOf, selected } from "./range";
-import { assertPut, byteLengthOf, readsPast, responsesOf, txnOf } from "./txn";
+import { assertPut, responsesOf, txnOf } from "./txn";
 
-export const keyCalls = (keys: KeyService, headers: Headers) => {
-  const calls = new KeyCalls(keys, headers);
-  return {
-    "/etcdserverpb.KV/Range": (request, context) => calls.range(request, context),
-    "/etcdserverpb.KV/Put": (request, context) => calls.put(request, context),
-    "/etcdserverpb.KV/DeleteRange": (request, context) => calls.delete(request, context),
-    "/etcdserverpb.KV/Txn": (request, context) => calls.transact(request, context),
-    "/etcdserverpb.KV/Compact": (request, context) => calls.compact(request, context),
-  } satisfies Calls;
-};
+export const keyHandlers = {
+  "/etcdserverpb.KV/Range": range,
+  "/etcdserverpb.KV/Put": put,
+  "/etcdserverpb.KV/DeleteRange": deleteRange,
+  "/etcdserverpb.KV/Txn": transact,
+  "/etcdserverpb.KV/Compact": compact,
+} satisfies Handlers;
 
-/** What `invalid_request` means of a read at a revision. */
+/** etcd does not limit what a transaction or a delete returns. This is what a node can spare. */
+const RESULTS_BYTES_MAX = 64 * 1024 * 1024;
+
+/** What `invalid_request` means for a read at a revision. */
 const FUTURE_REVISION = { invalid_request: "futureRevision" } as const;
 
 const NO_OPERATION: Message<"RequestOp"> = {
@@ -30,111 +32,96 @@ const NO_OPERATION: Message<"RequestOp"> = {
   request_txn: null,
 };
 
-class KeyCalls {
-  constructor(
-    private readonly keys: KeyService,
-    private readonly headers: Headers,
-  ) {}
-
-  async range(
-    request: Message<"RangeRequest">,
-    context: CallContext,
-  ): Promise<Draft<"RangeResponse">> {
-    assertRange(request);
-    const isOfThePast = request.revision > 0;
-    const present = {
-      ...readingOf(request),
-      consistency: request.serializable ? "stale" : "linearizable",
-      timeoutMs: timeLeftMs(context),
-    } as const;
-    const read = this.keys.within(
-      spanOf(request.key, request.range_end),
-      isOfThePast ? { ...present, revision: fromEtcd(request.revision) } : present,
-    );
-    const found = await asEtcd(read, FUTURE_REVISION);
-    const answer = selected(request, found);
-    found.release?.();
-    // A read in the past, too, tells the present revision.
-    return { header: this.headers.at(isOfThePast ? undefined : found.revision), ...answer };
-  }
-
-  async put(request: Message<"PutRequest">, context: CallContext): Promise<Draft<"PutResponse">> {
-    assertPut(request);
-    const { ignore_lease, ignore_value, lease, prev_kv, value } = request;
-    const isPlain = !ignore_lease && !ignore_value && lease === 0n && !prev_kv;
-    // A transaction waits until a new cluster keeps history: clients read back to the first write.
-    if (!isPlain || !this.keys.hasHistory) {
-      const { header, responses } = await this.#do({ request_put: request }, context);
-      return { header, prev_kv: responses?.[0]?.response_put?.prev_kv };
-    }
-    const key = keyOfBytes(request.key);
-    const read = async () => ({ key, value: valueFrom(value) });
-    const set = await asEtcd(this.keys.set(read, optionsOf(value.length, context)));
-    return { header: this.headers.at(set.revision) };
-  }
-
-  async delete(
-    request: Message<"DeleteRangeRequest">,
-    context: CallContext,
-  ): Promise<Draft<"DeleteRangeResponse">> {
-    const answer = await this.#do({ request_delete_range: request }, context);
-    const { deleted, prev_kvs } = answer.responses?.[0]?.response_delete_range ?? {};
-    return { header: answer.header, deleted, prev_kvs };
-  }
-
-  async transact(
-    request: Message<"TxnRequest">,
-    context: CallContext,
-  ): Promise<Draft<"TxnResponse">> {
-    const txn = txnOf(request);
-    const transacted = this.keys.transact(
-      async () => txn,
-      optionsOf(byteLengthOf(request), context),
-    );
-    const { release, results, revision, succeeded } = await asEtcd(
-      transacted,
-      readsPast(txn) ? FUTURE_REVISION : {},
-    );
-    release?.();
-    // It is done, but what it has read is not known any more.
-    if (results === null) throw etcdError("timeout");
-    const chosen = succeeded ? request.success : request.failure;
-    return {
-      header: this.headers.at(revision),
-      succeeded,
-      responses: responsesOf(chosen, results, revision),
-    };
-  }
-
-  /** `physical` needs no wait: memory is freed as further entries are applied. */
-  async compact(
-    { revision }: Message<"CompactionRequest">,
-    context: CallContext,
-  ): Promise<Draft<"CompactionResponse">> {
-    const timeoutMs = timeLeftMs(context);
-    const at = fromEtcd(Math.max(1, revision));
-    // Here the same compaction may be repeated, with etcd the revision before must be there still.
-    if (at > 0) await asEtcd(this.#assertKept(fromEtcd(revision - 1), timeoutMs), FUTURE_REVISION);
-    const compacted = await asEtcd(this.keys.compact(at, timeoutMs), FUTURE_REVISION);
-    return { header: this.headers.at(compacted.revision) };
-  }
-
-  /** Reads no key, but fails if the revision is compacted or to come. */
-  #assertKept(revision: Revision, timeoutMs: number) {
-    const options = { limit: 0, keysOnly: true, consistency: "linearizable" } as const;
-    return this.keys.within(NO_KEYS, { ...options, revision, timeoutMs });
-  }
-
-  #do(operation: Partial<Message<"RequestOp">>, context: CallContext) {
-    const success = [{ ...NO_OPERATION, ...operation }];
-    return this.transact({ compare: [], success, failure: [] }, context);
-  }
+async function range(
+  request: Message<"RangeRequest">,
+  call: Call,
+): Promise<Draft<"RangeResponse">> {
+  assertRange(request);
+  const { end, key } = spanOf(request.key, request.range_end);
+  const { keysOnly, limit } = readingOf(request);
+  const revision = request.revision > 0 ? fromEtcd(request.revision) : null;
+  const consistency = request.serializable ? "stale" : "linearizable";
+  const found = await withErrors(
+    call.send({ kind: "range", key, end, revision, limit, keysOnly, countsAll: true, consistency }),
+    FUTURE_REVISION,
+  );
+  call.holdUntilSent(found.release);
+  // The header of a read in the past has the current revision.
+  const header = call.headers.at(revision === null ? found.revision : undefined);
+  return { header, ...selected(request, found) };
 }
 
-const optionsOf = (bodyBytes: number, context: CallContext): WriteOptions => ({
-  condition: null,
-  idempotencyKey: null,
-  deadlineMs: performance.now() + timeLeftMs(context),
-  bodyBytes,
-  isAbandoned: () => context.signal.aborted,
-});
+async function put(request: Message<"PutRequest">, call: Call): Promise<Draft<"PutResponse">> {
+  assertPut(request);
+  const { ignore_lease, ignore_value, key, lease, prev_kv, value } = request;
+  if (ignore_lease || ignore_value || prev_kv) {
+    const { header, responses } = await transactOne({ request_put: request }, call);
+    return { header, prev_kv: responses?.[0]?.response_put?.prev_kv };
+  }
+  const txn = setTxn(keyOfBytes(key), valueFrom(value), undefined, leaseOf(lease));
+  const { revision } = await commit(txn, value.length, call);
+  return { header: call.headers.at(revision) };
+}
+
+async function deleteRange(
+  request: Message<"DeleteRangeRequest">,
+  call: Call,
+): Promise<Draft<"DeleteRangeResponse">> {
+  const { key, prev_kv, range_end } = request;
+  if (key.length === 0) throw etcdError("emptyKey");
+  if (range_end.length > 0 || prev_kv) {
+    const { header, responses } = await transactOne({ request_delete_range: request }, call);
+    const { deleted, prev_kvs } = responses?.[0]?.response_delete_range ?? {};
+    return { header, deleted, prev_kvs };
+  }
+  const { changes, revision } = await commit(deleteTxn(keyOfBytes(key)), 0, call);
+  return { header: call.headers.at(revision), deleted: changes };
+}
+
+async function transact(request: Message<"TxnRequest">, call: Call): Promise<Draft<"TxnResponse">> {
+  const txn = txnOf(request);
+  const { bytes, readsHistory } = summarize(txn);
+  const { release, results, revision, succeeded } = await withErrors(
+    commit(txn, bytes, call),
+    readsHistory ? FUTURE_REVISION : {},
+  );
+  call.holdUntilSent(release);
+  // It was applied, but what it read is no longer known.
+  if (results === null) throw etcdError("timeout");
+  const responses = responsesOf(succeeded ? request.success : request.failure, results, revision);
+  return { header: call.headers.at(revision), succeeded, responses };
+}
+
+function transactOne(operation: Partial<Message<"RequestOp">>, call: Call) {
+  return transact({ compare: [], success: [{ ...NO_OPERATION, ...operation }], failure: [] }, call);
+}
+
+/** Waits until a new cluster keeps history, because clients read back to their first write. */
+function commit(
+  txn: Txn,
+  bodyBytes: number,
+  call: Call,
+): Promise<TxnResult & { readonly release?: (() => void) | undefined }> {
+  const command = { op: "txn", idempotencyKey: null, ...txn } as const;
+  return call.send(
+    { kind: "txn", command, resultsBytesMax: RESULTS_BYTES_MAX, needsHistory: true },
+    { bodyBytes },
+  );
+}
+
+/** `physical` needs no wait, because memory is freed as further entries are applied. */
+async function compact(
+  request: Message<"CompactionRequest">,
+  call: Call,
+): Promise<Draft<"CompactionResponse">> {
+  const revision = fromEtcd(Math.max(1, request.revision));
+  if (revision > 0) {
+    // Unlike Balsa, etcd refuses to repeat a compaction: the previous revision must still exist.
+    const previous = { ...NO_KEYS, revision: fromEtcd(request.revision - 1) };
+    const read = call.send({ kind: "range", consistency: "linearizable", ...previous });
+    await withErrors(read, FUTURE_REVISION);
+  }
+  const command = { op: "compact", idempotencyKey: null, revision } as const;
+  const compacted = await withErrors(call.send({ kind: "compact", command }), FUTURE_REVISION);
+  return { header: call.headers.at(compacted.revision) };
+}

@@ -1,129 +1,117 @@
-/** Leases: keys that end unless somebody renews them. */
-
+/** Leases: granting, revoking, renewing and listing them. */
 import { MessageQueue } from "../grpc/message-queue";
 import { LEASE_TTL_MS_MAX, LIST_ITEMS_MAX } from "../model/limits";
 import { NO_LEASE } from "../model/types";
-import type { Services } from "../service/access";
-import type { LeaseService } from "../service/leases";
-import { type CallContext, type Calls, timeLeftMs } from "./calls";
-import { asEtcd, etcdError, ifThere } from "./errors";
-import { bytesOf, type Headers, idOfLease, leaseOf } from "./mapping";
+import type { Call, Handlers } from "./calls";
+import { etcdError, nullIfMissing, withErrors } from "./errors";
+import { bytesOf, idOfLease, leaseOf } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
 
-export const leaseCalls = (
-  { leases, node }: Pick<Services, "leases" | "node">,
-  headers: Headers,
-) => {
-  const calls = new LeaseCalls(leases, headers);
-  return {
-    "/etcdserverpb.Lease/LeaseGrant": (request, context) => calls.grant(request, context),
-    "/etcdserverpb.Lease/LeaseRevoke": (request, context) => calls.revoke(request, context),
-    "/etcdserverpb.Lease/LeaseKeepAlive": async function* (requests, context) {
-      const stopLooking = node.whileKnown(() => context.abort(etcdError("invalidToken")));
-      try {
-        yield* calls.renewAll(requests, context);
-      } finally {
-        stopLooking();
-      }
-    },
-    "/etcdserverpb.Lease/LeaseTimeToLive": (request, context) => calls.timeToLive(request, context),
-    "/etcdserverpb.Lease/LeaseLeases": (_, context) => calls.list(context),
-  } satisfies Calls;
-};
+export const leaseHandlers = {
+  "/etcdserverpb.Lease/LeaseGrant": grant,
+  "/etcdserverpb.Lease/LeaseRevoke": revoke,
+  "/etcdserverpb.Lease/LeaseKeepAlive": keepAlive,
+  "/etcdserverpb.Lease/LeaseTimeToLive": timeToLive,
+  "/etcdserverpb.Lease/LeaseLeases": (_, call) => list(call),
+} satisfies Handlers;
 
-/** Renewals of a stream whose answers are waited for. */
-const RENEWED_AT_ONCE = 1_000;
+/** Renewals in progress on one stream. */
+const RENEWALS_MAX = 1_000;
 
 const secondsOf = (ms: number): number => Math.floor(ms / 1000);
 
-class LeaseCalls {
-  constructor(
-    private readonly leases: LeaseService,
-    private readonly headers: Headers,
-  ) {}
+async function grant(
+  { ID, TTL }: Message<"LeaseGrantRequest">,
+  call: Call,
+): Promise<Draft<"LeaseGrantResponse">> {
+  const ttlMs = Math.max(0, TTL) * 1000;
+  if (ttlMs > LEASE_TTL_MS_MAX) throw etcdError("leaseTtlTooLarge");
+  // With an idempotency key, the node can retry the grant after losing its leader.
+  const idempotencyKey = call.service.uniqueId();
+  const command = { op: "grant", idempotencyKey, lease: leaseOf(ID), ttlMs } as const;
+  const granted = await withErrors(call.send({ kind: "grant", command }), {
+    precondition_failed: "leaseExists",
+  });
+  return { header: call.headers.at(), ID: idOfLease(granted.id), TTL: secondsOf(granted.ttlMs) };
+}
 
-  async grant(
-    { ID, TTL }: Message<"LeaseGrantRequest">,
-    context: CallContext,
-  ): Promise<Draft<"LeaseGrantResponse">> {
-    const ttlMs = Math.max(0, TTL) * 1000;
-    if (ttlMs > LEASE_TTL_MS_MAX) throw etcdError("leaseTtlTooLarge");
-    // With a key of its own the grant can be sent again when a leader is lost, and happens once.
-    const options = { idempotencyKey: crypto.randomUUID(), timeoutMs: timeLeftMs(context) };
-    const granted = await asEtcd(this.leases.grant({ id: leaseOf(ID), ttlMs }, options), {
-      precondition_failed: "leaseExists",
-    });
-    return { header: this.headers.at(), ID: idOfLease(granted.id), TTL: secondsOf(granted.ttlMs) };
-  }
+async function revoke(
+  { ID }: Message<"LeaseRevokeRequest">,
+  call: Call,
+): Promise<Draft<"LeaseRevokeResponse">> {
+  const leases = [leaseOf(ID)];
+  const command = { op: "revoke", idempotencyKey: null, leases, isExpiry: false } as const;
+  const { revision } = await call.send({ kind: "revoke", command });
+  // This node may not have applied it yet.
+  return { header: call.headers.at(revision) };
+}
 
-  async revoke(
-    { ID }: Message<"LeaseRevokeRequest">,
-    context: CallContext,
-  ): Promise<Draft<"LeaseRevokeResponse">> {
-    const revoked = await asEtcd(this.leases.revoke(leaseOf(ID), timeLeftMs(context)));
-    // This node may not have applied it yet.
-    return { header: this.headers.at(revoked.revision) };
-  }
-
-  /** Clients renew all their leases on one stream, so none waits for the answer of another. */
-  async *renewAll(
-    requests: AsyncIterable<Message<"LeaseKeepAliveRequest">>,
-    context: CallContext,
-  ): AsyncGenerator<Draft<"LeaseKeepAliveResponse">> {
-    let goOn = () => {};
-    const answers = new MessageQueue<Promise<Draft<"LeaseKeepAliveResponse">>>(() => goOn());
-    const renewEach = async () => {
-      for await (const { ID } of requests) {
-        const answer = this.#keepAlive(ID, context);
-        // It is thrown where the answers are read.
-        answer.catch(() => {});
-        answers.push(answer);
-        if (answers.length < RENEWED_AT_ONCE) continue;
-        await new Promise<void>((resolve) => {
-          goOn = resolve;
-        });
-      }
-    };
-    const asked = renewEach().finally(() => answers.end());
-    for await (const answer of answers) yield await answer;
-    await asked;
-  }
-
-  async timeToLive(
-    { ID, keys }: Message<"LeaseTimeToLiveRequest">,
-    context: CallContext,
-  ): Promise<Draft<"LeaseTimeToLiveResponse">> {
-    const detail = { keysMax: keys ? Number.POSITIVE_INFINITY : 0 };
-    const lease = await ifThere(this.leases.get(leaseOf(ID), timeLeftMs(context), detail));
-    if (lease === null) return { header: this.headers.at(), ID, TTL: -1 };
-    return {
-      header: this.headers.at(),
-      ID,
-      TTL: secondsOf(lease.expiresInMs),
-      grantedTTL: secondsOf(lease.ttlMs),
-      keys: lease.keys.map(bytesOf),
-    };
-  }
-
-  async list(context: CallContext): Promise<Draft<"LeaseLeasesResponse">> {
-    const leases: Draft<"LeaseStatus">[] = [];
-    let after = NO_LEASE;
-    for (let more = true; more; ) {
-      const range = { after, limit: LIST_ITEMS_MAX };
-      const page = await asEtcd(this.leases.list(range, timeLeftMs(context)));
-      leases.push(...page.leases.map(({ id }) => ({ ID: idOfLease(id) })));
-      after = page.leases.at(-1)?.id ?? after;
-      more = page.more;
+/** Clients renew all their leases on one stream, so no renewal waits for an earlier one. */
+async function* keepAlive(
+  requests: AsyncIterable<Message<"LeaseKeepAliveRequest">>,
+  call: Call,
+): AsyncGenerator<Draft<"LeaseKeepAliveResponse">> {
+  let resume = () => {};
+  const responses = new MessageQueue<Promise<Draft<"LeaseKeepAliveResponse">>>(() => resume());
+  const renewEach = async () => {
+    for await (const { ID } of requests) {
+      const response = renew(ID, call);
+      // The error is thrown below, where the responses are read.
+      response.catch(() => {});
+      responses.push(response);
+      if (responses.length < RENEWALS_MAX) continue;
+      await new Promise<void>((resolve) => {
+        resume = resolve;
+      });
     }
-    return { header: this.headers.at(), leases };
+  };
+  const abort = () => call.context.abort(etcdError("invalidToken"));
+  const stopChecking = call.service.whileAllowed(call.credentials, { kind: "ownAccount" }, abort);
+  try {
+    const received = renewEach().finally(() => responses.end());
+    for await (const response of responses) yield await response;
+    await received;
+  } finally {
+    stopChecking();
   }
+}
 
-  /** A lease that is gone has no time, which is no error. */
-  async #keepAlive(ID: bigint, context: CallContext): Promise<Draft<"LeaseKeepAliveResponse">> {
-    // Taken before the renewal, so that it claims no revision behind the lease's end.
-    const header = this.headers.at();
-    const options = { timeoutMs: timeLeftMs(context) };
-    const [renewed] = await asEtcd(this.leases.renewAll([leaseOf(ID)], options));
-    return { header, ID, TTL: secondsOf(renewed?.ttlMs ?? 0) };
+/** A lease that does not exist gets a TTL of 0, which is not an error. */
+async function renew(ID: bigint, call: Call): Promise<Draft<"LeaseKeepAliveResponse">> {
+  // Taken before the renewal, so that it has no revision after the lease's expiry.
+  const header = call.headers.at();
+  const command = { op: "renew", idempotencyKey: null, leases: [leaseOf(ID)] } as const;
+  const [renewed] = await call.send({ kind: "renew", command, isUrgent: false });
+  return { header, ID, TTL: secondsOf(renewed?.ttlMs ?? 0) };
+}
+
+async function timeToLive(
+  { ID, keys }: Message<"LeaseTimeToLiveRequest">,
+  call: Call,
+): Promise<Draft<"LeaseTimeToLiveResponse">> {
+  const keysMax = keys ? Number.POSITIVE_INFINITY : 0;
+  const lease = await nullIfMissing(
+    call.send({ kind: "lease", lease: leaseOf(ID), keysMax, consistency: "linearizable" }),
+  );
+  if (lease === null) return { header: call.headers.at(), ID, TTL: -1 };
+  return {
+    header: call.headers.at(),
+    ID,
+    TTL: secondsOf(lease.expiresInMs),
+    grantedTTL: secondsOf(lease.ttlMs),
+    keys: lease.keys.map(bytesOf),
+  };
+}
+
+async function list(call: Call): Promise<Draft<"LeaseLeasesResponse">> {
+  const leases: Draft<"LeaseStatus">[] = [];
+  let after = NO_LEASE;
+  for (let more = true; more; ) {
+    const limit = LIST_ITEMS_MAX;
+    const page = await call.send({ kind: "leases", after, limit, consistency: "linearizable" });
+    leases.push(...page.leases.map(({ id }) => ({ ID: idOfLease(id) })));
+    after = page.leases.at(-1)?.id ?? after;
+    more = page.more;
   }
+  return { header: call.headers.at(), leases };
 }

@@ -1,106 +1,92 @@
-/** What operators ask of a node. */
-import type { NodeHandle } from "../actors/node-handle";
+/** Status, alarms, hashes and leadership transfer. */
+import { utf8Bytes } from "../base/bytes";
 import { crc32 } from "../base/crc32";
 import { nodeId } from "../model/types";
-import type { GuardedNode } from "../service/guarded-node";
-import { seesTotals } from "../service/judges";
-import { type CallContext, type Calls, timeLeftMs } from "./calls";
-import { asEtcd, etcdError, etcdErrorOf } from "./errors";
-import { type Headers, toEtcd } from "./mapping";
-import type { Draft, Message } from "./protocol/messages";
+import type { NodeFacts } from "../service/service";
+import type { Call, Handlers } from "./calls";
+import { LOCAL_VIEW } from "./cluster";
+import { etcdError, withErrors } from "./errors";
+import { toEtcd } from "./mapping";
+import type { Draft } from "./protocol/messages";
 
 /**
- * Whose API this is. kube-apiserver asks for progress of watches from 3.5.13 on, and kubeadm takes
- * no etcd before 3.5.24.
+ * The version that a node reports. kube-apiserver requests watch progress from 3.5.13 on, and
+ * kubeadm accepts no etcd before 3.5.24.
  */
 export const ETCD_VERSION = { server: "3.5.36", cluster: "3.5.0" } as const;
 
-/** What etcd calls the size of its database: the history counts, too. */
-export function databaseBytesOf(node: NodeHandle): number {
+/** What etcd calls the size of its database, which includes the history. */
+export function databaseBytesOf(node: NodeFacts): number {
   const { historyBytes, liveBytes } = node.holdings();
   return liveBytes + historyBytes;
 }
 
-export const maintenanceCalls = (node: GuardedNode, headers: Headers) => {
-  const calls = new MaintenanceCalls(node, headers);
-  return {
-    "/etcdserverpb.Maintenance/Status": () => calls.status(),
-    "/etcdserverpb.Maintenance/Alarm": (request) => calls.alarm(request),
-    // Memory is given back as it becomes free.
-    "/etcdserverpb.Maintenance/Defragment": async () => ({ header: headers.at() }),
-    "/etcdserverpb.Maintenance/Hash": () => calls.hash(),
-    "/etcdserverpb.Maintenance/HashKV": (request) => calls.hashAt(request),
-    "/etcdserverpb.Maintenance/Snapshot": () => {
-      throw etcdError("noSnapshot");
-    },
-    "/etcdserverpb.Maintenance/MoveLeader": (request, context) =>
-      calls.moveLeader(request, context),
-  } satisfies Calls;
-};
+/** For methods that any account may call, and that need nothing else from the service. */
+const AUTHENTICATE = { kind: "ownAccount" } as const;
 
-class MaintenanceCalls {
-  constructor(
-    private readonly node: GuardedNode,
-    private readonly headers: Headers,
-  ) {}
+export const maintenanceHandlers = {
+  "/etcdserverpb.Maintenance/Status": (_, call) => status(call),
 
-  async status(): Promise<Draft<"StatusResponse">> {
-    const refusal = this.node.refusal(seesTotals);
-    if (refusal !== null) throw etcdErrorOf(refusal);
-    const { id, leaderId, term } = this.node.vitals();
-    const { nodes } = await this.node.status(OWN_STATUS_MS);
-    const own = nodes.find((one) => one.id === id);
-    const dbSize = databaseBytesOf(this.node);
-    return {
-      header: this.headers.at(),
-      version: ETCD_VERSION.server,
-      dbSize,
-      // Defragmentation would free nothing.
-      dbSizeInUse: dbSize,
-      leader: BigInt(leaderId ?? 0),
-      raftIndex: own?.commitIndex ?? 0,
-      raftAppliedIndex: own?.appliedIndex ?? 0,
-      raftTerm: term,
-      isLearner: own?.voter === false,
-      errors: leaderId === null ? ["etcdserver: no leader"] : [],
-    };
-  }
+  /** An alarm clears by itself once there is free space. */
+  "/etcdserverpb.Maintenance/Alarm": async ({ action }, call) => {
+    await call.send(AUTHENTICATE);
+    const { node } = call.service;
+    const isRaised = action === "GET" && !node.holdings().hasDiskRoom;
+    const alarm = { memberID: BigInt(node.vitals().id), alarm: "NOSPACE" } as const;
+    return { header: call.headers.at(), alarms: isRaised ? [alarm] : [] };
+  },
 
-  /** An alarm ends by itself once there is room. */
-  async alarm({ action }: Message<"AlarmRequest">): Promise<Draft<"AlarmResponse">> {
-    const isFull = !this.node.holdings().hasDiskRoom;
-    const alarm = { memberID: BigInt(this.node.vitals().id), alarm: "NOSPACE" } as const;
-    return { header: this.headers.at(), alarms: isFull && action === "GET" ? [alarm] : [] };
-  }
+  /** There is nothing to do, because memory is returned as it becomes free. */
+  "/etcdserverpb.Maintenance/Defragment": async (_, call) => {
+    await call.send(AUTHENTICATE);
+    return { header: call.headers.at() };
+  },
 
-  async hash(): Promise<Draft<"HashResponse">> {
-    return { header: this.headers.at(), hash: await this.#hash() };
-  }
+  "/etcdserverpb.Maintenance/Hash": (_, call) => hash(call),
 
-  async hashAt({ revision }: Message<"HashKVRequest">): Promise<Draft<"HashKVResponse">> {
-    const present = toEtcd(this.headers.revision);
-    if (revision > present) throw etcdError("futureRevision");
-    if (revision > 0 && revision < present) throw etcdError("hashInThePast");
-    return { header: this.headers.at(), hash: await this.#hash(), hash_revision: present };
-  }
+  "/etcdserverpb.Maintenance/HashKV": async ({ revision }, call) => {
+    const current = toEtcd(call.headers.revision);
+    if (revision > current) throw etcdError("futureRevision");
+    if (revision > 0 && revision < current) throw etcdError("hashInThePast");
+    return { ...(await hash(call)), hash_revision: current };
+  },
 
-  async moveLeader(
-    { targetID }: Message<"MoveLeaderRequest">,
-    context: CallContext,
-  ): Promise<Draft<"MoveLeaderResponse">> {
-    const to = nodeId(Number(targetID));
-    await asEtcd(this.node.transferLeadership(to, timeLeftMs(context)), {
+  "/etcdserverpb.Maintenance/Snapshot": () => {
+    throw etcdError("noSnapshot");
+  },
+
+  "/etcdserverpb.Maintenance/MoveLeader": async ({ targetID }, call) => {
+    await withErrors(call.send({ kind: "transferLeadership", to: nodeId(Number(targetID)) }), {
       not_found: "badTransferee",
       membership_conflict: "badTransferee",
     });
-    return { header: this.headers.at() };
-  }
+    return { header: call.headers.at() };
+  },
+} satisfies Handlers;
 
-  /** **Errors**: `forbidden`. */
-  #hash(): Promise<number> {
-    return asEtcd(Promise.try(() => crc32(Buffer.from(this.node.contentHash()))));
-  }
+async function status(call: Call): Promise<Draft<"StatusResponse">> {
+  await call.send({ kind: "inspect" });
+  const { node } = call.service;
+  const { id, leaderId, term } = node.vitals();
+  const { nodes } = await call.send({ kind: "clusterStatus" }, LOCAL_VIEW);
+  const own = nodes.find((one) => one.id === id);
+  const dbSize = databaseBytesOf(node);
+  return {
+    header: call.headers.at(),
+    version: ETCD_VERSION.server,
+    dbSize,
+    // Defragmentation would free nothing.
+    dbSizeInUse: dbSize,
+    leader: BigInt(leaderId ?? 0),
+    raftIndex: own?.commitIndex ?? 0,
+    raftAppliedIndex: own?.appliedIndex ?? 0,
+    raftTerm: term,
+    isLearner: own?.voter === false,
+    errors: leaderId === null ? ["etcdserver: no leader"] : [],
+  };
 }
 
-/** A node knows its own state without asking others. */
-const OWN_STATUS_MS = 1;
+async function hash(call: Call): Promise<Draft<"HashResponse">> {
+  const header = call.headers.at();
+  return { header, hash: crc32(utf8Bytes(await call.send({ kind: "hash" }))) };
+}

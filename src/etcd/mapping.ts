@@ -1,7 +1,5 @@
 /** How etcd's clients see our revisions, keys, values and leases. */
-import { isUtf8 } from "node:buffer";
-import type { NodeHandle } from "../actors/node-handle";
-import { readUtf8 } from "../codec/byte-reader";
+import { compareBytes, latin1Bytes, readUtf8, utf8Bytes } from "../base/bytes";
 import { keyOfBytes } from "../model/key";
 import type { KeySpan } from "../model/txn";
 import {
@@ -14,6 +12,7 @@ import {
   revision,
   type Value,
 } from "../model/types";
+import type { NodeFacts } from "../service/service";
 import type { Draft } from "./protocol/messages";
 
 /** An empty store is at revision 1 for etcd, and at 0 here. */
@@ -32,17 +31,19 @@ export function spanOf(key: Uint8Array, rangeEnd: Uint8Array): KeySpan {
 /** No key lies in it. */
 export const NO_KEYS: KeySpan = { key: "\0" as Key, end: "\0" as Key };
 
-export const bytesOf = (key: Key): Uint8Array => Buffer.from(key, "latin1");
+export const bytesOf = (key: Key): Uint8Array => latin1Bytes(key);
 
 /** As text if it is UTF-8, so that other clients can read it. */
 export function valueFrom(bytes: Uint8Array): Value {
-  if (!isUtf8(bytes)) return { kind: "bytes", bytes };
-  return { kind: "text", text: readUtf8(bytes, 0, bytes.length) };
+  const text = readUtf8(bytes, 0, bytes.length);
+  // Invalid bytes decode to the replacement character, but valid text may contain it too.
+  const isText = !text.includes("\ufffd") || compareBytes(utf8Bytes(text), bytes) === 0;
+  return isText ? { kind: "text", text } : { kind: "bytes", bytes };
 }
 
 export function bytesOfValue(value: Value): Uint8Array {
   if (value.kind === "bytes") return value.bytes;
-  return Buffer.from(value.kind === "text" ? value.text : value.json);
+  return utf8Bytes(value.kind === "text" ? value.text : value.json);
 }
 
 export const keyValueOf = (item: KeyValue): Draft<"KeyValue"> => ({
@@ -60,12 +61,12 @@ export const idOfLease = (lease: LeaseId): bigint => BigInt.asIntN(64, BigInt(le
 
 /** Makes the header of every answer. */
 export class Headers {
-  readonly #node: Pick<NodeHandle, "vitals">;
+  readonly #node: NodeFacts;
   /** Converted again when it changes, which it does once in a restored cluster. */
   #cluster = { id: "", number: 0n };
   readonly #memberId: bigint;
 
-  constructor(node: Pick<NodeHandle, "vitals">) {
+  constructor(node: NodeFacts) {
     this.#node = node;
     this.#memberId = BigInt(node.vitals().id);
   }

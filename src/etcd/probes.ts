@@ -1,8 +1,10 @@
 /** What load balancers, probes and Prometheus ask a member of etcd. */
-import { setTimeout as sleep } from "node:timers/promises";
-import { gauge, type Metric, type NodeHandle } from "../actors/node-handle";
+import { gauge, type Metric } from "../actors/node-handle";
+import { GrpcError, STATUS } from "../grpc/calls";
 import { renderMetric } from "../observe/metric-text";
-import { type Calls, EtcdError, STATUS } from "./calls";
+import type { NodeFacts, Service } from "../service/service";
+import { sleep } from "../service/sleep";
+import type { Handlers } from "./calls";
 import { databaseBytesOf, ETCD_VERSION } from "./maintenance";
 
 /** How often a health watch checks for a change. Units: ms. */
@@ -13,38 +15,34 @@ const HEALTH_POLL_MS = 250;
  * leader does not change that, because a probe would restart the node, which brings no leader. The
  * service `liveness` is always `SERVING`.
  */
-export function healthCalls(node: Pick<NodeHandle, "isCaughtUp">): Calls {
-  const statusOf = (service: string) => {
-    if (service === "") return node.isCaughtUp ? "SERVING" : "NOT_SERVING";
-    return service === "liveness" ? "SERVING" : "SERVICE_UNKNOWN";
-  };
-  return {
-    "/grpc.health.v1.Health/Check": async ({ service }) => {
-      const status = statusOf(service);
-      if (status === "SERVICE_UNKNOWN") throw new EtcdError(STATUS.NOT_FOUND, "unknown service");
-      return { status };
-    },
-    "/grpc.health.v1.Health/Watch": async function* (requests, { signal }) {
-      for await (const { service } of requests) {
-        let sent: string | null = null;
-        while (!signal.aborted) {
-          const status = statusOf(service);
-          if (status !== sent) yield { status };
-          sent = status;
-          // It rejects only when the client leaves, which ends the loop.
-          await sleep(HEALTH_POLL_MS, undefined, { signal }).catch(() => {});
-        }
-        return;
+export const healthHandlers = {
+  "/grpc.health.v1.Health/Check": async (request, { service }) => {
+    const status = healthOf(service.node, request.service);
+    if (status === "SERVICE_UNKNOWN") throw new GrpcError(STATUS.NOT_FOUND, "unknown service");
+    return { status };
+  },
+  "/grpc.health.v1.Health/Watch": async function* (requests, { context: { signal }, service }) {
+    for await (const request of requests) {
+      let sent: string | null = null;
+      while (!signal.aborted) {
+        const status = healthOf(service.node, request.service);
+        if (status !== sent) yield { status };
+        sent = status;
+        await sleep(service.clock, HEALTH_POLL_MS, signal);
       }
-    },
-  };
-}
+      return;
+    }
+  },
+} satisfies Handlers;
 
-export const METRICS_PATH = "/metrics";
+function healthOf(node: NodeFacts, name: string): "SERVING" | "NOT_SERVING" | "SERVICE_UNKNOWN" {
+  if (name === "") return node.isCaughtUp ? "SERVING" : "NOT_SERVING";
+  return name === "liveness" ? "SERVING" : "SERVICE_UNKNOWN";
+}
 
 /** null for what is no probe. */
 export function answerProbe(
-  node: NodeHandle,
+  node: NodeFacts,
   { pathname, searchParams }: Pick<URL, "pathname" | "searchParams">,
 ): Response | null {
   switch (pathname) {
@@ -61,10 +59,6 @@ export function answerProbe(
       const reason = node.unreadiness();
       return reason === null ? new Response("ok\n") : new Response(`${reason}\n`, UNAVAILABLE);
     }
-    case METRICS_PATH:
-      return new Response(`${metricsOf(node).flatMap(renderMetric).join("\n")}\n`, {
-        headers: { "content-type": "text/plain; version=0.0.4; charset=utf-8" },
-      });
     default:
       return null;
   }
@@ -73,7 +67,7 @@ export function answerProbe(
 const UNAVAILABLE = { status: 503 } as const;
 
 /** `serializable=true` asks of this node alone, `exclude=NOSPACE` not of its disk. */
-function health(node: NodeHandle, asked: URLSearchParams): Response {
+function health(node: NodeFacts, asked: URLSearchParams): Response {
   const isFull = !node.holdings().hasDiskRoom && !asked.getAll("exclude").includes("NOSPACE");
   const unreadiness = asked.get("serializable") === "true" ? null : node.unreadiness();
   const isAlone = unreadiness !== null && node.vitals().leaderId === null;
@@ -91,8 +85,21 @@ const ETCD_NAMES: Readonly<Record<string, string>> = {
   balsa_writes_under_way: "etcd_server_proposals_pending",
 };
 
+/** `residentBytes` is the memory of the process, or null where the runtime does not report it. */
+export function metricsResponse({ node, requests }: Service, residentBytes: number | null) {
+  const memory = gauge(
+    "process_resident_memory_bytes",
+    "Memory of the process",
+    residentBytes ?? 0,
+  );
+  const metrics = [...metricsOf(node), ...(residentBytes === null ? [] : [memory])];
+  const lines = [...metrics.flatMap(renderMetric), ...requests.render()];
+  const headers = { "content-type": "text/plain; version=0.0.4; charset=utf-8" };
+  return new Response(`${lines.join("\n")}\n`, { headers });
+}
+
 /** The node's own metrics, and those that dashboards and alerts for etcd look for. */
-function metricsOf(node: NodeHandle): readonly Metric[] {
+function metricsOf(node: NodeFacts): readonly Metric[] {
   const own = node.metrics();
   const renamed = own.flatMap((metric) => {
     const name = ETCD_NAMES[metric.name];
@@ -105,6 +112,5 @@ function metricsOf(node: NodeHandle): readonly Metric[] {
     gauge("etcd_server_has_leader", "1 while a leader is known", node.vitals().leaderId ? 1 : 0),
     gauge("etcd_mvcc_db_total_size_in_bytes", "Keys and values with their history", bytes),
     gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "The same: none of it is free", bytes),
-    gauge("process_resident_memory_bytes", "Memory of the process", process.memoryUsage.rss()),
   ];
 }

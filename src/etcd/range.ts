@@ -1,5 +1,6 @@
 /** Ranges: which keys are read, and what is answered of them. */
 
+import { compareBytes } from "../base/bytes";
 import { UNRECOGNIZED } from "../grpc/schema";
 import type { KeyValue } from "../model/types";
 import { etcdError } from "./errors";
@@ -81,5 +82,5 @@ const ORDERS: Readonly<Record<"VERSION" | "CREATE" | "MOD" | "VALUE", Order>> = 
   VERSION: (one, other) => one.version - other.version,
   CREATE: (one, other) => one.createRevision - other.createRevision,
   MOD: (one, other) => one.modRevision - other.modRevision,
-  VALUE: (one, other) => Buffer.compare(bytesOfValue(one.value), bytesOfValue(other.value)),
+  VALUE: (one, other) => compareBytes(bytesOfValue(one.value), bytesOfValue(other.value)),
 };

@@ -1,132 +1,140 @@
-/** etcd's API on a node: what answers each call, as far as its caller has the rights. */
-import type { NodeHandle } from "../actors/node-handle";
-import { TXN_BYTES_MAX } from "../model/limits";
-import { NOBODY } from "../model/types";
-import type { AccessService, Caller, Credentials, Services } from "../service/access";
-import { KeyService } from "../service/keys";
-import { authCalls } from "./auth";
-import type { CallContext, Calls, Streaming, Unary } from "./calls";
-import { clusterCalls } from "./cluster";
-import { asEtcd, etcdError, isDenial } from "./errors";
-import { keyCalls } from "./kv";
-import { leaseCalls } from "./leases";
-import { lockCalls } from "./locks";
-import { maintenanceCalls } from "./maintenance";
+/** etcd's API on a service: connects each method to its handler and translates errors. */
+import { type CallContext, GrpcError, type Streaming, type Unary } from "../grpc/calls";
+import type { Admit } from "../grpc/grpc";
+import { RequestError } from "../model/errors";
+import type { Credentials, Service } from "../service/service";
+import { authHandlers } from "./auth";
+import { Call, type Calls, type Handlers } from "./calls";
+import { clusterHandlers } from "./cluster";
+import { etcdError, etcdErrorOf } from "./errors";
+import { keyHandlers } from "./kv";
+import { leaseHandlers } from "./leases";
+import { lockHandlers } from "./locks";
+import { maintenanceHandlers } from "./maintenance";
 import { Headers } from "./mapping";
-import { healthCalls } from "./probes";
+import { healthHandlers } from "./probes";
 import { METHODS, type MethodPath } from "./protocol/methods";
 import { WatchStream } from "./watch-stream";
 
-/** How often streams look for a leader, and how often in vain. Units: ms. */
-const LEADER_CHECK_MS = 500;
+const HANDLERS: Handlers = {
+  ...keyHandlers,
+  ...leaseHandlers,
+  ...lockHandlers,
+  ...clusterHandlers,
+  ...maintenanceHandlers,
+  ...authHandlers,
+  ...healthHandlers,
+  "/etcdserverpb.Watch/Watch": (requests, call) => new WatchStream(call).run(requests),
+};
+
+type UnaryHandler = (request: unknown, call: Call) => Promise<object>;
+type StreamHandler = (requests: AsyncIterable<unknown>, call: Call) => AsyncIterable<object>;
+type CallHeaders = Pick<CallContext, "certificateName" | "metadata">;
+
+/** A stream that requires a leader fails after this many checks in a row have found none. */
 const LEADERLESS_CHECKS_MAX = 3;
+const LEADER_CHECK_MS = 500;
 
-/** Clients sign in by `Authenticate`, or with a certificate, once the cluster demands it. */
-export function etcdCalls(access: AccessService): Calls {
-  const { node } = access.of(NOBODY);
-  const known = new WeakMap<Services, Calls>();
-  const callsOn = (services: Services): Calls => {
-    const calls = known.get(services) ?? callsAs(services);
-    known.set(services, calls);
-    return calls;
-  };
-  const admit = (credentials: Credentials): Promise<Caller> =>
-    asEtcd(access.admit(credentials), {
-      unauthenticated: credentials.token ? "invalidToken" : "noUser",
-    });
+export function etcdCalls(service: Service): Calls {
+  const headers = new Headers(service.node);
   const unary =
-    (path: MethodPath): Unary<unknown, object> =>
-    (request, context) => {
-      if (demandsLeader(context) && !hasLeader(node)) return Promise.reject(etcdError("noLeader"));
-      const answerAs = (caller: Caller) =>
-        (callsOn(access.of(caller))[path] as Unary<unknown, object>)(request, context);
-      const credentials = credentialsIn(context);
-      if (!hasCredentials(credentials)) {
-        return access.hasAccounts ? admit(credentials).then(answerAs) : answerAs(NOBODY);
-      }
-      // This copy may be too old to know that accounts are needed, as after a start.
-      const answerAgain = async (error: unknown) => {
-        if (!isDenial(error)) throw error;
-        return answerAs(await asEtcd(access.admitAgain(credentials)));
-      };
-      return admit(credentials).then((caller) =>
-        caller === NOBODY ? answerAs(caller).catch(answerAgain) : answerAs(caller),
-      );
-    };
-  const streaming = (path: MethodPath): Streaming<unknown, object> =>
-    async function* (requests, context) {
-      const check = demandsLeader(context) ? abortWithoutLeader(node, context) : undefined;
-      let stopLooking = () => {};
+    (handler: UnaryHandler, isOpen: boolean): Unary<unknown, object> =>
+    async (request, context) => {
+      if (!isOpen && lacksLeader(service, context)) throw etcdError("noLeader");
       try {
-        const credentials = credentialsIn(context);
-        const caller = await admit(credentials);
-        // Once this node learns of accounts, the client must call again to be recognised.
-        if (caller === NOBODY && hasCredentials(credentials)) {
-          stopLooking = node.whileKnown(() => context.abort(etcdError("accountsLearnt")));
-        }
-        yield* (callsOn(access.of(caller))[path] as Streaming<unknown, object>)(requests, context);
-      } finally {
-        stopLooking();
-        clearInterval(check);
+        return await handler(request, new Call(service, headers, context, credentialsIn(context)));
+      } catch (error) {
+        throw statusOf(service, error, context);
       }
     };
-  const paths = Object.keys(callsOn(access.of(NOBODY))) as MethodPath[];
-  const calls = paths.map((path) => {
-    return [path, METHODS[path].kind === "unary" ? unary(path) : streaming(path)];
-  });
-  return { ...Object.fromEntries(calls), ...authCalls(access), ...healthCalls(node) };
+  const streaming = (handler: StreamHandler, isOpen: boolean): Streaming<unknown, object> =>
+    async function* (requests, context) {
+      const cleanups = isOpen ? [] : [abortWithoutLeader(service, context)];
+      try {
+        const credentials = isOpen ? {} : await service.authenticate(credentialsIn(context));
+        cleanups.push(abortWhenAuthIsEnabled(service, credentials, context));
+        yield* handler(requests, new Call(service, headers, context, credentials));
+      } catch (error) {
+        throw statusOf(service, error, context);
+      } finally {
+        for (const cleanup of cleanups) cleanup();
+      }
+    };
+  const calls = (Object.keys(HANDLERS) as MethodPath[]).map((path) => [
+    path,
+    METHODS[path].kind === "unary"
+      ? unary(HANDLERS[path] as UnaryHandler, isOpenCall(path))
+      : streaming(HANDLERS[path] as StreamHandler, isOpenCall(path)),
+  ]);
+  return Object.fromEntries(calls);
 }
 
-const hasCredentials = ({ certificate, token }: Credentials): boolean =>
-  Boolean(token || certificate);
-const demandsLeader = ({ metadata }: CallContext): boolean => metadata.get("hasleader") === "true";
-const hasLeader = (node: NodeHandle): boolean => node.vitals().leaderId !== null;
+/** Signing in and health checks need no account. Their requests are small and flat. */
+export const isOpenCall = (path: string): boolean =>
+  path.startsWith("/etcdserverpb.Auth/") || path.startsWith("/grpc.health.v1.Health/");
 
-/**
- * A client that demands a leader goes to another node if this one hears none for three election
- * timeouts. Else its leases could end while they wait here.
- */
-function abortWithoutLeader(
-  node: NodeHandle,
-  context: CallContext,
-): ReturnType<typeof setInterval> {
-  let checks = 0;
-  return setInterval(
-    () => {
-      checks = hasLeader(node) ? 0 : checks + 1;
-      if (checks > LEADERLESS_CHECKS_MAX) context.abort(etcdError("noLeader"));
-    },
-    Math.max(LEADER_CHECK_MS, node.electionTimeoutMs),
-  );
+/** Refuses an unknown caller before its request is decoded. */
+export function admit(service: Service, path: string, headers: CallHeaders): ReturnType<Admit> {
+  if (!service.node.access.isEnabled || isOpenCall(path)) return null;
+  const caller = service.authenticate(credentialsIn(headers));
+  if (!(caller instanceof Promise)) return null;
+  const admitted = caller.catch((error) => Promise.reject(statusOf(service, error, headers)));
+  if (!lacksLeader(service, headers)) return admitted;
+  // Authentication would wait for a leader, so the client should try another node at once.
+  admitted.catch(() => {});
+  return Promise.reject(etcdError("noLeader"));
 }
 
-/** etcd's clients send a token alone, others behind the name of its scheme. */
-export function credentialsIn({
-  certificateName,
-  metadata,
-}: Pick<CallContext, "certificateName" | "metadata">): Credentials {
+/** etcd's clients send a bare token. Others put the name of a scheme before it. */
+export function credentialsIn({ certificateName, metadata }: CallHeaders): Credentials {
   const sent = metadata.get("token") ?? metadata.get("authorization");
   return { token: sent?.replace(/^(?:bearer|basic) +/i, ""), certificate: certificateName };
 }
 
-/**
- * A value may be as large as a whole request. etcd has no limit for what a transaction or deletion
- * answers; here it is what a node can spare.
- */
-const LIMITS = { valueBytesMax: TXN_BYTES_MAX, answerBytesMax: 64 * 1024 * 1024 };
+/** The status that the client gets for an error. An unexpected error is logged, not revealed. */
+export function statusOf(service: Service, error: unknown, headers?: CallHeaders): GrpcError {
+  if (error instanceof GrpcError) return error;
+  const hasNoUser =
+    error instanceof RequestError &&
+    error.code === "unauthenticated" &&
+    error.facts.outcome !== "unknown" &&
+    headers !== undefined &&
+    !credentialsIn(headers).token;
+  return hasNoUser ? etcdError("noUser") : etcdErrorOf(service.hide(error));
+}
 
-/** The calls of one account. */
-function callsAs({ leases, locks, members, node, watches }: Services): Calls {
-  const headers = new Headers(node);
-  const keys = new KeyService(node, () => performance.now(), LIMITS);
-  const kv = keyCalls(keys, headers);
-  return {
-    ...kv,
-    ...leaseCalls({ leases, node }, headers),
-    ...lockCalls({ headers, locks }),
-    ...clusterCalls({ node, keys, headers, members }),
-    ...maintenanceCalls(node, headers),
-    "/etcdserverpb.Watch/Watch": (requests, context) =>
-      new WatchStream({ watches, node, headers }).run(requests, context),
+const requiresLeader = ({ metadata }: CallHeaders): boolean => metadata.get("hasleader") === "true";
+const lacksLeader = ({ node }: Service, headers: CallHeaders): boolean =>
+  requiresLeader(headers) && node.vitals().leaderId === null;
+
+/**
+ * Sends a client that requires a leader to another node if this one has none for three election
+ * timeouts. Otherwise its leases could expire while it waits here. Returns how to stop checking.
+ */
+function abortWithoutLeader(service: Service, context: CallContext): () => void {
+  if (!requiresLeader(context)) return () => {};
+  const { clock, node } = service;
+  const intervalMs = Math.max(LEADER_CHECK_MS, node.electionTimeoutMs);
+  let checks = 0;
+  const check = () => {
+    checks = lacksLeader(service, context) ? checks + 1 : 0;
+    if (checks > LEADERLESS_CHECKS_MAX) context.abort(etcdError("noLeader"));
+    else timer = clock.setTimeout(check, intervalMs);
   };
+  let timer = clock.setTimeout(check, intervalMs);
+  return () => clock.clearTimeout(timer);
+}
+
+/**
+ * A stream whose credentials were not needed yet runs without an account. When authentication is
+ * turned on, it fails with a status on which clients reconnect. Returns how to cancel that.
+ */
+function abortWhenAuthIsEnabled(
+  service: Service,
+  credentials: Credentials,
+  context: CallContext,
+): () => void {
+  if (!credentials.token && !credentials.certificate) return () => {};
+  const abort = () => context.abort(etcdError("authEnabled"));
+  return service.whileAllowed(credentials, { kind: "ownAccount" }, abort);
 }

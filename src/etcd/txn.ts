@@ -148,22 +148,6 @@ function revisionCompare(target: "create" | "mod", relation: Relation, at: numbe
   return always(relation === "notEqual");
 }
 
-/** Of the values that it writes. Units: bytes. */
-export const byteLengthOf = ({ failure, success }: Message<"TxnRequest">): number =>
-  [...success, ...failure].reduce(
-    (sum, { request_put, request_txn }) =>
-      sum + (request_put?.value.length ?? 0) + (request_txn ? byteLengthOf(request_txn) : 0),
-    0,
-  );
-
-/** Whether it reads at a revision, which may not be there. */
-export const readsPast = ({ failure, success }: Txn): boolean =>
-  [...success, ...failure].some(
-    (operation) =>
-      (operation.op === "range" && operation.options.revision > 0) ||
-      (operation.op === "txn" && readsPast(operation)),
-  );
-
 /** Words what the operations of the chosen branch have answered; `at` is the revision behind it. */
 export function responsesOf(
   requests: readonly Message<"RequestOp">[],

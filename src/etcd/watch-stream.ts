@@ -4,14 +4,12 @@
  */
 
 import { readTimeoutMs } from "../actors/node-handle";
-import { mayRead } from "../model/access";
+import { type Deferred, deferred } from "../base/deferred";
 import { forbidden, RequestError } from "../model/errors";
 import { isNowhere, type KeySpan } from "../model/txn";
 import { type Revision, revision } from "../model/types";
 import type { WatchMessage } from "../model/watch";
-import type { GuardedNode } from "../service/guarded-node";
-import type { WatchService } from "../service/watches";
-import type { CallContext } from "./calls";
+import type { Call } from "./calls";
 import { etcdError, etcdErrorOf } from "./errors";
 import { fromEtcd, type Headers, toEtcd } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
@@ -27,18 +25,12 @@ const QUEUE_BYTES_MAX = 65_536;
 export const UNREAD_ANSWERS_MAX = 10_000;
 /** How long a watch that begins later waits for a leader before it tries again. Units: ms. */
 const BEGIN_MS = 5_000;
+const RETRY_MS = 1_000;
 /** Stands for no watch, or for all of them. */
 const NO_ID = -1;
 
-interface WatchParts {
-  readonly watches: WatchService;
-  readonly node: Pick<GuardedNode, "catchUp" | "electionTimeoutMs" | "isCaughtUp" | "refusal">;
-  readonly headers: Headers;
-}
-
 export class WatchStream {
-  readonly #service: WatchService;
-  readonly #node: Pick<GuardedNode, "catchUp" | "electionTimeoutMs" | "isCaughtUp" | "refusal">;
+  readonly #call: Call;
   readonly #headers: Headers;
   readonly #watches = new Map<number, WatchedKeys>();
   readonly #queue: Answer[] = [];
@@ -55,22 +47,19 @@ export class WatchStream {
   #isOver = false;
   #failure: { readonly error: unknown } | null = null;
   #wake = () => {};
-  #emptied: PromiseWithResolvers<void> | null = null;
+  #emptied: Deferred<void> | null = null;
 
-  constructor({ headers, node, watches }: WatchParts) {
-    this.#service = watches;
-    this.#node = node;
-    this.#headers = headers;
+  constructor(call: Call) {
+    this.#call = call;
+    this.#headers = call.headers;
   }
 
   /**
    * Answers until the client goes or the node stops, even if the requests end before. It ends by
    * itself once they have and no watch is left: a client that waited on would miss changes.
    */
-  async *run(
-    requests: AsyncIterable<Message<"WatchRequest">>,
-    { signal }: CallContext,
-  ): AsyncGenerator<Answer> {
+  async *run(requests: AsyncIterable<Message<"WatchRequest">>): AsyncGenerator<Answer> {
+    const { signal } = this.#call.context;
     signal.addEventListener("abort", () => this.#wake());
     this.#receive(requests);
     try {
@@ -122,7 +111,7 @@ export class WatchStream {
         else if (cancel_request !== null) this.#cancel(cancel_request.watch_id);
         else if (progress_request !== null) this.#askHowFar();
         if (this.#queue.length < UNREAD_ANSWERS_MAX) continue;
-        this.#emptied = Promise.withResolvers();
+        this.#emptied = deferred();
         await this.#emptied.promise;
       }
       this.#hasAllRequests = true;
@@ -167,18 +156,20 @@ export class WatchStream {
    * null also while nobody knows, because this copy may be older than the right.
    */
   async #denialOf(span: KeySpan): Promise<string | null> {
-    const denial = () => this.#node.refusal((account) => mayRead(account, span));
-    if (denial() === null) return null;
-    const isRecent = await this.#node.catchUp(this.#beginMs).then(
-      () => true,
-      () => false,
-    );
-    const refusal = isRecent ? denial() : null;
-    return refusal && etcdErrorOf(refusal).message;
+    const { credentials, service } = this.#call;
+    const request = { spans: [span], from: null, wantsPrevious: false, sink: () => false };
+    try {
+      await service.authorize(credentials, { kind: "watch", ...request }, this.#beginOptions);
+      return null;
+    } catch (error) {
+      const failure = service.hide(error);
+      const isDenied = failure.code === "forbidden" || failure.code === "unauthenticated";
+      return isDenied ? etcdErrorOf(failure).message : null;
+    }
   }
 
-  get #beginMs(): number {
-    return readTimeoutMs(this.#node, BEGIN_MS);
+  get #beginOptions(): { readonly timeoutMs: number } {
+    return { timeoutMs: readTimeoutMs(this.#call.service.node, BEGIN_MS) };
   }
 
   #freeId(): number {
@@ -193,28 +184,31 @@ export class WatchStream {
     const { next: from, request, span } = watched;
     const wanted = { spans: [span], from, wantsPrevious: request.prev_kv };
     const isThere = () => this.#watches.get(watched.id) === watched;
+    const sink = (message: WatchMessage) => isThere() && this.#tell(watched, message);
     try {
-      const watch = await this.#service.begin(wanted, this.#beginMs, (message) =>
-        isThere() ? this.#tell(watched, message) : false,
+      const watch = await this.#call.send(
+        { kind: "watch", ...wanted, allowsFuture: true, sink },
+        this.#beginOptions,
       );
       watched.watch = watch;
       if (!isThere()) watch.cancel();
       else if (this.#asked.has(watched)) watch.tellProgress();
     } catch (error) {
       if (!isThere()) return;
-      if (error instanceof RequestError) this.#refuse(watched, error);
+      if (error instanceof RequestError && error.code !== "internal") this.#refuse(watched, error);
       else this.#fail(error);
     }
   }
 
   #refuse(watched: WatchedKeys, error: RequestError): void {
+    const { clock, node } = this.#call.service;
     if (error.code === "compacted") {
       this.#endCompacted(watched, error.facts.compactedRevision);
-    } else if (error.code === "timeout" && !this.#node.isCaughtUp) {
+    } else if (error.code === "timeout" && !node.isCaughtUp) {
       this.#fail(etcdError("lagging"));
     } else if (error.code === "no_leader" || error.code === "timeout") {
       // Only a revision that this node has not heard of needs a leader.
-      setTimeout(() => this.#watches.has(watched.id) && this.#begin(watched), 1_000);
+      clock.setTimeout(() => this.#watches.has(watched.id) && this.#begin(watched), RETRY_MS);
     } else if (error.code === "shutting_down") {
       this.#fail(etcdError("stopped"));
     } else {

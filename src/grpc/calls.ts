@@ -5,12 +5,14 @@ export interface CallContext {
   readonly metadata: ReadonlyMap<string, string>;
   /** Aborts when the client cancels or disconnects, at its deadline, and when the server stops. */
   readonly signal: AbortSignal;
-  /** The client's deadline, by `performance.now()`; null if it has none. */
+  /** The client's deadline on the server's monotonic clock; null if it has none. */
   readonly deadlineMs: number | null;
   /** The common name of the client's certificate; null without one. */
   readonly certificateName: string | null;
   /** Ends the call at once with this status. */
   abort(status: Status): void;
+  /** For a unary call: runs `callback` once the response has been sent, or never will be. */
+  whenSent(callback: () => void): void;
 }
 
 export type Unary<Q, A> = (request: Q, context: CallContext) => Promise<A>;

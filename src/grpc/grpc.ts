@@ -87,6 +87,7 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
   protected isAborted = false;
   private hasAnswered = false;
   private isFinished = false;
+  private onSent: (() => void) | null = null;
 
   constructor(
     protected readonly method: M,
@@ -142,6 +143,15 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
   abort(status: Status): void {
     this.onClose();
     this.finish(status);
+  }
+
+  whenSent(callback: () => void): void {
+    this.onSent = callback;
+  }
+
+  /** Called once the handler has returned. A stream has room again when its data is written. */
+  protected awaitSending(): void {
+    if (this.onSent !== null) void Promise.resolve(this.stream.room()).then(this.onSent);
   }
 
   abstract onDrain(): void;
@@ -200,8 +210,12 @@ class UnaryCall extends GrpcCall<UnaryMethod> {
       (answer) => {
         this.send(answer);
         this.finish(SUCCESS);
+        this.awaitSending();
       },
-      (error: unknown) => this.fail(error),
+      (error: unknown) => {
+        this.fail(error);
+        this.awaitSending();
+      },
     );
   }
 

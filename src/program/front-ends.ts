@@ -12,9 +12,8 @@ import {
 } from "../base/addresses";
 import { escapeControls } from "../base/control-characters";
 import type { Cryptography } from "../base/cryptography";
-import { admit } from "../etcd/admission";
 import { Gateway } from "../etcd/gateway";
-import { etcdCalls } from "../etcd/service";
+import { admit, etcdCalls } from "../etcd/service";
 import { OPERATOR } from "../model/access";
 import { type Outcome, RequestError } from "../model/errors";
 import type { Address, NodeId } from "../model/types";
@@ -24,9 +23,7 @@ import type { Listener } from "../net/listener";
 import type { Observatory } from "../observe/observatory";
 import { describeExposure, type Reachability } from "../observe/why/exposure";
 import { bunClock } from "../platform/clock";
-import { AccessService } from "../service/access";
 import { catchUp } from "../service/auth/catch-up";
-import { issueSession } from "../service/auth/sessions";
 import { type Audit, Service } from "../service/service";
 import { listenApi, listenEtcd } from "./client-ports";
 import type { Config } from "./config";
@@ -80,12 +77,6 @@ export function serveClients(
     onInternalError,
     onFailedSignIns: (facts) => logger("warn", "sign-in failed", facts),
   });
-  const access = new AccessService(node, {
-    ...bunClock,
-    audit,
-    signer: { publicKey: cryptography.publicKey, issue: (one) => issueSession(cryptography, one) },
-    onFailedSignIns: (facts) => logger("warn", "sign-in failed", facts),
-  });
   const api = createApi(service, {
     apiAddresses: [apiAddressOf(config)],
     allowed: config.allowed,
@@ -96,7 +87,7 @@ export function serveClients(
   });
   const tls = certificate && { certificate, acceptsPlain: config.acceptsPlain };
   const server = listenApi(api, config.api, tls);
-  const etcd = config.etcd && serveEtcd(config.etcd, { access, certificate, onInternalError });
+  const etcd = config.etcd && serveEtcd(config.etcd, service, certificate);
   limitConnections(server, etcd);
   logger("info", "serving", { api: server.address, ...(etcd && { etcd: etcd.address }) });
   void prepareAccess(config, node, { audit, logger });
@@ -159,22 +150,15 @@ function auditTo(file: string, node: NodeId): Audit {
 
 function serveEtcd(
   at: HostAndPort,
-  {
-    access,
-    certificate,
-    onInternalError,
-  }: {
-    readonly access: AccessService;
-    readonly certificate: CertificateFiles | null;
-    readonly onInternalError: (error: unknown) => void;
-  },
+  service: Service,
+  certificate: CertificateFiles | null,
 ): Listener {
-  const calls = etcdCalls(access);
-  const gateway = new Gateway(access, calls, onInternalError);
+  const calls = etcdCalls(service);
+  const gateway = new Gateway(service, calls, process.memoryUsage.rss);
   return listenEtcd({
     at,
     calls,
-    admit: (path, headers) => admit(access, path, headers),
+    admit: (path, headers) => admit(service, path, headers),
     gateway: (request) => gateway.answer(request),
     certificate,
   });

@@ -4,7 +4,6 @@ import { assert } from "../base/assert";
 import { Gateway } from "../etcd/gateway";
 import { etcdCalls } from "../etcd/service";
 import { Observatory } from "../observe/observatory";
-import { AccessService } from "../service/access";
 import { type Audit, Service } from "../service/service";
 import { seededCryptography } from "./cryptography";
 import type { SimulatedNode } from "./node";
@@ -38,8 +37,7 @@ export function frontEndsOf(node: SimulatedNode, options: FrontEndOptions) {
     onInternalError,
   });
   const api = createApi(service, { apiAddresses: [`node-${node.id}:8080`], observatory });
-  const access = new AccessService(actor.handle, { ...clock, audit });
-  const etcd = etcdCalls(access);
-  const gateway = new Gateway(access, etcd, onInternalError);
+  const etcd = etcdCalls(service);
+  const gateway = new Gateway(service, etcd);
   return { service, api, etcd, gateway, observatory };
 }

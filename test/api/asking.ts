@@ -36,12 +36,10 @@ export interface TestApiOptions extends TestNodeOptions {
   readonly certificateName?: CertificateName;
 }
 
-/** The REST API of a simulated node. Each reading of the API's clock takes `msPerLook`. */
-export function testApi({ audit, msPerLook = 0, ...options }: TestApiOptions = {}) {
+/** The service of a simulated node. Each reading of its clock takes `msPerLook`. */
+export function startService({ audit, msPerLook = 0, ...options }: TestApiOptions = {}) {
   const node = options.node ?? testNode(options);
   const internalErrors: unknown[] = [];
-  /** Codes of the operating errors that were answered, as a log is told of them. */
-  const refused: string[] = [];
   const { clock, observatory } = stillObservatory();
   let nowMs = 0;
   const readClock = () => {
@@ -55,6 +53,18 @@ export function testApi({ audit, msPerLook = 0, ...options }: TestApiOptions = {
     audit,
     onInternalError: (error) => internalErrors.push(error),
   });
+  const elapse = (ms: number) => {
+    nowMs += ms;
+  };
+  return { node, clock, elapse, internalErrors, observatory, service };
+}
+
+/** The REST API of a simulated node. */
+export function testApi(options: TestApiOptions = {}) {
+  const made = startService(options);
+  const { node, observatory, service } = made;
+  /** Codes of the operating errors that were answered, as a log is told of them. */
+  const refused: string[] = [];
   const api = createApi(service, {
     apiAddresses: ["own.example:8080"],
     ...options,
@@ -71,10 +81,7 @@ export function testApi({ audit, msPerLook = 0, ...options }: TestApiOptions = {
     expectWhole(answer, method, node.simulated.id);
     return answer;
   };
-  const elapse = (ms: number) => {
-    nowMs += ms;
-  };
-  return { node, api, ask, clock, elapse, internalErrors, observatory, refused, service };
+  return { ...made, api, ask, refused };
 }
 
 /** Of each answer: who gave it; of each refusal: a problem that is one. */

@@ -200,7 +200,7 @@ describe("a served API", () => {
     server.server.timeout = (request, seconds) => {
       kept.push(`${seconds} s ${server.server.requestIP(request)?.address}`);
     };
-    for (const name of ["a", "a%2Fb", "a/b"]) {
+    for (const name of ["a", "b%2Fc", "d/e"]) {
       await fetch(`${url}/v1/locks/${name}?wait=1s`, { method: "POST" });
     }
     expect(kept).toEqual(Array(3).fill("0 s 127.0.0.1"));

@@ -1,7 +1,7 @@
 /** Accounts by etcd's API: every call has a rule, and users sign in as etcd's clients do. */
 import { expect, test } from "bun:test";
-import { type CallContext, EtcdError, STATUS } from "../../src/etcd/calls";
 import { METHODS, type MethodPath } from "../../src/etcd/protocol/methods";
+import { type CallContext, GrpcError, STATUS } from "../../src/grpc/calls";
 import type { Rights } from "../../src/model/account";
 import type { Key } from "../../src/model/types";
 import { testNode } from "../api/test-node";
@@ -64,13 +64,7 @@ async function guarded(users: Readonly<Record<string, Partial<Rights>>>, isUnawa
     isLearner: true,
   });
   if (isUnaware) node.fallBehind();
-  const { access } = leader;
-  const { accounts } = access.of(access.recognise({}));
-  for (const [name, rights] of Object.entries(users)) {
-    const whole = { read: [], write: [], cluster: "none", ...rights } as const;
-    await accounts.add(name, whole, { kind: "password", password: "secret" }, 1000);
-  }
-  await accounts.enable("admin", 1000);
+  await leader.enableAuth(users);
   const signIn = async (name: string): Promise<CallContext> => {
     const { token = "" } = await leader.call(AUTHENTICATE, { name, password: "secret" });
     return { ...contextOf(), metadata: new Map([["token", token]]) };
@@ -94,7 +88,7 @@ async function guarded(users: Readonly<Record<string, Partial<Rights>>>, isUnawa
       }
       return "passes";
     } catch (error) {
-      if (!(error instanceof EtcdError)) throw error;
+      if (!(error instanceof GrpcError)) throw error;
       return /permission|user name|auth token/.test(error.message) ? error.message : "passes";
     }
   };

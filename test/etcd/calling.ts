@@ -1,11 +1,12 @@
 /** Calls of etcd's API on a simulated node, with requests as far as a test says them. */
-import { type CallContext, type Calls, EtcdError } from "../../src/etcd/calls";
+import type { Calls } from "../../src/etcd/calls";
 import { decode, encode } from "../../src/etcd/protocol/binary";
 import type { Draft, MessageName } from "../../src/etcd/protocol/messages";
 import { METHODS } from "../../src/etcd/protocol/methods";
 import { etcdCalls } from "../../src/etcd/service";
-import { AccessService } from "../../src/service/access";
-import { type TestNode, type TestNodeOptions, testNode } from "../api/test-node";
+import { type CallContext, GrpcError } from "../../src/grpc/calls";
+import type { Rights } from "../../src/model/account";
+import { startService, type TestApiOptions } from "../api/asking";
 
 type Methods = typeof METHODS;
 type RequestOf<M extends keyof Methods> = Draft<Methods[M]["request"]>;
@@ -28,12 +29,12 @@ export const contextOf = (signal = new AbortController().signal): CallContext =>
   deadlineMs: null,
   certificateName: null,
   abort() {},
+  whenSent: (callback) => callback(),
 });
 
-export function testEtcd(options: TestNodeOptions & { readonly node?: TestNode } = {}) {
-  const node = options.node ?? testNode(options);
-  const access = new AccessService(node.handle, { nowMs: () => performance.now() });
-  const calls: Calls = etcdCalls(access);
+export function testEtcd(options: TestApiOptions = {}) {
+  const { internalErrors, node, service } = startService(options);
+  const calls: Calls = etcdCalls(service);
   const call = async <M extends UnaryPath>(
     path: M,
     request: RequestOf<M>,
@@ -47,7 +48,7 @@ export function testEtcd(options: TestNodeOptions & { readonly node?: TestNode }
       await call(path, request);
       return "none";
     } catch (error) {
-      if (error instanceof EtcdError) return `${error.code} ${error.message}`;
+      if (error instanceof GrpcError) return `${error.code} ${error.message}`;
       throw error;
     }
   };
@@ -56,7 +57,17 @@ export function testEtcd(options: TestNodeOptions & { readonly node?: TestNode }
   const range = (key: string, end = "", more: Draft<"RangeRequest"> = {}) =>
     call("/etcdserverpb.KV/Range", { key: bytes(key), range_end: bytes(end), ...more });
   const txn = (request: Draft<"TxnRequest">) => call("/etcdserverpb.KV/Txn", request);
-  return { access, node, calls, call, put, range, refusal, txn };
+  /** Adds users with the password "secret" and enables authentication. Returns a root token. */
+  const enableAuth = async (users: Readonly<Record<string, Partial<Rights>>> = {}) => {
+    const send = (request) => service.call({}, request, { timeoutMs: 1000 });
+    for (const [name, some] of Object.entries(users)) {
+      const rights = { read: [], write: [], cluster: "none", ...some };
+      const proof = { kind: "password", password: "secret" };
+      await send({ kind: "addAccount", name, rights, proof });
+    }
+    return (await send({ kind: "enableAuth", administrator: "admin" })).administrator.token;
+  };
+  return { enableAuth, service, internalErrors, node, calls, call, put, range, refusal, txn };
 }
 
 /** Such as `a=1 c2 m3 v2`: key, value, created, modified, version. */

@@ -7,13 +7,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
 import { JSON_STRUCTURE_MAX } from "../../src/api/http/strict-json";
-import { admit } from "../../src/etcd/admission";
 import { GATEWAY_BODY_BYTES_MAX, GATEWAY_BODY_ITEMS_MAX, Gateway } from "../../src/etcd/gateway";
+import { admit } from "../../src/etcd/service";
 import { NESTED_MESSAGES_MAX } from "../../src/grpc/grpc";
 import { BODY_BYTES_MAX, SMALL_BODY_BYTES_MAX } from "../../src/model/limits";
 import type { Key } from "../../src/model/types";
 import { type EtcdPortOptions, listenEtcd } from "../../src/program/client-ports";
-import { loginOf } from "../../src/service/secrets";
+import { loginOf } from "../../src/service/auth/secrets";
 import { serve as serveApi } from "../api/serving";
 import { credentialsOf, ours } from "../certificates";
 import { framed, put } from "../grpc/frame-client";
@@ -29,12 +29,12 @@ afterEach(async () => {
 
 function serve(options: Partial<EtcdPortOptions> = {}) {
   const etcd = testEtcd();
-  const errors: unknown[] = [];
-  const gateway = new Gateway(etcd.access, etcd.calls, (error) => errors.push(error));
+  const errors = etcd.internalErrors;
+  const gateway = new Gateway(etcd.service, etcd.calls);
   const port = listenEtcd({
     at: { host: "127.0.0.1", port: 0 },
     calls: etcd.calls,
-    admit: (path, headers) => admit(etcd.access, path, headers),
+    admit: (path, headers) => admit(etcd.service, path, headers),
     gateway: (request) => gateway.answer(request),
     ...options,
   });
@@ -49,11 +49,8 @@ function serve(options: Partial<EtcdPortOptions> = {}) {
 }
 
 /** Adds the account `ann` and turns authentication on. Returns her login. */
-async function requireAccounts({ access }: ReturnType<typeof serve>): Promise<string> {
-  const { accounts } = access.of(access.recognise({}));
-  const rights = { read: [], write: ["k" as Key], cluster: "none" } as const;
-  await accounts.add("ann", rights, { kind: "password", password: "secret" }, 1000);
-  await accounts.enable("admin", 1000);
+async function requireAccounts({ enableAuth }: ReturnType<typeof serve>): Promise<string> {
+  await enableAuth({ ann: { write: ["k" as Key] } });
   return loginOf({ name: "ann", password: "secret" });
 }
 

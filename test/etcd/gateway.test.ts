@@ -17,8 +17,8 @@ const base64 = (text: string) => Buffer.from(text, "latin1").toString("base64");
 
 function serve(options = {}) {
   const world = testEtcd(options);
-  const errors: unknown[] = [];
-  const gateway = new Gateway(world.access, world.calls, (error) => errors.push(error));
+  const errors = world.internalErrors;
+  const gateway = new Gateway(world.service, world.calls);
   const port = listenEtcd({
     at: { host: "127.0.0.1", port: 0 },
     calls: world.calls,
@@ -118,12 +118,11 @@ test("metrics have the node's names, and those of etcd that alerts look for", as
 });
 
 test("metrics need an account once others do, and health does not", async () => {
-  const { access, fetchAt } = serve();
-  const { accounts } = access.of(access.recognise({}));
-  const made = await accounts.enable("admin", 1000);
+  const { enableAuth, fetchAt } = serve();
+  const token = await enableAuth();
   const statusOf = async (path: string, authorization = "") =>
     (await fetchAt(path, { headers: { authorization } })).status;
-  expect(await statusOf("/metrics", `Bearer ${made?.token}`)).toBe(200);
+  expect(await statusOf("/metrics", `Bearer ${token}`)).toBe(200);
   expect(await statusOf("/metrics")).toBe(401);
   expect(await statusOf("/metrics", "Bearer balsa_other")).toBe(401);
   expect(await statusOf("/health")).toBe(200);
@@ -204,7 +203,7 @@ test("a stream that the node aborts ends with the reason", async () => {
     },
   };
   const request = new Request("http://localhost/v3/watch", { method: "POST", body: "{}" });
-  const response = await new Gateway(testEtcd().access, calls, () => {}).answer(request);
+  const response = await new Gateway(testEtcd().service, calls).answer(request);
   const lines = (await response.text()).trimEnd().split("\n");
   expect(lines.map((line) => JSON.parse(line))).toEqual([
     { result: { created: true } },

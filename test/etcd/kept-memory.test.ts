@@ -1,20 +1,20 @@
 /** What a client sends must not pile up in a node. */
-import { expect, spyOn, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { UNREAD_ANSWERS_MAX } from "../../src/etcd/watch-stream";
 import { DEFAULT_WINDOW, FRAME } from "../../src/grpc/h2/frames";
-import { NOBODY } from "../../src/model/types";
 import { FrameClient, settle } from "../grpc/frame-client";
 import { complete, contextOf, testEtcd } from "./calling";
 
 test("an overlong name or password is refused before the node remembers it", async () => {
-  const { access, refusal } = testEtcd();
-  await access.of(NOBODY).accounts.enable("admin", 1000);
-  const admit = spyOn(access, "admit");
+  const { enableAuth, node, refusal } = testEtcd();
+  await enableAuth();
+  const before = node.requests.length;
   for (const field of ["name", "password"]) {
     const login = { name: "ann", password: "secret", [field]: "x".repeat(100_000) };
     expect(await refusal("/etcdserverpb.Auth/Authenticate", login)).toContain("invalid user ID");
   }
-  expect(admit).toHaveBeenCalledTimes(0);
+  // Before it checks a login, the node would catch up.
+  expect(node.requests).toHaveLength(before);
 });
 
 test("requests of a watch stream wait while its client reads no answers", async () => {

@@ -1,7 +1,7 @@
 /** The Lock and Election services of etcd's API. */
 import { expect, test } from "bun:test";
-import type { CallContext } from "../../src/etcd/calls";
 import type { Draft } from "../../src/etcd/protocol/messages";
+import type { CallContext } from "../../src/grpc/calls";
 import { bytes, complete, contextOf, testEtcd, textOf } from "./calling";
 
 const LOCK = "/v3lockpb.Lock/Lock";

@@ -161,9 +161,9 @@ describe("progress", () => {
     const world = testEtcd();
     const sinks: WatchSink[] = [];
     const watch = { resume() {}, tellProgress() {}, cancel() {} };
-    world.node.overrides.watch = async (_request, _timeoutMs, sink) => {
+    world.node.overrides.openWatch = (_request, _timeoutMs, sink, done) => {
       sinks.push(sink);
-      return watch;
+      done(watch);
     };
     const stream = streamOn(world);
     for (const key of ["idle", "busy", "late"]) {

@@ -1,7 +1,8 @@
 import { afterEach, describe, expect, jest, test } from "bun:test";
 import { gzipSync } from "node:zlib";
-import { type CallContext, type Calls, EtcdError, STATUS } from "../../src/etcd/calls";
+import type { Calls } from "../../src/etcd/calls";
 import { encode } from "../../src/etcd/protocol/binary";
+import { type CallContext, GrpcError, STATUS } from "../../src/grpc/calls";
 import { DEFAULT_WINDOW, FLAG, FRAME, SETTING } from "../../src/grpc/h2/frames";
 import { UNREAD_BYTES_MAX } from "../../src/grpc/h2/sender";
 import { QUEUED_BYTES_MAX } from "../../src/grpc/h2/stream";
@@ -41,7 +42,7 @@ describe("a unary call", () => {
     expect(messages).toMatchObject([{ header: { revision: 7 } }]);
   });
   test("fails with the status that is thrown, its text encoded for a header", async () => {
-    const client = new FrameClient(failing(new EtcdError(STATUS.NOT_FOUND, "50% of „a“\n")));
+    const client = new FrameClient(failing(new GrpcError(STATUS.NOT_FOUND, "50% of „a“\n")));
     client.call(1, PUT, put());
     const { fields, status } = await client.answers(1, "PutResponse");
     expect(status).toBe(STATUS.NOT_FOUND);

@@ -1,21 +1,21 @@
 /** Session tokens, password changes, and the cost and logging of failed sign-ins. */
-import { afterEach, describe, expect, jest, mock, spyOn, test } from "bun:test";
+import { afterEach, describe, expect, mock, spyOn, test } from "bun:test";
 import { Gateway } from "../../src/etcd/gateway";
 import { etcdCalls } from "../../src/etcd/service";
-import { NOBODY } from "../../src/model/types";
-import { AccessService } from "../../src/service/access";
-import { QUEUES_MAX, WAITING_PER_NAME_MAX } from "../../src/service/password-checker";
-import { loginOf } from "../../src/service/secrets";
-import { SESSION_TTL_MS, SessionSigner } from "../../src/service/sessions";
-import { SignInLog, SUMMARY_MS } from "../../src/service/sign-in-log";
+import { bunClock } from "../../src/platform/clock";
+import { createCryptography } from "../../src/platform/cryptography";
+import { QUEUES_MAX, WAITING_PER_NAME_MAX } from "../../src/service/auth/password-checker";
+import { loginOf } from "../../src/service/auth/secrets";
+import { issueSession, SESSION_TTL_MS } from "../../src/service/auth/sessions";
+import { SignInLog, SUMMARY_MS } from "../../src/service/auth/sign-in-log";
 import { simulate } from "../../src/simulation";
 import { guardedApi } from "../api/accounts";
 import { testNode } from "../api/test-node";
 import { bytes, complete, contextOf } from "../etcd/calling";
+import { serviceOn } from "./test-service";
 
 afterEach(() => {
   mock.restore();
-  jest.useRealTimers();
 });
 
 const ANN = { name: "ann", password: "correct horse" };
@@ -29,17 +29,16 @@ async function cluster() {
   const clock = { wallMs: 1_000_000, skippedMs: 0 };
   const log = [];
   const newNode = () => {
-    const signer = new SessionSigner();
-    state.overrides.peerSessionKeys.push(signer.publicKey);
-    const access = new AccessService(state.handle, {
-      signer,
-      nowMs: () => clock.skippedMs,
-      wallMs: () => clock.wallMs,
+    const cryptography = createCryptography();
+    state.overrides.peerSessionKeys.push(cryptography.publicKey);
+    const { service } = serviceOn(state.handle, {
+      cryptography,
+      clock: { ...bunClock, nowMs: () => clock.skippedMs, wallMs: () => clock.wallMs },
       onFailedSignIns: (facts) => log.push(facts),
     });
-    const calls = etcdCalls(access);
+    const calls = etcdCalls(service);
     return {
-      access,
+      service,
       signIn: async (login) =>
         (await calls["/etcdserverpb.Auth/Authenticate"](login, contextOf())).token,
       read: (token) =>
@@ -51,19 +50,24 @@ async function cluster() {
           ({ message }) => message,
         ),
       attempt: (name, password) =>
-        access.admit({ token: loginOf({ name, password }) }).then(
+        Promise.resolve(service.authenticate({ token: loginOf({ name, password }) })).then(
           () => "ok",
           ({ code }) => code,
         ),
     };
   };
-  const { access } = newNode();
-  const open = access.of(NOBODY).accounts;
+  const { service } = newNode();
+  const call = (credentials, request) => service.call(credentials, request, { timeoutMs: 1000 });
   for (const name of ["ann", "bob"]) {
-    await open.add(name, RIGHTS, { kind: "password", password: ANN.password }, 1000);
+    const proof = { kind: "password", password: ANN.password };
+    await call({}, { kind: "addAccount", name, rights: RIGHTS, proof });
   }
-  const { token } = await open.enable("admin", 1000);
-  return { accounts: access.of(access.recognise({ token })).accounts, clock, log, newNode, state };
+  const { token } = (await call({}, { kind: "enableAuth", administrator: "admin" })).administrator;
+  const accounts = {
+    setPassword: (name, password) => call({ token }, { kind: "setPassword", name, password }),
+    remove: (name) => call({ token }, { kind: "removeAccount", name }),
+  };
+  return { accounts, clock, log, newNode, state };
 }
 
 describe("a session token", () => {
@@ -72,7 +76,7 @@ describe("a session token", () => {
     const token = await newNode().signIn(ANN);
     expect(Buffer.from(token.split(".").at(-1), "base64url").includes("horse")).toBeFalse();
     expect(await newNode().read(token)).toBe("ok");
-    await accounts.setPassword("ann", "x", 1000);
+    await accounts.setPassword("ann", "x");
     expect(await newNode().signIn({ ...ANN, password: "x" })).toHaveLength(token.length);
   });
 
@@ -92,8 +96,8 @@ describe("a session token", () => {
   });
 
   test.each([
-    ["the password is set again", (accounts) => accounts.setPassword("ann", ANN.password, 1000)],
-    ["the account is removed", (accounts) => accounts.remove("ann", 1000)],
+    ["the password is set again", (accounts) => accounts.setPassword("ann", ANN.password)],
+    ["the account is removed", (accounts) => accounts.remove("ann")],
   ])("stops working when %s", async (_, change) => {
     const { accounts, newNode } = await cluster();
     const node = newNode();
@@ -122,7 +126,7 @@ describe("a session token", () => {
     const node = newNode();
     const token = await node.signIn(ANN);
     const { id } = state.projection.access.named("ann");
-    const forged = new SessionSigner().issue({ id, expiresMs: 2e12 });
+    const forged = issueSession(createCryptography(), { id, expiresMs: 2e12 });
     const extended = token.replace(/\.\d+(?=\.[^.]+$)/, ".2000000000000");
     state.overrides.peerSessionKeys.unshift("unreadable");
     expect(await newNode().read(token)).toBe("ok");
@@ -155,11 +159,16 @@ describe("wrong passwords", () => {
   });
 
   test("are summarized once a minute", () => {
-    jest.useFakeTimers();
     const counts = [];
-    const log = new SignInLog(({ attempts }) => counts.push(attempts));
+    const timers = [];
+    const log = new SignInLog({ setTimeout: (run, ms) => timers.push([run, ms]) }, ({ attempts }) =>
+      counts.push(attempts),
+    );
     for (let n = 0; n < 100; n++) log.record("ann", "wrong password");
-    jest.advanceTimersByTime(3 * SUMMARY_MS);
+    for (const [run, ms] of timers) {
+      expect(ms).toBe(SUMMARY_MS);
+      run();
+    }
     log.record("ann", "wrong password");
     expect(counts).toEqual([1, 99, 1]);
   });
@@ -196,8 +205,8 @@ describe("wrong passwords", () => {
 
 describe("over HTTP", () => {
   test("a 401 of the etcd gateway has a challenge", async () => {
-    const { access } = (await cluster()).newNode();
-    const gateway = new Gateway(access, etcdCalls(access), () => {});
+    const { service } = (await cluster()).newNode();
+    const gateway = new Gateway(service, etcdCalls(service));
     const { headers, status } = await gateway.answer(new Request("http://localhost/metrics"));
     expect([status, headers.get("www-authenticate")]).toEqual([
       401,

@@ -7,17 +7,15 @@ import { Http2Connection } from "../../../src/grpc/h2/connection";
 import { FLAG, FRAME, FrameBuffer, NO_BYTES } from "../../../src/grpc/h2/frames";
 import { encodeHeaders } from "../../../src/grpc/h2/hpack";
 import { PREFIX_BYTES, writeLength } from "../../../src/grpc/message-stream";
-import { AccessService } from "../../../src/service/access";
 import type { MicroBenchmark } from "../micro-benchmark";
 import { keyAt, setCommand } from "../sample-data";
-import { nodeThatAnswers } from "../still-node";
+import { stillService } from "../still-node";
 
 const CALLS = 200;
 /** Calls that arrive together. */
 const AT_ONCE = 10;
 
-const access = new AccessService(nodeThatAnswers, { nowMs: () => performance.now() });
-const acceptCall = etcdGrpc(etcdCalls(access));
+const acceptCall = etcdGrpc(etcdCalls(stillService));
 
 const command = setCommand(0);
 const value =

@@ -3,14 +3,15 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Calls, EtcdError, STATUS } from "../../../src/etcd/calls";
+import type { Calls } from "../../../src/etcd/calls";
+import { GrpcError, STATUS } from "../../../src/grpc/calls";
 import type { Listener } from "../../../src/net/listener";
 import { listenEtcd } from "../../../src/program/client-ports";
 import { credentialsOf } from "../../certificates";
 
 const calls: Calls = {
   "/etcdserverpb.KV/Put": async ({ value }, { metadata }) => {
-    if (metadata.has("fail")) throw new EtcdError(STATUS.NOT_FOUND, "50% „a“");
+    if (metadata.has("fail")) throw new GrpcError(STATUS.NOT_FOUND, "50% „a“");
     return { header: { revision: value.length } };
   },
   "/etcdserverpb.KV/Range": async ({ limit }) => ({ kvs: [{ value: new Uint8Array(limit) }] }),
