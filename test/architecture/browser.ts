@@ -65,7 +65,6 @@ function whyForbidden(source: Source, arrow: ImportArrow): string | null {
     return folder === "view" ? "view is pure: it imports types of packages alone" : null;
   }
   if (target === JSON_PARTS) return null;
-  if (isType(arrow) && [`${target}.ts`, source.path].includes(`${PAGE}answers.ts`)) return null;
   if (target === CLIENT) {
     return folder !== "view" || isType(arrow)
       ? null

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { Chart } from "../../../src/dashboard/answers";
+import type { ChartAnswer } from "../../../src/client";
 import {
   arrowsOf,
   arrowTaken,
@@ -13,7 +13,7 @@ import { moved } from "../samples";
 
 const { ask } = testApi();
 const chartOf = async (machine: string) =>
-  (await ask("GET", `/v1/inspect/chart?machine=${machine}`)).json() as Chart;
+  (await ask("GET", `/v1/inspect/chart?machine=${machine}`)).json() as ChartAnswer;
 const raft = await chartOf("raft");
 const arrows = arrowsOf(raft);
 
