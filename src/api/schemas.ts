@@ -51,7 +51,10 @@ type FactsOf<Answer> = Answer extends readonly (infer Item)[]
     ? { readonly [Name in keyof Answer as CamelCase<Name>]: FactsOf<Answer[Name]> }
     : Answer;
 
-/** Writes the members that the schema has, under its names and in its order. */
+/**
+ * Writes the fields that the schema has, under its names and in its order. JSON is written by hand
+ * only around stored values, which must keep their exact text, and for writes of keys, for speed.
+ */
 export const answerJson = <Schema extends TSchema>(
   schema: Schema,
   facts: FactsOf<Static<Schema>>,
@@ -63,12 +66,23 @@ function shaped(schema: TSchema, facts: unknown): unknown {
   // The other part of such a union is null.
   const { properties }: TSchema = schema.anyOf?.[0] ?? schema;
   if (properties === undefined) return facts;
-  const known = new Map(Object.entries(facts));
-  const members = Object.entries<TSchema>(properties).map(([name, part]) => [
-    name,
-    shaped(part, known.get(name.replace(/_(.)/g, (_, letter) => letter.toUpperCase()))),
-  ]);
-  return Object.fromEntries(members);
+  const fields: Record<string, unknown> = {};
+  for (const [name, part] of Object.entries<TSchema>(properties)) {
+    fields[name] = shaped(part, Reflect.get(facts, camelCase(name)));
+  }
+  return fields;
+}
+
+/** Bounded by the names in the schemas. */
+const camelCases = new Map<string, string>();
+
+function camelCase(name: string): string {
+  let converted = camelCases.get(name);
+  if (converted === undefined) {
+    converted = name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
+    camelCases.set(name, converted);
+  }
+  return converted;
 }
 
 export const Count = Type.Integer({ minimum: 0 });

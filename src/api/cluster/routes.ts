@@ -66,7 +66,7 @@ export const clusterRoutes = (service: Service, replies: Replies) =>
           to: to === undefined ? null : nodeId(to),
         } as const;
         const leaderId = await service.call(credentials, request, callOptions(query));
-        return replies.json(`{"leader_id":${leaderId}}`);
+        return replies.json(answerJson(TransferAnswer, { leaderId }));
       },
       {
         parse: ({ request }) => readOptionalJsonBody(request),
@@ -143,7 +143,12 @@ const changeRoutes = (service: Service, replies: Replies) =>
         const request = { kind: "changeMembers", change } as const;
         const { index, isPending } = await service.call(credentials, request, callOptions(query));
         return replies.body(
-          JSON.stringify({ id, removed: true, index, ...(isPending && { committed: false }) }),
+          answerJson(RemovedAnswer, {
+            id,
+            removed: true,
+            index,
+            ...(isPending && { committed: false }),
+          }),
           { type: "application/json", status: isPending ? 202 : 200 },
         );
       },

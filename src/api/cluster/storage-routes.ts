@@ -12,7 +12,14 @@ import { callOptions, requestState } from "../http/requests";
 import { nextTurn, pieceStream } from "../http/streams";
 import { keyMember, shownKey, valueMembers } from "../keys/json";
 import { LogQuery, TimeoutQuery } from "../request-schemas";
-import { anyProblems, LogAnswer, Problem, readProblems, SnapshotAnswer } from "../schemas";
+import {
+  answerJson,
+  anyProblems,
+  LogAnswer,
+  Problem,
+  readProblems,
+  SnapshotAnswer,
+} from "../schemas";
 
 export const storageRoutes = (service: Service, replies: Replies) =>
   new Elysia({ normalize: false })
@@ -38,7 +45,8 @@ export const storageRoutes = (service: Service, replies: Replies) =>
       async ({ credentials, query }) => {
         const snapshot = await service.call(credentials, { kind: "snapshot" }, callOptions(query));
         const { byteLength: bytes, lastIndex: index, lastTerm: term } = snapshot;
-        return replies.json(JSON.stringify({ node: service.node.vitals().id, index, term, bytes }));
+        const node = service.node.vitals().id;
+        return replies.json(answerJson(SnapshotAnswer, { node, index, term, bytes }));
       },
       {
         query: TimeoutQuery,

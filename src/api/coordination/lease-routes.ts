@@ -10,9 +10,9 @@ import type { Service } from "../../service/service";
 import { readJsonBody } from "../http/bodies";
 import type { Replies } from "../http/replies";
 import { callOptions, readLease, requestState } from "../http/requests";
-import { keyMember } from "../keys/json";
+import { keyFieldsOf } from "../keys/json";
 import { LeaseParams, LeasesQuery, TimeoutQuery } from "../request-schemas";
-import { keyReadProblems, Problem, writeProblems } from "../schemas";
+import { answerJson, keyReadProblems, Problem, writeProblems } from "../schemas";
 import {
   GrantBody,
   LeaseAnswer,
@@ -41,7 +41,7 @@ export const leaseRoutes = (service: Service, replies: Replies) =>
           { kind: "grant", command },
           callOptions(query),
         );
-        return replies.json(`{${grantedMembers(lease)}}`);
+        return replies.json(answerJson(LeaseAnswer, grantedFacts(lease)));
       },
       {
         parse: ({ request }) => readJsonBody(request),
@@ -58,13 +58,11 @@ export const leaseRoutes = (service: Service, replies: Replies) =>
         const after = query.after === undefined ? NO_LEASE : readLease(query.after);
         const range = { kind: "leases", consistency: "linearizable", after, limit } as const;
         const page = await service.call(credentials, range, callOptions(query));
-        const items = page.leases.map(statusJson);
         const last = page.more ? page.leases.at(-1) : undefined;
-        const next = last === undefined ? null : `"${last.id}"`;
+        const nextAfter = last === undefined ? null : `${last.id}`;
         const { revision } = page;
-        return replies.json(`{"items":[${items}],"next_after":${next},"revision":${revision}}`, {
-          revision,
-        });
+        const facts = { items: page.leases.map(statusFacts), nextAfter, revision };
+        return replies.json(answerJson(LeasesAnswer, facts), { revision });
       },
       {
         query: LeasesQuery,
@@ -76,7 +74,8 @@ export const leaseRoutes = (service: Service, replies: Replies) =>
       "/v1/leases/:lease",
       async ({ credentials, params, query }) => {
         const read = readRequest(readLease(params.lease));
-        return replies.json(statusJson(await service.call(credentials, read, callOptions(query))));
+        const lease = await service.call(credentials, read, callOptions(query));
+        return replies.json(answerJson(LeaseStatusAnswer, statusFacts(lease)));
       },
       {
         params: LeaseParams,
@@ -93,7 +92,7 @@ export const leaseRoutes = (service: Service, replies: Replies) =>
           revokeRequest(readLease(params.lease)),
           callOptions(query),
         );
-        return replies.json(`{"lease":"${params.lease}","deleted":${changes}}`);
+        return replies.json(answerJson(RevokeAnswer, { lease: params.lease, deleted: changes }));
       },
       {
         params: LeaseParams,
@@ -112,7 +111,7 @@ const renewalRoutes = (service: Service, replies: Replies) =>
         const id = readLease(params.lease);
         const [lease] = await service.call(credentials, renewRequest([id]), callOptions(query));
         if (lease === undefined) throw leaseNotFound(id);
-        return replies.json(`{${grantedMembers(lease)}}`);
+        return replies.json(answerJson(LeaseAnswer, grantedFacts(lease)));
       },
       {
         parse: "none",
@@ -127,9 +126,7 @@ const renewalRoutes = (service: Service, replies: Replies) =>
       async ({ body, credentials, query }) => {
         const ids = body.leases.map(readLease);
         const renewed = await service.call(credentials, renewRequest(ids), callOptions(query));
-        return replies.json(
-          `{"renewed":[${renewed.map((lease) => `{${grantedMembers(lease)}}`)}]}`,
-        );
+        return replies.json(answerJson(RenewedAnswer, { renewed: renewed.map(grantedFacts) }));
       },
       {
         parse: ({ request }) => readJsonBody(request),
@@ -157,12 +154,11 @@ const renewRequest = (leases: readonly LeaseId[]) =>
   }) as const;
 
 /** Numbers of leases go as text: other clients of the same cluster may choose longer ones. */
-export const grantedMembers = ({ id, ttlMs }: GrantedLease): string =>
-  `"lease":"${id}","ttl_ms":${ttlMs}`;
+export const grantedFacts = ({ id, ttlMs }: GrantedLease) => ({ lease: `${id}`, ttlMs });
 
-function statusJson(lease: LeaseStatus): string {
-  const { expiresInMs, keyCount, keys } = lease;
-  const times = `${grantedMembers(lease)},"expires_in_ms":${Math.ceil(expiresInMs)}`;
-  const shown = keys.map((key) => `{${keyMember(key)}}`);
-  return `{${times},"key_count":${keyCount},"keys":[${shown}]}`;
-}
+const statusFacts = (lease: LeaseStatus) => ({
+  ...grantedFacts(lease),
+  expiresInMs: Math.ceil(lease.expiresInMs),
+  keyCount: lease.keyCount,
+  keys: lease.keys.map(keyFieldsOf),
+});

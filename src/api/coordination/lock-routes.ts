@@ -10,11 +10,11 @@ import { readLockBody, readProclaimBody } from "../http/bodies";
 import type { Replies } from "../http/replies";
 import { callOptions, readWaitMs, requestState, wantsType } from "../http/requests";
 import { EVENT_STREAM, EVENTS, eventText } from "../http/server-events";
-import { keyMember, valueMembers } from "../keys/json";
+import { keyFieldsOf, keyMember, valueMembers } from "../keys/json";
 import { LockParams, LockQuery, ReleaseQuery, TimeoutQuery } from "../request-schemas";
-import { Problem, readProblems, writeProblems } from "../schemas";
+import { answerJson, Problem, readProblems, writeProblems } from "../schemas";
 import { encodedMessage, type WatchStreams } from "../watches/streams";
-import { grantedMembers } from "./lease-routes";
+import { grantedFacts } from "./lease-routes";
 import {
   LeaderAnswer,
   LockAnswer,
@@ -59,8 +59,8 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
     const body = await readLockBody(request);
     keepOpen(request);
     const { key, lease, token } = await service.call(credentials, { ...lock, ...body }, options);
-    const members = `${nameMember(name)},${keyMember(key)},"token":${token}`;
-    return replies.json(`{${members},${grantedMembers(lease)}}`);
+    const facts = { name, ...keyFieldsOf(key), token, ...grantedFacts(lease) };
+    return replies.json(answerJson(LockAnswer, facts));
   };
   const release = async ({ credentials, params: { name }, query }: Release) => {
     const unlock = {
@@ -103,7 +103,7 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
         const { token, value } = await readProclaimBody(request);
         const entry = { name: keyFromText(name), token: revision(token), value };
         await service.call(credentials, { kind: "proclaim", ...entry }, callOptions(query));
-        return replies.json(`{${nameMember(name)},"token":${token}}`);
+        return replies.json(answerJson(ReleaseAnswer, { name, token }));
       },
       {
         parse: "none",

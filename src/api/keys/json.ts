@@ -24,6 +24,12 @@ export function keyMember(key: Key): string {
   return `"key":"${base64(key)}","key_encoding":"base64"`;
 }
 
+/** The same fields as `keyMember`, for `answerJson`. */
+export function keyFieldsOf(key: Key): { readonly key: string; readonly keyEncoding?: "base64" } {
+  const text = textOfKey(key);
+  return text === null ? { key: base64(key), keyEncoding: "base64" } : { key: text };
+}
+
 /** The key that `keyMember` words so. **Errors**: `invalid_request`. */
 export const readKey = (text: string, encoding: "base64" | undefined): Key =>
   encoding === undefined ? keyFromText(text) : keyOfBytes(bytesOfBase64(text, "the key"));

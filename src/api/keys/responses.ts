@@ -29,6 +29,7 @@ import {
 } from "../http/requests";
 import { pieceStream } from "../http/streams";
 import type { HistoryQuery, ListQuery, ReadQuery } from "../request-schemas";
+import { answerJson, CompactAnswer } from "../schemas";
 import { historyJson, keyMember, keyValueJson, rawValue, readKey, resultsJson } from "./json";
 
 interface GetRequest {
@@ -132,8 +133,7 @@ export class KeyAnswers {
   async compact(credentials: Credentials, at: Revision, options: CallOptions): Promise<Response> {
     const command = { op: "compact", idempotencyKey: null, revision: at } as const;
     const result = await this.service.call(credentials, { kind: "compact", command }, options);
-    const members = `"compacted_revision":${result.compactedRevision}`;
-    return this.replies.json(`{${members},${decisionMembers(result)}}`, result);
+    return this.replies.json(answerJson(CompactAnswer, result), result);
   }
 
   /** `readBody` is called only after the write has been admitted. */

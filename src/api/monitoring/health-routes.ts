@@ -6,13 +6,13 @@ import type { Service } from "../../service/service";
 import type { Replies } from "../http/replies";
 import { callOptions, requestState } from "../http/requests";
 import { NoQuery } from "../request-schemas";
-import { AliveAnswer, anyProblems, ReadyAnswer } from "../schemas";
+import { AliveAnswer, answerJson, anyProblems, ReadyAnswer } from "../schemas";
 import type { HttpMetrics } from "./http-metrics";
 
 export const healthRoutes = (service: Service, metrics: HttpMetrics, replies: Replies) =>
   new Elysia({ normalize: false })
     .decorate(requestState)
-    .get("/livez", () => replies.json('{"alive":true}'), {
+    .get("/livez", () => replies.json(answerJson(AliveAnswer, { alive: true })), {
       query: NoQuery,
       response: { 200: AliveAnswer, ...anyProblems },
       detail: { summary: "The process answers", tags: ["Health"] },
@@ -22,7 +22,7 @@ export const healthRoutes = (service: Service, metrics: HttpMetrics, replies: Re
       () => {
         const reason = service.node.unreadiness();
         if (reason !== null) throw noLeader(reason, null);
-        return replies.json('{"ready":true}');
+        return replies.json(answerJson(ReadyAnswer, { ready: true }));
       },
       {
         query: NoQuery,

@@ -3,7 +3,6 @@ import { Elysia } from "elysia";
 import { invalidRequest } from "../../model/errors";
 import { TRANSITIONS_ITEMS_DEFAULT } from "../../model/limits";
 import { chartNames, type Observatory } from "../../observe/observatory";
-import { transitionJson } from "../../observe/transitions";
 import type { Subscription } from "../../observe/watchers";
 import type { Credentials, Service } from "../../service/service";
 import type { Replies } from "../http/replies";
@@ -49,11 +48,7 @@ export const inspectionRoutes = (observatory: Observatory, service: Service, rep
       const heard = heardLast(request);
       return stream(asked, (onNews) => observatory.followTransitions(wanted, heard, onNews));
     }
-    const { firstSeq, items, lastSeq, nextFrom } = observatory.transitions(wanted, limit);
-    return replies.json(
-      `{"items":[${items.map(transitionJson).join(",")}],"next_from":${nextFrom},` +
-        `"first_seq":${firstSeq},"last_seq":${lastSeq}}`,
-    );
+    return replies.json(answerJson(TransitionsAnswer, observatory.transitions(wanted, limit)));
   };
 
   return new Elysia({ normalize: false })
@@ -113,8 +108,7 @@ export const inspectionRoutes = (observatory: Observatory, service: Service, rep
 };
 
 function chartJson(observatory: Observatory, machine = "raft"): string {
-  const { chart, ...definition } = observatory.chart(machine);
-  return JSON.stringify({ chart, charts: chartNames, ...definition });
+  return answerJson(ChartAnswer, { ...observatory.chart(machine), charts: chartNames });
 }
 
 /** The last transition that a client received before its stream broke. */
