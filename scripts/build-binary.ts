@@ -6,8 +6,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { pageFiles } from "../src/api/dashboard/assets";
-import { swaggerFile } from "../src/api/openapi";
+import { pageFiles, staticFiles } from "../src/program/static-files";
 
 const root = join(import.meta.dir, "..");
 const targets = process.argv.slice(2);
@@ -15,7 +14,7 @@ const folder = mkdtempSync(join(tmpdir(), "balsa-binary-"));
 try {
   const files: string[] = [];
   const swagger = ["swagger-ui-bundle.js", "swagger-ui.css"].map(
-    async (name) => [name, await swaggerFile(name).bytes()] as const,
+    async (name) => [name, await staticFiles.swagger(name).bytes()] as const,
   );
   const contents = [...Object.entries(await pageFiles()), ...(await Promise.all(swagger))];
   for (const [name, bytes] of contents) {

@@ -9,6 +9,7 @@ import { clusterRoutes } from "./cluster/routes";
 import { storageRoutes } from "./cluster/storage-routes";
 import { leaseRoutes } from "./coordination/lease-routes";
 import { lockRoutes } from "./coordination/lock-routes";
+import type { StaticFiles } from "./dashboard/assets";
 import { dashboardRoutes } from "./dashboard/routes";
 import { type CertificateName, isOpen, RequestCredentials } from "./http/callers";
 import { type AllowedOrigins, allowOrigin, OriginRule, pathOf } from "./http/origins";
@@ -43,6 +44,8 @@ export interface ApiOptions {
   /** Called with every operating error that is answered. */
   readonly onRefused?: (error: RequestError, request: Request) => void;
   readonly observatory: Observatory;
+  /** Without them, the dashboard and the scripts of `/openapi` are not found. */
+  readonly staticFiles?: StaticFiles;
 }
 
 interface RequestContext {
@@ -146,9 +149,9 @@ export function createApi(service: Service, options: ApiOptions) {
     .use(accessRoutes(service, replies))
     .use(storageRoutes(service, replies))
     .use(inspectionRoutes(observatory, service, replies))
-    .use(dashboardRoutes(addresses, replies))
+    .use(dashboardRoutes(addresses, replies, options.staticFiles))
     .use(healthRoutes(service, metrics, replies));
-  const described = app.use(openApiRoutes(app, replies));
+  const described = app.use(openApiRoutes(app, replies, options.staticFiles));
   unrouted.learn(described.routes);
   return described;
 }

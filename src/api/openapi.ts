@@ -6,7 +6,8 @@ import { toOpenAPISchema } from "@elysiajs/openapi/openapi";
 import type { TSchema } from "@sinclair/typebox";
 import { type AnyElysia, Elysia } from "elysia";
 import { IDEMPOTENCY_KEY_PATTERN } from "../service/validation";
-import { embedded } from "./dashboard/assets";
+import type { StaticFiles } from "./dashboard/assets";
+import { nothingAt } from "./http/problem";
 import type { Replies } from "./http/replies";
 import { IF_MATCH_PATTERN, IF_NONE_MATCH_PATTERN } from "./http/requests";
 import { WatchedRevision } from "./keys/history-schemas";
@@ -49,11 +50,12 @@ const START = `SwaggerUIBundle({
 });
 `;
 
-export const swaggerFile = (name: string): Blob =>
-  embedded(name) ?? Bun.file(Bun.fileURLToPath(import.meta.resolve(`swagger-ui-dist/${name}`)));
-
 /** Describes the routes that `app` has when the document is first asked for. */
-export function openApiRoutes(app: AnyElysia, replies: Replies) {
+export function openApiRoutes(app: AnyElysia, replies: Replies, files: StaticFiles | undefined) {
+  const swaggerFile = (name: string): Blob => {
+    if (files === undefined) throw nothingAt(`/openapi/${name}`);
+    return files.swagger(name);
+  };
   let document: string | null = null;
   const headers = { "Content-Security-Policy": POLICY, "X-Content-Type-Options": "nosniff" };
   const script = { type: "text/javascript; charset=utf-8", headers };

@@ -1,4 +1,5 @@
 /** Reads what `ByteWriter` has written. Nothing is copied unless a method says so. */
+import { readLatin1, readUtf8 } from "../base/bytes";
 import { crc32 } from "../base/crc32";
 import type { Key } from "../model/types";
 import {
@@ -259,28 +260,3 @@ export function isZero(bytes: Uint8Array, offset: number): boolean {
   }
   return true;
 }
-
-type ReadText = (bytes: Uint8Array, start: number, end: number) => string;
-
-/** A byte order mark is a character like any other. */
-const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
-/** For Node and browsers. Bun's `Buffer` needs no view of the bytes and takes half the time. */
-export const readUtf8ByDecoder: ReadText = (bytes, start, end) =>
-  decoder.decode(bytes.subarray(start, end));
-export const readLatin1ByCode: ReadText = (bytes, start, end) => {
-  let text = "";
-  for (let at = start; at < end; at++) text += String.fromCharCode(bytes[at] ?? 0);
-  return text;
-};
-/** Only Bun's `Buffer.prototype.toString` accepts a plain `Uint8Array`; that of Node 20 throws. */
-const hasBunBuffer = typeof Bun !== "undefined" && typeof Buffer !== "undefined";
-
-/** The text whose UTF-8 stands from `start` up to, excluding, `end`. */
-export const readUtf8: ReadText = hasBunBuffer
-  ? (bytes, start, end) => Buffer.prototype.toString.call(bytes, "utf8", start, end)
-  : readUtf8ByDecoder;
-
-/** Text of which each byte is a character: ASCII, and keys. */
-export const readLatin1: ReadText = hasBunBuffer
-  ? (bytes, start, end) => Buffer.prototype.toString.call(bytes, "latin1", start, end)
-  : readLatin1ByCode;

@@ -22,6 +22,7 @@
  * `types.ts`, which never change.
  */
 
+import { readLatin1 } from "../base/bytes";
 import type { Command, KeyCommand } from "../model/command";
 import { bytesOfKey } from "../model/key";
 import { HISTORY_LEVEL, LEVEL_MAX } from "../model/levels";
@@ -44,7 +45,7 @@ import {
   type Value,
 } from "../model/types";
 import { decodeAccess, encodeAccess } from "./access";
-import { type ByteReader, readLatin1 } from "./byte-reader";
+import type { ByteReader } from "./byte-reader";
 import { ByteWriter, type Field } from "./byte-writer";
 
 export const VERSION_2 = 2;

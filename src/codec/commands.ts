@@ -16,6 +16,7 @@
  * own, behind the account's number: `[3, account, command]`.
  */
 
+import { readUtf8 } from "../base/bytes";
 import type { Command, KeyCommand } from "../model/command";
 import {
   ALWAYS,
@@ -37,7 +38,7 @@ import {
   VALUE_KINDS,
   type Value,
 } from "../model/types";
-import { ByteReader, readUtf8 } from "./byte-reader";
+import { ByteReader } from "./byte-reader";
 import { ByteWriter, type Extent, MARK } from "./byte-writer";
 import { decodeCommandV2, encodeCommandV2, VERSION_2 } from "./commands-v2";
 import { fromLongForm, toLongForm } from "./single-key";

@@ -1,6 +1,7 @@
 /** etcd's API as a gRPC service. */
+import type { Admit } from "../grpc/calls";
 import { STATUS } from "../grpc/calls";
-import { type AcceptCall, type Admit, serveGrpc } from "../grpc/grpc";
+import { type AcceptCall, serveGrpc } from "../grpc/grpc";
 import type { Calls } from "./calls";
 import { etcdError } from "./errors";
 import { protobuf } from "./protocol/binary";

@@ -1,6 +1,7 @@
 /** etcd's API on a service: connects each method to its handler and translates errors. */
+
+import type { Admit } from "../grpc/calls";
 import { type CallContext, GrpcError, type Streaming, type Unary } from "../grpc/calls";
-import type { Admit } from "../grpc/grpc";
 import { RequestError } from "../model/errors";
 import type { Credentials, Service } from "../service/service";
 import { authHandlers } from "./auth";

@@ -15,6 +15,12 @@ export interface CallContext {
   whenSent(callback: () => void): void;
 }
 
+/** Returns null if the call can start at once, else a promise that rejects if it is refused. */
+export type Admit = (
+  path: string,
+  headers: Pick<CallContext, "certificateName" | "metadata">,
+) => Promise<unknown> | null;
+
 export type Unary<Q, A> = (request: Q, context: CallContext) => Promise<A>;
 
 /**

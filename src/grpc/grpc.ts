@@ -2,7 +2,9 @@
  * gRPC on streams of HTTP/2: reads calls, and answers them with messages and a status.
  * Source: grpc/grpc, `doc/PROTOCOL-HTTP2.md`.
  */
+
 import { endIfAssertionFailed } from "../base/assert";
+import type { Admit } from "./calls";
 import {
   type CallContext,
   GrpcError,
@@ -22,12 +24,6 @@ import { MalformedMessage } from "./schema";
 
 /** Bounds the cost of decoding. Only a transaction nests many, and far fewer than this. */
 export const NESTED_MESSAGES_MAX = 16_384;
-
-/** Returns null if the call can start at once, else a promise that rejects if it is refused. */
-export type Admit = (
-  path: string,
-  headers: Pick<CallContext, "certificateName" | "metadata">,
-) => Promise<unknown> | null;
 
 /** The names of a method's messages. `streaming` means that either side may send several. */
 export interface MethodSignature {

@@ -1,11 +1,13 @@
 /** Puts each front end on a listener. */
+
 import type { Api } from "../api/app";
 import { isOpen } from "../api/http/callers";
 import { problemOf } from "../api/http/problem";
 import type { HostAndPort } from "../base/addresses";
 import type { Calls } from "../etcd/calls";
 import { etcdGrpc } from "../etcd/grpc";
-import { type Admit, isGrpc } from "../grpc/grpc";
+import type { Admit } from "../grpc/calls";
+import { isGrpc } from "../grpc/grpc";
 import { type HttpHandler, serveHttp } from "../grpc/h2/http-exchange";
 import { unauthenticated } from "../model/errors";
 import { IDLE_TIMEOUT_SECONDS } from "../model/limits";

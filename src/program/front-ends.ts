@@ -30,6 +30,7 @@ import type { Config } from "./config";
 import { describeEnd } from "./exit";
 import { badFlag } from "./flags";
 import { type LogStream, logStreamAt } from "./log-stream";
+import { staticFiles } from "./static-files";
 
 export interface FrontEnds {
   /** Lets requests under way finish for at most `graceMs`, then closes every connection. */
@@ -83,6 +84,7 @@ export function serveClients(
     onRefused: ({ code, message }, { method }) =>
       logger("debug", "refused a request", { method, code, detail: message }),
     observatory,
+    staticFiles,
     certificateName: (request) => server.certificateName(request),
   });
   const tls = certificate && { certificate, acceptsPlain: config.acceptsPlain };

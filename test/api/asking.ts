@@ -1,4 +1,5 @@
 /** Asks an API in this process, and looks at what every answer must have. */
+
 import { expect } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
 import { createApi } from "../../src/api/app";
@@ -8,6 +9,7 @@ import { TxnAnswer } from "../../src/api/keys/txn-schemas";
 import { Problem } from "../../src/api/schemas";
 import { bunClock } from "../../src/platform/clock";
 import { createCryptography } from "../../src/platform/cryptography";
+import { staticFiles } from "../../src/program/static-files";
 import { type Audit, Service } from "../../src/service/service";
 import { stillObservatory } from "../observe/still-situation";
 import { type TestNode, type TestNodeOptions, testNode } from "./test-node";
@@ -67,6 +69,7 @@ export function testApi(options: TestApiOptions = {}) {
   const refused: string[] = [];
   const api = createApi(service, {
     apiAddresses: ["own.example:8080"],
+    staticFiles,
     ...options,
     onRefused: ({ code }) => refused.push(code),
     observatory,

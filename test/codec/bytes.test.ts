@@ -1,12 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { Packr } from "msgpackr";
-import {
-  ByteReader,
-  MalformedError,
-  readLatin1,
-  readUtf8,
-  readUtf8ByDecoder,
-} from "../../src/codec/byte-reader";
+import { ByteReader, MalformedError } from "../../src/codec/byte-reader";
 import { ByteWriter, copyBytes, copyBytesByView, type Field } from "../../src/codec/byte-writer";
 
 const TEXTS = [
@@ -118,16 +112,6 @@ describe("fields that end early are malformed", () => {
     expect(() => number(new Array(20).fill(0xff))).toThrow(MalformedError);
     expect(() => number([...new Array(7).fill(0xff), 0x1f])).toThrow("unsafe");
   });
-});
-
-test("both ways to read text are the same", () => {
-  for (const text of TEXTS) {
-    const bytes = new TextEncoder().encode(`..${text}..`);
-    const end = bytes.length - 2;
-    expect(readUtf8(bytes, 2, end)).toBe(text);
-    expect(readUtf8ByDecoder(bytes, 2, end)).toBe(text);
-    if (end - 2 === text.length) expect(readLatin1(bytes, 2, end)).toBe(text);
-  }
 });
 
 test("both ways to copy bytes are the same", () => {

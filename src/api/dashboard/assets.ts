@@ -1,6 +1,4 @@
 /** The files of the page, and its HTML. */
-import { promisify } from "node:util";
-import { gzip } from "node:zlib";
 import type { Address } from "../../model/types";
 
 /** One file of the page, under a name that changes with its content. */
@@ -15,7 +13,7 @@ export interface Asset {
 }
 
 /** The files of the page, by what they do. */
-interface Assets {
+export interface Assets {
   readonly script: Asset;
   readonly style: Asset;
   /** Lays charts out, in a thread of its own. */
@@ -25,111 +23,13 @@ interface Assets {
   readonly icon: Asset;
 }
 
-const SCRIPT_TYPE = "text/javascript; charset=utf-8";
-const HASH_LENGTH = 16;
-
-const compress = promisify(gzip);
-const inPage = (file: string): string =>
-  Bun.fileURLToPath(import.meta.resolve(`../../dashboard/${file}`));
-const packaged = (file: string): string => Bun.fileURLToPath(import.meta.resolve(file));
-
-/** Builds the page at the first request. */
-export class PageAssets {
-  private building: Promise<Assets> | null = null;
-
-  /** **Errors**: the page does not build. The next call tries again. */
-  load(): Promise<Assets> {
-    this.building ??= build().catch((error: unknown) => {
-      this.building = null;
-      throw error;
-    });
-    return this.building;
-  }
-
-  /** The file with this name; null if there is none in this version. */
-  async find(name: string): Promise<Asset | null> {
-    return Object.values(await this.load()).find((asset: Asset) => asset.name === name) ?? null;
-  }
+/** The files that the API serves. They are an input, because only Bun can bundle and read them. */
+export interface StaticFiles {
+  /** **Errors**: the page does not build. */
+  dashboard(): Promise<Assets>;
+  /** A file of the package `swagger-ui-dist`. */
+  swagger(name: string): Blob;
 }
-
-async function build(): Promise<Assets> {
-  const isBuilt = embedded("page.js") !== undefined;
-  const files = isBuilt ? await embeddedFiles() : await pageFiles();
-  const [script, style, layoutWorker, streamWorker, icon] = await Promise.all([
-    asset("page", "js", files["page.js"]),
-    asset("page", "css", files["page.css"]),
-    asset("layout", "js", files["layout.js"]),
-    asset("streams", "js", files["streams.js"]),
-    asset("icon", "svg", files["icon.svg"]),
-  ]);
-  return { script, style, layoutWorker, streamWorker, icon };
-}
-
-const FILES = ["page.js", "page.css", "layout.js", "streams.js", "icon.svg"] as const;
-type PageFiles = Readonly<Record<(typeof FILES)[number], Uint8Array<ArrayBuffer>>>;
-
-/** A file that `npm run build:binary` put into this program; undefined outside of one. */
-export const embedded = (name: string): Blob | undefined =>
-  Bun.embeddedFiles.find((file) => "name" in file && file.name === `${name}.embedded`);
-
-async function embeddedFiles(): Promise<PageFiles> {
-  const pairs = FILES.map(async (name) => [name, await embedded(name)?.bytes()] as const);
-  return Object.fromEntries(await Promise.all(pairs)) as PageFiles;
-}
-
-/** Bundles the page from its sources. */
-export async function pageFiles(): Promise<PageFiles> {
-  // Looked up first: a failure beside a bundle under way would leave that without a listener.
-  const workerPath = packaged("elkjs/lib/elk-worker.min.js");
-  const [page, streams, worker, icon] = await Promise.all([
-    bundle("page.tsx", "page.css"),
-    bundle("live/stream-worker.ts"),
-    Bun.file(workerPath).bytes(),
-    Bun.file(inPage("icon.svg")).bytes(),
-  ]);
-  return {
-    "page.js": page.js,
-    "page.css": page.css,
-    "layout.js": worker,
-    "streams.js": streams.js,
-    "icon.svg": icon,
-  };
-}
-
-async function bundle(...entries: readonly string[]) {
-  const { outputs } = await Bun.build({
-    entrypoints: entries.map(inPage),
-    target: "browser",
-    minify: true,
-    jsx: { runtime: "automatic", importSource: "preact", development: false },
-  });
-  const bytesOf = async (extension: string) =>
-    new Uint8Array(
-      (await outputs.find(({ path }) => path.endsWith(extension))?.arrayBuffer()) ?? [],
-    );
-  return { js: await bytesOf(".js"), css: await bytesOf(".css") };
-}
-
-const TYPES = { js: SCRIPT_TYPE, css: "text/css; charset=utf-8", svg: "image/svg+xml" } as const;
-
-async function asset(
-  concept: string,
-  extension: keyof typeof TYPES,
-  plain: Uint8Array<ArrayBuffer>,
-): Promise<Asset> {
-  const hash = hashOf(plain);
-  return {
-    name: `${concept}-${hash}.${extension}`,
-    type: TYPES[extension],
-    plain,
-    gzipped: new Uint8Array(await compress(plain)),
-    hash,
-  };
-}
-
-/** The hash that identifies a content. */
-export const hashOf = (content: string | Uint8Array): string =>
-  new Bun.CryptoHasher("sha256").update(content).digest("hex").slice(0, HASH_LENGTH);
 
 /** Where the assets are, under the content's own name. */
 export const ASSET_PATH = "/dashboard/";

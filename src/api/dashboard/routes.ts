@@ -1,5 +1,6 @@
 /** The dashboard at `/` and its files. */
 import { Elysia, t } from "elysia";
+import { sha256 } from "../../base/sha256";
 import type { KnownAddresses } from "../http/origins";
 import { nothingAt } from "../http/problem";
 import type { Replies } from "../http/replies";
@@ -8,11 +9,10 @@ import { NoQuery } from "../request-schemas";
 import {
   ASSET_PATH,
   type Asset,
-  hashOf,
-  PageAssets,
   pageDocument,
   pagePolicy,
   reachableFrom,
+  type StaticFiles,
 } from "./assets";
 
 /** For a year, because a file with other content has another name. */
@@ -20,13 +20,16 @@ const FOR_GOOD = "public, max-age=31536000, immutable";
 /** Browsers compare the document each time, because it names the present files. */
 const COMPARED = "no-cache";
 
-export const dashboardRoutes = (addresses: KnownAddresses, replies: Replies) => {
-  const assets = new PageAssets();
-
+export const dashboardRoutes = (
+  addresses: KnownAddresses,
+  replies: Replies,
+  files: StaticFiles | undefined,
+) => {
   const page = async (request: Request) => {
+    if (files === undefined) throw nothingAt("/");
     const members = reachableFrom(addresses());
-    const document = pageDocument(await assets.load(), members);
-    const tag = `"${hashOf(document)}"`;
+    const document = pageDocument(await files.dashboard(), members);
+    const tag = `"${sha256(document)}"`;
     const headers = {
       ...SAFELY,
       "Cache-Control": COMPARED,
@@ -47,8 +50,9 @@ export const dashboardRoutes = (addresses: KnownAddresses, replies: Replies) => 
     .get(
       `${ASSET_PATH}:file`,
       async ({ params, request }) => {
-        const asset = await assets.find(params.file);
-        if (asset === null) throw nothingAt(`${ASSET_PATH}${params.file}`);
+        const assets: readonly Asset[] = Object.values((await files?.dashboard()) ?? {});
+        const asset = assets.find(({ name }) => name === params.file);
+        if (asset === undefined) throw nothingAt(`${ASSET_PATH}${params.file}`);
         return fileReply(replies, asset, request);
       },
       { params: t.Object({ file: t.String() }), query: NoQuery, detail: { hide: true } },

@@ -12,7 +12,8 @@
  * either way, and less to compress.
  */
 
-import { type ByteReader, readLatin1, readUtf8 } from "../../codec/byte-reader";
+import { readLatin1, readUtf8 } from "../../base/bytes";
+import type { ByteReader } from "../../codec/byte-reader";
 import { ByteWriter, type Extent } from "../../codec/byte-writer";
 import type { ValueInPlace } from "../../codec/commands";
 import type { Owner } from "../../model/account";

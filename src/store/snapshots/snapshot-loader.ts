@@ -3,8 +3,9 @@
  * is used only after all of it was read and its hash is right.
  */
 
+import { readLatin1 } from "../../base/bytes";
 import { crc32 } from "../../base/crc32";
-import { ByteReader, MalformedError, readLatin1 } from "../../codec/byte-reader";
+import { ByteReader, MalformedError } from "../../codec/byte-reader";
 import { RECORD_HEADER_BYTES } from "../../codec/byte-writer";
 import { isSameCluster } from "../../model/cluster-id";
 import { OWNER_LEVEL } from "../../model/levels";
