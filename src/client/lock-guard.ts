@@ -7,7 +7,7 @@ import { isDenial } from "./faults";
 import type { Lease } from "./lease";
 import { ask } from "./requests";
 import { isTxnAnswer } from "./responses";
-import { pause } from "./surroundings";
+import { pause, type Timers } from "./surroundings";
 import { watch } from "./watch";
 
 /** Short work ends before its key is checked at all; the release then detects a deletion. */
@@ -20,7 +20,8 @@ const POLL_MS_MAX = 10_000;
  */
 const WATCHES_MAX = 32;
 const WATCHES_MAX_IN_BROWSER = 2;
-let watches = 0;
+/** The number of watches of each program. Simulated programs have timers of their own. */
+const watchCounts = new WeakMap<Timers["after"], { watches: number }>();
 
 interface Guarded extends Acquired {
   readonly lease: Lease;
@@ -55,16 +56,18 @@ async function checkKey(calls: Calls, { key, lease, token }: Guarded) {
 /** Returns when the key should be checked again. */
 async function untilChanged(calls: Calls, { key, lease }: Guarded, from: number): Promise<void> {
   const { surroundings } = calls;
-  if (watches >= (surroundings.pageOrigin ? WATCHES_MAX_IN_BROWSER : WATCHES_MAX)) {
+  const count = watchCounts.get(surroundings.after) ?? { watches: 0 };
+  watchCounts.set(surroundings.after, count);
+  if (count.watches >= (surroundings.pageOrigin ? WATCHES_MAX_IN_BROWSER : WATCHES_MAX)) {
     return pause(surroundings, Math.min(lease.ttlMs / 3, POLL_MS_MAX), lease.signal);
   }
-  watches++;
+  count.watches++;
   try {
     for await (const _ of watch(calls, { key, from, signal: lease.signal })) return;
   } catch {
     // The next check reports a denial, and finds a revision that is not compacted.
     await pause(surroundings, surroundings.random() * RETRY_MS, lease.signal);
   } finally {
-    watches--;
+    count.watches--;
   }
 }

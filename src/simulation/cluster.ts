@@ -62,6 +62,11 @@ export class SimulatedCluster {
   /** The root of all streams; fork it by label. */
   readonly random: Seeded;
   readonly recipe: NodeRecipe;
+  /**
+   * Called after each event. A runtime that can run pending microtasks synchronously does it here,
+   * so that code with promises works under `run`; others use `runUntilSettled`.
+   */
+  runMicrotasks: () => void = () => {};
   readonly #parts: ClusterParts;
   readonly #nodes: SimulatedNode[];
   readonly #observers = new Observers<SimulatedNode>();
@@ -170,8 +175,12 @@ export class SimulatedCluster {
   /** One event. False when nothing more happens until `untilMs`. Errors: `InvariantViolation`. */
   step(untilMs: number): boolean {
     const happened = this.clock.step(untilMs);
-    if (happened) this.#look();
-    return happened;
+    if (!happened) return false;
+    this.#look();
+    this.runMicrotasks();
+    for (const node of this.nodes) this.#lookAt(node);
+    if (this.#violation !== null) throw this.#violation;
+    return true;
   }
 
   /** Lets `ms` of virtual time pass. Errors: `InvariantViolation`. */

@@ -7,6 +7,7 @@ import { Observatory } from "../observe/observatory";
 import { type Audit, Service } from "../service/service";
 import { seededCryptography } from "./cryptography";
 import type { SimulatedNode } from "./node";
+import { overriding } from "./overriding";
 
 export interface FrontEndOptions {
   readonly audit?: Audit;
@@ -22,20 +23,23 @@ export type FrontEnds = ReturnType<typeof frontEndsOf>;
 export function frontEndsOf(node: SimulatedNode, options: FrontEndOptions) {
   assert(node.running !== null, "only a running node has front ends");
   const { actor, clock, identity, recovered } = node.running;
-  const { audit = null, onInternalError } = options;
+  const { life } = node;
+  const { audit = null } = options;
+  // Promises can continue after their process has died. They must not reach the node.
+  const handle = overriding(actor.handle, {
+    execute: (request, context, done) =>
+      life.run(() => actor.handle.execute(request, context, done)),
+  });
+  const onInternalError = (error: unknown) => {
+    if (!life.isOver) options.onInternalError(error);
+  };
   const look = () => actor.situation();
   const observatory =
     options.observatory ??
     new Observatory({ identity, recovered, files: null, clock, logger: () => {}, look });
   const cryptography = seededCryptography(`${identity.diskId}:${clock.wallMs()}:${clock.nowMs()}`);
   const { requests } = observatory;
-  const service = new Service(actor.handle, {
-    clock,
-    cryptography,
-    requests,
-    audit,
-    onInternalError,
-  });
+  const service = new Service(handle, { clock, cryptography, requests, audit, onInternalError });
   const api = createApi(service, { apiAddresses: [`node-${node.id}:8080`], observatory });
   const etcd = etcdCalls(service);
   const gateway = new Gateway(service, etcd);

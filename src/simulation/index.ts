@@ -1,5 +1,6 @@
 /** The public test kit: see the README beside this file. */
 export { Asked, NobodyAnswersError } from "./asked";
+export { type ClientHost, ClientNetwork } from "./client-network";
 export {
   type ClusterOptions,
   NODES_MAX,
@@ -11,6 +12,7 @@ export type { DiskFault, DiskOperation } from "./disk-faults";
 export { calmNetwork, type NetworkFaults } from "./network";
 export type { ClusterObserver, SimulatedNode } from "./node";
 export type { LifeEnd, SentMessage } from "./observer";
+export { runUntilSettled } from "./run-async";
 export {
   type NodeRef,
   type RequestOptions,

@@ -1,49 +1,46 @@
 /**
- * Clients with accounts, whose rights an administrator changes meanwhile. They use a node as the
- * services of the product do, for which time is virtual: see `VirtualHandle`. What they are told is
- * held against the rights that they had, by who they are and not by what a node takes them for.
+ * Clients with accounts, whose rights an administrator changes meanwhile. Each response is checked
+ * against the rights that the account had in the log, whatever the node believed.
  */
-import type { Account, Rights } from "../../src/model/account";
+import type { Client } from "../../src/client";
+import { GrpcError, STATUS } from "../../src/grpc/calls";
+import type { Account } from "../../src/model/account";
 import type { Command } from "../../src/model/command";
-import { RequestError } from "../../src/model/errors";
 import { keyOfText } from "../../src/model/key";
-import { spanOfPrefix } from "../../src/model/txn";
 import {
-  type AccountId,
-  accountId,
-  type Key,
-  type LeaseId,
-  NO_LEASE,
-  NOBODY,
-} from "../../src/model/types";
-import type { WatchMessage } from "../../src/model/watch";
-import { GuardedNode } from "../../src/service/guarded-node";
+  type Compare,
+  type Operation,
+  type PutOperation,
+  spanOfPrefix,
+  type Txn,
+} from "../../src/model/txn";
+import { accountId, type Key, leaseId, logIndex, NO_LEASE, NOBODY } from "../../src/model/types";
+import { hashOfToken } from "../../src/service/auth/secrets";
+import { type ClientHost, endpointOf } from "../../src/simulation/client-network";
 import type { Life } from "../../src/simulation/life";
 import type { ClusterObserver, NodeRecipe, SimulatedNode } from "../../src/simulation/node";
-import { InvariantViolation } from "../../src/simulation/violation";
-import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
-import {
-  commandOf,
-  type DeedKind,
-  type KeyPair,
-  lookingAt,
-  readingRange,
-  submitTo,
-  TIMEOUT_MS,
-} from "./account-deeds";
+import { fitsRest, rangeOf, sendByEtcd, sendByRest, txnOf } from "./key-apis";
+import { ADMIN_TOKEN, type Via } from "./programs";
 import { type Demand, demandOf, reading } from "./rights-model";
 import type { Run } from "./run";
-import { Continuations, VirtualHandle } from "./virtual-handle";
 
-/** What a cluster breaks in which a right outlives its end, or never begins. */
+/** Violated by a right that outlives its removal, or that never takes effect. */
 export const RIGHTS = "I24 rights";
 
 export interface RightsWish {
   readonly holder: number;
-  /** Prefixes of keys; null ends the account. */
-  readonly rights: { readonly read: readonly string[]; readonly write: readonly string[] } | null;
+  /** Prefixes of keys; null removes the account. */
+  readonly rights: { readonly read: string[]; readonly write: string[] } | null;
 }
+
+export const DEEDS = [
+  ...["read", "readRange", "watch", "set", "change", "deleteRange"],
+  ...["grant", "attach", "renew", "end", "history", "lock", "operate"],
+] as const;
+export type DeedKind = (typeof DEEDS)[number];
+
 export interface Deed {
+  readonly via?: Via;
   readonly holder: number;
   readonly kind: DeedKind;
   readonly key: string;
@@ -52,26 +49,27 @@ export interface Deed {
 }
 
 export const HOLDERS = 3;
-/** Within which a stream ends whose right has ended. Units: ms. */
+const TIMEOUT_MS = 500;
+/** How long a stream may stay open after its node has applied the removal of its right. */
 const STREAM_MS_MAX = 1000;
-/** Until a client that nobody serves yet asks again, and until all are served. Units: ms. */
 const PAUSE_MS = 300;
 const SERVED_MS_MAX = 10_000;
-/** Keys that are asked for whenever the rights to them have changed. */
-const KEYS: KeyPair = [keyOfText("acl/a1"), keyOfText("acl/b1")];
+/** Keys that are requested whenever the rights have changed. */
+const KEYS = [keyOfText("acl/a1"), keyOfText("acl/b1")] as const;
+const LATEST = Number.POSITIVE_INFINITY;
 
-const account = (id: AccountId, rights: Rights): Account => ({
-  ...rights,
-  id,
-  name: `account-${id}`,
-  proof: { kind: "certificate" },
-});
-const ALL = [keyOfText("")];
-/** Who changes accounts; clients without an account of their own ask as this one, too. */
+/** The account of all clients that have none of their own. */
 const ADMINISTRATOR = accountId(1);
-const administrator = account(ADMINISTRATOR, { read: ALL, write: ALL, cluster: "administer" });
+const administrator: Account = {
+  id: ADMINISTRATOR,
+  name: "administrator",
+  proof: { kind: "token", hash: hashOfToken(ADMIN_TOKEN), expiresMs: null },
+  read: [keyOfText("")],
+  write: [keyOfText("")],
+  cluster: "administer",
+};
 
-/** The recipe of a cluster whose other clients have all rights, once a node knows of accounts. */
+/** Makes clients that call a node directly act as the administrator, once there is one. */
 export const withAccounts = (recipe: Partial<NodeRecipe>): Partial<NodeRecipe> => ({
   ...recipe,
   changeActor(actor, projection) {
@@ -85,196 +83,264 @@ export const withAccounts = (recipe: Partial<NodeRecipe>): Partial<NodeRecipe> =
   },
 });
 
-interface Stream {
-  readonly holder: AccountId;
-  readonly demand: Demand;
+interface Holder {
+  readonly id: number;
+  readonly name: string;
+  /** A token, or `name:password`. */
+  readonly token: string;
+}
+
+/** One request of an account. It uses only one node, so that this node's view is tested. */
+interface Visit extends Holder {
+  readonly host: ClientHost;
   readonly node: SimulatedNode;
+  readonly client: Client;
+  /** The commit index when the request was sent. */
+  readonly floor: number;
+}
+
+/** An open watch, and the process that serves it. */
+interface Stream extends Visit {
+  readonly demand: Demand;
   readonly life: Life;
-  isOver: boolean;
 }
 
 export class AccountHolders {
   readonly #run: Run;
-  readonly #continuations: Continuations;
-  /** The account of each as it was told last; it may have ended since. */
-  readonly #accounts: AccountId[] = Array.from({ length: HOLDERS }, () => NOBODY);
-  readonly #streams: Stream[] = [];
-  #lease: LeaseId = NO_LEASE;
+  /** The last account of each holder; it may have been removed since. */
+  readonly #holders: (Holder | undefined)[] = [];
+  readonly #ids = new Map<string, number>();
+  readonly #streams = new Set<Stream>();
+  #host: ClientHost | null = null;
+  #lease = "0";
+  #count = 0;
 
   constructor(run: Run) {
     this.#run = run;
-    this.#continuations = new Continuations(run.cluster.clock);
   }
 
   readonly observer: ClusterObserver = {
-    onApplied: (node, _, result) => {
-      if (result?.kind !== "accessChanged" || this.#streams.length === 0) return;
-      this.#run.cluster.clock.schedule(STREAM_MS_MAX, () => this.#demandEnds(node), node.life);
+    onApplied: (node, { index }, result) => {
+      if (result?.kind !== "accessChanged") return;
+      const { model } = this.#run.order;
+      const { command } = model.expected(index) ?? {};
+      if (command?.op !== "access") return;
+      for (const { id, name } of command.access.accounts) this.#ids.set(name, id);
+      for (const stream of this.#streams) {
+        const isDenied = !model.rights.allows(stream.id, stream.demand, index);
+        if (isDenied && stream.life === node.life) this.#demandEnd(stream, STREAM_MS_MAX);
+      }
     },
   };
 
-  /** The administrator gives a client other rights. */
-  change(node: SimulatedNode, { holder, rights }: RightsWish): void {
-    if ((node.running?.projection.level ?? 0) < HISTORY_LEVEL) return;
-    const before = this.#accounts[holder] ?? NOBODY;
-    const ask = async (guarded: GuardedNode) => {
-      const { accounts, basis, lastId } = await guarded.readAccess(TIMEOUT_MS);
-      const newest = Math.max(lastId, ADMINISTRATOR);
-      const isThere = rights === null || accounts.some(({ id }) => id === before);
-      const id = isThere ? before : accountId(newest + 1);
-      const others = accounts.filter((other) => other.id !== ADMINISTRATOR && other.id !== id);
-      const own = rights === null ? [] : [account(id, keyRights(rights))];
-      const access = {
-        isEnabled: true,
-        lastId: accountId(Math.max(newest, id)),
-        accounts: [administrator, ...others, ...own],
-      };
-      const command = { op: "access", idempotencyKey: "change", basis, access } as const;
-      return { id, result: await guarded.changeAccess(command, TIMEOUT_MS) };
-    };
-    this.#ask(node, ADMINISTRATOR, ask, ({ id, result }) => {
-      if (result.kind !== "accessChanged") return;
-      this.#accounts[holder] = id;
-      for (const other of this.#run.cluster.nodes) {
-        // Whoever has not heard of it yet must not go by what was.
-        if (other.running && other.running.projection.access.index < result.index) {
-          this.#read(other, id, KEYS);
-          this.act(other, { holder, kind: "set", key: KEYS[0], other: KEYS[1] });
-        }
-      }
-    });
-  }
-
-  /** A client with an account does something. */
-  act(node: SimulatedNode, { holder, key, kind, other }: Deed): void {
-    const id = this.#accounts[holder] ?? NOBODY;
-    if (id === NOBODY) return;
-    const keys: KeyPair = [keyOfText(key), keyOfText(other)];
-    if (kind === "read") this.#read(node, id, keys);
-    else if (kind === "readRange") this.#readRange(node, id, keys);
-    else if (kind === "watch") this.#watch(node, id, keys[0]);
-    else if (kind === "renew") this.#renew(node, id);
-    else {
-      const text = `of account ${id}, ${this.#continuations.nextStep()}`;
-      this.#write(node, id, commandOf(kind, keys, { lease: this.#lease, text }));
+  /** The administrator changes the rights of a holder. The first change enables accounts. */
+  change(node: SimulatedNode, wish: RightsWish): void {
+    const { clients, order, past } = this.#run;
+    const change = () => this.#start((host) => this.#change(host, node, wish));
+    if (order.model.rights.lastChange > 0) change();
+    else if (past.isKeptOn(node)) {
+      const access = { isEnabled: true, lastId: ADMINISTRATOR, accounts: [administrator] };
+      const idempotencyKey = `enable-${this.#count++}`;
+      const enable = { op: "access", idempotencyKey, basis: logIndex(0), access } as const;
+      clients.submit(node, enable, TIMEOUT_MS, change);
     }
   }
 
-  /** Each account may do what the administrator has said last, whichever node is asked. */
+  /** A client with an account sends a request, whether it has the right or not. */
+  act(node: SimulatedNode, deed: Deed): void {
+    const holder = this.#holders[deed.holder];
+    if (holder === undefined) return;
+    this.#start((host) => this.#perform(this.#visit(host, node, holder), deed));
+  }
+
+  /** On every node, each account can do exactly what the administrator allowed last. */
   demandRights(core: readonly SimulatedNode[]): void {
-    const { cluster, order } = this.#run;
+    const { cluster, order, programs } = this.#run;
     const { rights } = order.model;
-    if (rights.lastChange === 0) return;
     const waiting = new Set<string>();
-    const insist = (node: SimulatedNode, id: AccountId, key: Key) => {
-      const name = `account ${id} reads ${key} on node ${node.id}`;
-      waiting.add(name);
-      const judge = (isServed: boolean) => {
-        waiting.delete(name);
-        const isAllowed = rights.allows(id, reading({ key, end: null }), rights.lastChange);
-        if (isServed !== isAllowed) this.#violate(`${name}: ${isServed ? "served" : "refused"}`);
-      };
-      const onFailure = (end: RequestError | string) => {
-        if (isRefusal(end)) judge(false);
-        else cluster.clock.schedule(PAUSE_MS, () => insist(node, id, key));
-      };
-      this.#ask(node, id, lookingAs([key, key]), () => judge(true), onFailure);
-    };
-    cluster.act(() => {
-      for (const node of core) {
-        this.#demandEnds(node);
-        for (const id of this.#accounts) for (const key of KEYS) insist(node, id, key);
+    const insist = async (host: ClientHost, node: SimulatedNode, holder: Holder, key: Key) => {
+      const name = `${holder.name} reads ${key} on node ${node.id}`;
+      const isAllowed = rights.allows(holder.id, reading({ key, end: null }), rights.lastChange);
+      for (waiting.add(name); waiting.has(name); await host.sleep(PAUSE_MS)) {
+        const visit = this.#visit(host, node, holder);
+        const isServed = await this.#send(visit, "etcd", txnOf(rangeOf({ key, end: null }))).then(
+          () => true,
+          (error) => (isDenial(error) ? false : programs.tolerate(error)),
+        );
+        if (isServed === !isAllowed) this.#violate(`${name}: ${isServed ? "served" : "refused"}`);
+        if (isServed !== null) waiting.delete(name);
       }
-    });
+    };
+    for (const holder of this.#holders.filter((one) => one !== undefined)) {
+      for (const node of core) {
+        for (const key of KEYS) this.#start((host) => insist(host, node, holder, key));
+      }
+    }
+    cluster.run(1);
     if (cluster.runUntil(() => waiting.size === 0, SERVED_MS_MAX)) return;
     this.#violate(`not answered: ${[...waiting].join(", ")}`);
   }
 
-  #read(node: SimulatedNode, id: AccountId, keys: KeyPair): void {
-    this.#ask(node, id, lookingAs(keys), (_, floor) => {
-      for (const key of keys) this.#demand(id, reading({ key, end: null }), floor, LATEST);
-    });
+  async #change(host: ClientHost, node: SimulatedNode, { holder, rights }: RightsWish) {
+    const { cluster, order, programs } = this.#run;
+    const { accounts } = programs.client(host, node);
+    const known = this.#holders[holder];
+    const { rights: model } = order.model;
+    const exists = known !== undefined && model.allows(known.id, () => true, model.lastChange);
+    if (rights === null) {
+      if (exists) await accounts.remove(known.name);
+    } else if (exists) await accounts.grant(known.name, { ...rights, cluster: "none" });
+    else {
+      const name = `holder-${this.#count++}`;
+      const password = host.random.chance(0.3) ? `password of ${name}` : undefined;
+      const { token } = await accounts.add({ name, password, ...rights });
+      this.#holders[holder] = {
+        id: this.#ids.get(name) ?? NOBODY,
+        name,
+        token: token ?? `${name}:${password}`,
+      };
+    }
+    // Ranges that leave the prefix are the classic way past a check of rights.
+    for (const kind of ["readRange", "deleteRange"] as const) {
+      this.act(node, { holder, kind, key: host.random.pick(KEYS), other: "" });
+    }
+    // A node that has not applied the change yet must not use the old rights.
+    for (const other of cluster.nodes) {
+      if (!other.running || other.running.projection.access.index >= model.lastChange) continue;
+      for (const kind of ["read", "set"] as const) {
+        this.act(other, { via: "etcd", holder, kind, key: KEYS[0], other: KEYS[1] });
+      }
+    }
   }
 
-  #readRange(node: SimulatedNode, id: AccountId, [key, end]: KeyPair): void {
-    const ask = (guarded: GuardedNode) =>
-      guarded.transact(readingRange([key, end]), { idempotencyKey: null, timeoutMs: TIMEOUT_MS });
-    this.#ask(node, id, ask, (_, floor) => this.#demand(id, reading({ key, end }), floor, LATEST));
+  async #perform(visit: Visit, { key, kind, other, via = "rest" }: Deed): Promise<void> {
+    const { leases } = visit.client;
+    if (kind === "watch") return this.#watch(visit, keyOfText(key));
+    if (kind === "grant") this.#lease = (await leases.grant(3000)).lease;
+    else if (kind === "history" || kind === "lock" || kind === "operate") {
+      await this.#performOther(visit, kind, keyOfText(key));
+    } else if (kind === "renew" || kind === "end") {
+      if (this.#lease === "0") return;
+      await leases[kind === "renew" ? "renew" : "revoke"](this.#lease);
+    } else {
+      const txn = this.#txnOf(kind, keyOfText(key), keyOfText(other));
+      await this.#send(visit, via, txn);
+      // A plain set needs no right to read.
+      const isPlain = kind === "set" || (kind === "attach" && this.#lease === "0");
+      const mayWrite: Demand = ({ write }) => write.some((prefix) => key.startsWith(prefix));
+      this.#demand(
+        visit,
+        isPlain ? mayWrite : demandOf({ op: "txn", idempotencyKey: null, ...txn }),
+      );
+    }
+    this.#demand(visit, () => true);
   }
 
-  #write(node: SimulatedNode, id: AccountId, command: Command): void {
-    const ask = (guarded: GuardedNode) => submitTo(guarded, command);
-    this.#ask(node, id, ask, (result) => {
-      if (result.kind === "granted") this.#lease = result.lease;
-      if (result.kind !== "refused") this.#demand(id, demandOf(command), result.index - 1);
-    });
+  async #performOther(visit: Visit, kind: "history" | "lock" | "operate", key: Key): Promise<void> {
+    const { client, host } = visit;
+    if (kind === "history") {
+      await client.history(key);
+      this.#demand(visit, reading({ key, end: null }));
+    } else if (kind === "lock") {
+      const mayLock: Demand = ({ write }) => write.some((prefix) => key.startsWith(prefix));
+      await client.lock(key, () => this.#demand(visit, mayLock), { ttlMs: 2000, waitMs: 0 });
+    } else {
+      // No holder has a right to the cluster.
+      await host.random.pick<() => Promise<unknown>>([
+        () => client.log(),
+        () => client.leases.list(),
+        () => client.accounts.list(),
+        () => client.compact(1),
+        () => client.snapshot(),
+      ])();
+      this.#demand(visit, () => false);
+    }
   }
 
-  #renew(node: SimulatedNode, id: AccountId): void {
-    const ask = (guarded: GuardedNode) =>
-      guarded.renewLeases([this.#lease], { timeoutMs: TIMEOUT_MS });
-    this.#ask(node, id, ask, ([ttlMs = 0], floor) => {
-      if (ttlMs > 0) this.#demand(id, () => true, floor, LATEST);
-    });
-  }
-
-  #watch(node: SimulatedNode, holder: AccountId, prefix: Key): void {
-    const span = spanOfPrefix(prefix);
-    const stream = { holder, demand: reading(span), node, life: node.life, isOver: false };
-    const request = { spans: [span], wantsPrevious: false, from: null };
-    const hear = (message: WatchMessage): boolean => {
-      stream.isOver = message.kind === "end";
-      const isEnded = message.kind === "end" && message.reason === "forbidden";
-      const isWrong = this.#mayGoOn(stream) ? isEnded : !stream.isOver;
-      if (isWrong) this.#violate(`a watch of account ${holder} is told of ${message.kind}`);
-      return true;
+  /** Every write is unique, because etcd's writes have no idempotency key. */
+  #txnOf(kind: DeedKind, key: Key, other: Key): Txn {
+    const value = { kind: "text", text: `of an account, ${this.#count++}` } as const;
+    const put: PutOperation = { op: "put", key, value, lease: NO_LEASE, wantsPrevious: false };
+    const exists: Compare = {
+      key: other,
+      end: null,
+      target: "version",
+      relation: "greater",
+      operand: 0,
     };
-    const ask = (guarded: GuardedNode) => guarded.watch(request, TIMEOUT_MS, hear);
-    this.#ask(node, holder, ask, () => this.#streams.push(stream));
+    const either = (step: Operation) => ({ compares: [exists], success: [step], failure: [step] });
+    switch (kind) {
+      case "read":
+        return either(rangeOf({ key, end: null }));
+      case "readRange":
+        return txnOf(rangeOf({ key, end: other }));
+      case "deleteRange":
+        return txnOf({
+          op: "delete",
+          key: keyOfText(key + this.#count),
+          end: other,
+          wantsPrevious: false,
+        });
+      case "change":
+        return either(put);
+      default:
+        return txnOf(kind === "attach" ? { ...put, lease: leaseId(BigInt(this.#lease)) } : put);
+    }
   }
 
-  /** Whether the rights that its node knows of are enough. */
-  #mayGoOn({ demand, holder, node }: Stream): boolean {
-    const { appliedIndex = 0 } = node.running?.projection ?? {};
-    return this.#run.order.model.rights.allows(holder, demand, appliedIndex);
+  async #send(visit: Visit, via: Via, txn: Txn) {
+    if (via === "rest" && fitsRest(txn)) return sendByRest(visit.client, txn, TIMEOUT_MS);
+    const to = { ...visit, timeoutMs: TIMEOUT_MS };
+    const [name = "", password] = visit.token.split(":");
+    if (password !== undefined) {
+      const path = "/etcdserverpb.Auth/Authenticate";
+      const options = { timeoutMs: TIMEOUT_MS };
+      to.token = (await visit.host.etcdCall(visit.node, path, { name, password }, options)).token;
+    }
+    return sendByEtcd(this.#run.order.model, to, txn);
   }
 
-  #demandEnds(node: SimulatedNode): void {
-    const open = this.#streams.filter(({ isOver, life }) => !isOver && life === node.life);
-    const late = open.find((stream) => !this.#mayGoOn(stream));
-    if (late) this.#violate(`account ${late.holder} still watches on node ${node.id}`);
+  /** Follows one stream to its end. No message may be newer than the removal of its right. */
+  async #watch(visit: Visit, prefix: Key): Promise<void> {
+    const lost = new AbortController();
+    const options = { prefix, progress: true, signal: lost.signal, onLost: () => lost.abort() };
+    const stream = { ...visit, demand: reading(spanOfPrefix(prefix)), life: visit.node.life };
+    lost.signal.addEventListener("abort", () => this.#streams.delete(stream));
+    for await (const { revision } of visit.client.watch(options)) {
+      if (stream.life === visit.node.life) this.#streams.add(stream);
+      const floor = Math.max(visit.floor, this.#run.order.model.indexOf(revision));
+      this.#demand({ ...visit, floor }, stream.demand);
+    }
   }
 
-  /** `floor`: what was committed when the client asked. */
-  #ask<Answer>(
-    node: SimulatedNode,
-    id: AccountId,
-    ask: (guarded: GuardedNode) => Promise<Answer>,
-    onAnswer: (answer: Answer, floor: number) => void,
-    onFailure: (end: RequestError | string) => void = () => {},
-  ): void {
-    const { cluster, ghost, wrongCopies } = this.#run;
-    const floor = ghost.committedIndex;
-    const client = { id: `holder-${this.#continuations.nextStep()}`, sinceMs: cluster.clock.nowMs };
-    node.ask<Answer | RequestError>(
-      (end) => {
-        if (typeof end === "string" || end instanceof RequestError) onFailure(end);
-        else if (!wrongCopies.has(node)) onAnswer(end, floor);
-      },
-      (_, answer) => {
-        const handle = new VirtualHandle(this.#run, node, client, this.#continuations);
-        ask(new GuardedNode(handle.asNode, id, () => false))
-          .catch(asAnswer)
-          .then(answer)
-          .catch(expectViolation);
-        this.#continuations.goOnSoon();
-      },
-    );
+  /** Counts in steps on the node's clock, so that a pause of the node does not count. */
+  #demandEnd(stream: Stream, leftMs: number): void {
+    const { life, name, node } = stream;
+    if (!this.#streams.has(stream)) return;
+    if (leftMs <= 0) this.#violate(`${name} still watches on node ${node.id}`);
+    this.#run.cluster.clock.schedule(100, () => this.#demandEnd(stream, leftMs - 100), life);
   }
 
-  #demand(id: AccountId, demand: Demand, first: number, last = first): void {
-    if (this.#run.order.model.rights.allows(id, demand, first, last)) return;
-    this.#violate(`account ${id} is served without the right that it needs from ${first} on`);
+  #start(main: (host: ClientHost) => Promise<void>): void {
+    const { programs } = this.#run;
+    this.#host ??= programs.addReliableHost("accounts");
+    programs.runOn(this.#host, main);
+  }
+
+  #visit(host: ClientHost, node: SimulatedNode, holder: Holder): Visit {
+    const { token } = holder;
+    const client = host.createClient({
+      endpoints: [endpointOf(node)],
+      token,
+      timeoutMs: TIMEOUT_MS,
+    });
+    return { ...holder, host, node, client, floor: this.#run.ghost.committedIndex };
+  }
+
+  /** The account had the right at some time since it sent the request. */
+  #demand({ floor, id, name }: Visit, demand: Demand): void {
+    if (this.#run.order.model.rights.allows(id, demand, floor, LATEST)) return;
+    this.#violate(`${name} is served without the right that it needs from ${floor} on`);
   }
 
   #violate(detail: string): never {
@@ -282,24 +348,12 @@ export class AccountHolders {
   }
 }
 
-const LATEST = Number.POSITIVE_INFINITY;
-const isRefusal = (end: RequestError | string): boolean =>
-  end instanceof RequestError && ["forbidden", "unauthenticated"].includes(end.code);
+/** etcd reports a wrong name or password as an invalid argument. */
+const DENIALS: readonly number[] = [
+  STATUS.PERMISSION_DENIED,
+  STATUS.UNAUTHENTICATED,
+  STATUS.INVALID_ARGUMENT,
+];
 
-const keyRights = ({ read, write }: NonNullable<RightsWish["rights"]>): Rights => ({
-  read: read.map(keyOfText),
-  write: write.map(keyOfText),
-  cluster: "none",
-});
-
-const lookingAs = (keys: KeyPair) => (guarded: GuardedNode) =>
-  guarded.transact(lookingAt(keys), { idempotencyKey: null, timeoutMs: TIMEOUT_MS });
-
-function asAnswer(error: unknown): RequestError {
-  if (error instanceof RequestError) return error;
-  throw error;
-}
-/** The cluster remembers what was violated. */
-function expectViolation(error: unknown): void {
-  if (!(error instanceof InvariantViolation)) throw error;
-}
+const isDenial = (error: unknown): boolean =>
+  error instanceof GrpcError && DENIALS.includes(error.code);

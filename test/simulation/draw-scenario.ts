@@ -9,7 +9,10 @@ import { calmNetwork } from "../../src/simulation/network";
 import { Seeded } from "../../src/simulation/seeded";
 import { actionKinds } from "./actions";
 import { addMember } from "./actions/add-member";
+import { apiQuery } from "./actions/api-query";
+import { apiRequest } from "./actions/api-request";
 import { changeRights } from "./actions/change-rights";
+import { clientFault } from "./actions/client-fault";
 import { upgrade } from "./actions/upgrade";
 import { useAccount } from "./actions/use-account";
 import { wrongClock } from "./actions/wrong-clock";
@@ -58,7 +61,9 @@ export function drawScenario(seed: string): Scenario {
   );
   const rest = { setup, id: id + upgrades.length + coordination.length };
   const access = drawAccess(random.fork("access"), rest, pace);
-  const all = [...actions, ...wishes, ...upgrades, ...coordination, ...access];
+  const last = { setup, id: rest.id + access.length };
+  const clients = drawClients(random.fork("clients"), last, pace);
+  const all = [...actions, ...wishes, ...upgrades, ...coordination, ...access, ...clients];
   return {
     seed,
     setup,
@@ -135,6 +140,18 @@ function drawAccess(random: Seeded, { id, setup }: Plan, { durationMs }: Pace): 
   if (!random.chance(ACCESS_CHANCE)) return [];
   return Array.from({ length: random.whole(ACCESS_MIN, ACCESS_MAX) }, (_, place) => {
     const kind: ActionKind = random.chance(0.25) ? changeRights : useAccount;
+    const atMs = Math.round(random.between(0, durationMs));
+    const params = kind.draw(random, { setup, id: id + place });
+    return { id: id + place, atMs, kind: kind.name, params };
+  });
+}
+
+/** Requests through the APIs, and faults of the clients and their connections. */
+function drawClients(random: Seeded, { id, setup }: Plan, { durationMs }: Pace): Action[] {
+  const faultShare = random.pick([0, 0.1, 0.3]);
+  return Array.from({ length: random.pick([10, 40, 100]) }, (_, place) => {
+    const call = random.chance(0.15) ? apiQuery : apiRequest;
+    const kind: ActionKind = random.chance(faultShare) ? clientFault : call;
     const atMs = Math.round(random.between(0, durationMs));
     const params = kind.draw(random, { setup, id: id + place });
     return { id: id + place, atMs, kind: kind.name, params };

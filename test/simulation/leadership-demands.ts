@@ -106,10 +106,10 @@ const askToHandOver = ({ life, running }: SimulatedNode): void =>
  * leader: of two that cannot meet the one must not depose the other for ever. Errors:
  * `InvariantViolation`.
  */
-export function demandStableTerms(run: Run, core: Core): void {
+export function demandStableTerms(run: Run, core: Core): boolean {
   const { cluster, configuration, scenario } = run;
   const leader = cluster.leader();
-  if (leader === null || !cluster.random.fork("still").chance(STILL_CHANCE)) return;
+  if (leader === null || !cluster.random.fork("still").chance(STILL_CHANCE)) return false;
   const followers = votersAmong(run, core).filter((node) => node !== leader);
   const loyal = followers.slice(0, majority(configuration.voters.length) - 1);
   const others = cluster.nodes.filter((node) => node !== leader && !loyal.includes(node));
@@ -123,6 +123,6 @@ export function demandStableTerms(run: Run, core: Core): void {
   const highest = () => Math.max(...cluster.nodes.map((node) => contextOf(node)?.currentTerm ?? 0));
   const before = highest();
   cluster.run(scenario.setup.timing.electionTimeoutMs * STILL_TIMEOUTS);
-  if (highest() - before <= TERMS_MAX && cluster.leader() !== null) return;
-  cluster.violate("L stable terms", `terms run from ${before} to ${highest()}`);
+  if (highest() - before <= TERMS_MAX && cluster.leader() !== null) return true;
+  return cluster.violate("L stable terms", `terms run from ${before} to ${highest()}`);
 }

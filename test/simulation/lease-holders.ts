@@ -1,49 +1,55 @@
 /**
- * Clients that hold leases. Each counts on its lease from the moment in which it sent the last
- * request that was answered, for as long as the lease lasts; then it dies, or gives the lease back.
+ * Clients that hold leases. A lease must not expire while its holder relies on it, and must expire
+ * soon after the holder has died.
  */
-
-import type { RevokeCommand } from "../../src/model/command";
-import { RequestError } from "../../src/model/errors";
-import { keyOfText } from "../../src/model/key";
-import type { Operation } from "../../src/model/txn";
-import { type LeaseId, NO_LEASE } from "../../src/model/types";
+import { isClientError } from "../../src/client";
+import { type LeaseId, leaseId } from "../../src/model/types";
+import type { ClientHost } from "../../src/simulation/client-network";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
-import type { Seeded } from "../../src/simulation/seeded";
-import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
+import { keyBytes } from "./key-apis";
+import { ADMIN_TOKEN, type Via } from "./programs";
 import type { Run } from "./run";
 
-/** What a cluster breaks that ends a lease too early, or tells its holder something else. */
+/** Violated by a lease that expires early, or that is reported missing while it exists. */
 export const LEASES = "I22 leases";
-/** What it breaks where a lease does not end in time. */
+/** Violated by a lease that does not expire in time. */
 export const NOT_ENDED = "L leases";
 
 export interface LeaseWish {
+  readonly via?: Via;
   readonly ttlMs: number;
   readonly keys: number;
-  /** How often it is renewed before its holder dies, or gives it back. */
+  /** How often it is renewed before its holder dies, or revokes it. */
   readonly renewals: number;
   readonly isGivenBack: boolean;
-  /** Whether it stays with the node that it began with, as long as that runs. */
-  readonly isLoyal: boolean;
+  /** Whether the REST client uses `register`, which gets a new lease after a loss. */
+  readonly isRegistered?: boolean;
 }
 
-/** Until a client that nobody serves yet asks again. Units: ms. */
-const PAUSE_MS = 300;
-/** How long a client waits for an answer. Units: ms. */
-const TIMEOUT_MS = 500;
+/** A lease that an etcd client renews. */
+export interface Session {
+  readonly id: bigint;
+  /** Stops the renewals and revokes the lease. */
+  close(): Promise<void>;
+}
+
+interface Renewing {
+  readonly ID: bigint;
+  readonly ttlMs: number;
+  readonly signal: AbortSignal;
+}
+
 /** The log counts whole ms. */
 const ROUNDING_MS = 1;
-/** How much later than its time is up a lease may end, where there is a leader. Units: ms. */
-const LATE_MS_MAX = 1000;
+/** How long after its TTL a lease may still exist while there is a leader. */
+export const LATE_MS_MAX = 1000;
 
 export class LeaseHolders {
-  /** Set when progress is demanded: nobody renews anything from then on. */
-  areDead = false;
   readonly #run: Run;
-  /** Until when each lease's holder counts on it. Units: ms of virtual time. */
-  readonly #promisedMs = new Map<LeaseId, number>();
-  #count = 0;
+  /** For each lease, how much longer its holder relies on it. */
+  readonly #remainingMs = new Map<LeaseId, () => number>();
+  readonly #expired = new Set<LeaseId>();
+  readonly #hosts: ClientHost[] = [];
 
   constructor(run: Run) {
     this.#run = run;
@@ -52,26 +58,44 @@ export class LeaseHolders {
   readonly observer: ClusterObserver = {
     onApplied: (_, { index }, result) => {
       if (result?.kind !== "revoked") return;
-      const { cluster, order } = this.#run;
-      for (const lease of order.model.expected(index)?.expired ?? []) {
-        const earlyMs = (this.#promisedMs.get(lease) ?? 0) - cluster.clock.nowMs;
-        if (earlyMs > ROUNDING_MS) cluster.violate(LEASES, `${lease} ends ${earlyMs} ms early`);
+      for (const lease of this.#run.order.model.expected(index)?.expired ?? []) {
+        this.#expired.add(lease);
+        this.#check(lease);
       }
     },
   };
 
-  /** A client is told that a lease lasts until then, unless it is given back. */
-  count(lease: LeaseId, untilMs: number): void {
-    this.#promisedMs.set(lease, Math.max(this.#promisedMs.get(lease) ?? 0, untilMs));
+  /** A client relies on a lease for as long as `remainingMs` says. */
+  relyOn(id: string | bigint, remainingMs: () => number): void {
+    const lease = leaseId(BigInt(id));
+    this.#remainingMs.set(lease, remainingMs);
+    this.#check(lease);
   }
 
-  /** A client asks for a lease. */
+  /** Starts a program that uses leases. `killAll` ends it. */
+  start(name: string, main: (host: ClientHost) => Promise<void>): ClientHost {
+    const host = this.#run.programs.start(name, main);
+    this.#hosts.push(host);
+    return host;
+  }
+
   add(node: SimulatedNode, wish: LeaseWish): void {
-    const name = `leased-${this.#count++}`;
-    new LeaseHolder(this.#run, name, wish).begin(node);
+    this.start("leased", async (host) => {
+      if (wish.via === "etcd") await this.#holdByEtcd(host, node, wish);
+      else if (wish.isRegistered) await this.#register(host, node, wish);
+      else await this.#holdByRest(host, node, wish);
+      host.kill();
+    });
   }
 
-  /** Leases that nobody renews are gone as soon as their time is up. */
+  killAll(): void {
+    for (const host of this.#hosts) {
+      host.kill();
+      host.resetConnections();
+    }
+  }
+
+  /** Leases that are no longer renewed expire when their TTL is over. */
   demandEnded(): void {
     const { cluster, order } = this.#run;
     const { leases, present } = order.model;
@@ -79,92 +103,107 @@ export class LeaseHolders {
     if (cluster.runUntil(() => leases.size === 0, restMs)) return;
     cluster.violate(NOT_ENDED, `${leases.size} are there ${restMs} ms after their last renewal`);
   }
-}
 
-class LeaseHolder {
-  readonly #run: Run;
-  /** Begins the names of its keys. */
-  readonly #name: string;
-  readonly #wish: LeaseWish;
-  readonly #random: Seeded;
-  /** Where its lease was granted. */
-  #home: SimulatedNode | null = null;
-
-  constructor(run: Run, name: string, wish: LeaseWish) {
-    this.#run = run;
-    this.#name = name;
-    this.#wish = wish;
-    this.#random = run.cluster.random.fork(name);
+  /** Grants a lease through etcd's API, and renews it on a stream as etcd's clients do. */
+  async openSession(host: ClientHost, first: SimulatedNode, ttlMs: number) {
+    const { programs } = this.#run;
+    const sinceMs = host.surroundings.nowMs();
+    const grant = { TTL: Math.ceil(ttlMs / 1000) };
+    const lease = await programs.retryEtcd(
+      host,
+      { first },
+      "/etcdserverpb.Lease/LeaseGrant",
+      grant,
+    );
+    if (lease === null) return null;
+    const closed = new AbortController();
+    this.#relyUntil(host, lease.ID, sinceMs + lease.TTL * 1000);
+    const renewing = { ID: lease.ID, ttlMs: lease.TTL * 1000, signal: closed.signal };
+    this.#keepAlive(host, first, renewing).catch(programs.tolerate);
+    const close = async () => {
+      closed.abort();
+      await programs.retryEtcd(host, { first }, "/etcdserverpb.Lease/LeaseRevoke", lease);
+    };
+    return { id: lease.ID, close } satisfies Session;
   }
 
-  begin(node: SimulatedNode): void {
-    const { renewals, ttlMs } = this.#wish;
-    if ((node.running?.projection.level ?? 0) < HISTORY_LEVEL) {
-      this.#later(PAUSE_MS, () => this.begin(this.#anyNode()));
-      return;
+  async #keepAlive(
+    host: ClientHost,
+    first: SimulatedNode,
+    { ID, signal, ttlMs }: Renewing,
+  ): Promise<void> {
+    const { programs } = this.#run;
+    const open = (node: SimulatedNode) =>
+      host.etcdStream(node, "/etcdserverpb.Lease/LeaseKeepAlive", ADMIN_TOKEN);
+    let stream = open(first);
+    for (await host.sleep(ttlMs / 3); !signal.aborted; await host.sleep(ttlMs / 3)) {
+      const sentMs = host.surroundings.nowMs();
+      const clearTimer = host.surroundings.after(ttlMs / 3, () => stream.cancel());
+      stream.send({ ID });
+      const renewed = await stream.receive().catch(programs.tolerate).finally(clearTimer);
+      if (renewed?.TTL === 0) {
+        this.#demandGone(ID);
+        break;
+      }
+      if (renewed === null) stream = open(programs.anyNode(host));
+      else this.#relyUntil(host, ID, sentMs + renewed.TTL * 1000);
     }
-    const { clients, cluster, leaseHolders } = this.#run;
-    const untilMs = cluster.clock.nowMs + ttlMs;
-    const grant = { op: "grant", idempotencyKey: this.#name, lease: NO_LEASE, ttlMs } as const;
-    clients.submit(node, grant, TIMEOUT_MS, (result) => {
-      if (result.kind !== "granted") return;
-      leaseHolders.count(result.lease, untilMs);
-      this.#home = node;
-      this.#attach(node, result.lease);
-      this.#live(result.lease, renewals);
-    });
+    stream.cancel();
   }
 
-  #attach(node: SimulatedNode, lease: LeaseId): void {
-    if (this.#wish.keys === 0) return;
-    const success = Array.from({ length: this.#wish.keys }, (_, place): Operation => {
-      const key = keyOfText(`${this.#name}-${place}`);
-      const value = { kind: "text", text: `of lease ${lease}` } as const;
-      return { op: "put", key, value, lease, wantsPrevious: false };
-    });
-    const idempotencyKey = `${this.#name}-keys`;
-    const txn = { op: "txn", idempotencyKey, compares: [], success, failure: [] } as const;
-    this.#run.clients.submit(node, txn, TIMEOUT_MS);
+  async #holdByRest(host: ClientHost, node: SimulatedNode, wish: LeaseWish): Promise<void> {
+    const { programs } = this.#run;
+    const client = programs.client(host, node);
+    const lease = await client.lease({ ttlMs: wish.ttlMs });
+    this.relyOn(lease.id, () => lease.remainingMs());
+    const held = host.sleep(holdMsOf(wish), lease.signal);
+    for (const key of keysOf(host, wish)) {
+      client.set(key, `of lease ${lease.id}`, { lease: lease.id }).catch(programs.tolerate);
+    }
+    await held;
+    this.#check(leaseId(BigInt(lease.id)));
+    const { reason } = lease.signal;
+    if (isClientError(reason) && reason.facts.status === 404) this.#demandGone(lease.id);
+    if (wish.isGivenBack) await lease.end();
   }
 
-  /** Renews it so many times more, three times in its time, each at another node. */
-  #live(lease: LeaseId, renewals: number): void {
-    const { isGivenBack, ttlMs } = this.#wish;
-    this.#later(ttlMs / 3, () => {
-      const node = this.#anyNode();
-      if (renewals > 0) {
-        this.#renew(node, lease);
-        this.#live(lease, renewals - 1);
-      } else if (isGivenBack) {
-        const revoke = { op: "revoke", idempotencyKey: null, leases: [lease], isExpiry: false };
-        this.#run.clients.submit(node, revoke as RevokeCommand, TIMEOUT_MS);
-      }
-    });
+  async #register(host: ClientHost, node: SimulatedNode, wish: LeaseWish): Promise<void> {
+    const client = this.#run.programs.client(host, node);
+    const registration = await client.register(host.name, "up", { ttlMs: wish.ttlMs });
+    await host.sleep(holdMsOf(wish));
+    if (wish.isGivenBack) await registration.end();
   }
 
-  #renew(node: SimulatedNode, lease: LeaseId): void {
-    const { clients, cluster, leaseHolders, order } = this.#run;
-    const { ttlMs } = this.#wish;
-    const untilMs = cluster.clock.nowMs + ttlMs;
-    clients.renew(node, lease, TIMEOUT_MS, (end) => {
-      if (typeof end === "string" || end instanceof RequestError) return;
-      const isThere = order.model.leases.has(lease);
-      const [renewedMs] = end;
-      if (renewedMs === ttlMs) leaseHolders.count(lease, untilMs);
-      else if (renewedMs !== 0 || isThere) {
-        cluster.violate(LEASES, `${lease} has ${renewedMs} ms, node ${node.id} says, not ${ttlMs}`);
-      }
-    });
+  async #holdByEtcd(host: ClientHost, first: SimulatedNode, wish: LeaseWish): Promise<void> {
+    const session = await this.openSession(host, first, wish.ttlMs);
+    if (session === null) return;
+    const held = host.sleep(holdMsOf(wish));
+    for (const key of keysOf(host, wish)) {
+      const put = { key: keyBytes(key), value: keyBytes(key), lease: session.id };
+      await this.#run.programs.retryEtcd(host, { first, tries: 1 }, "/etcdserverpb.KV/Put", put);
+    }
+    await held;
+    if (wish.isGivenBack) await session.close();
   }
 
-  #anyNode(): SimulatedNode {
-    if (this.#wish.isLoyal && this.#home?.running) return this.#home;
-    return this.#random.pick(this.#run.cluster.nodes);
+  #relyUntil({ surroundings }: ClientHost, id: bigint, untilMs: number): void {
+    this.relyOn(id, () => untilMs - surroundings.nowMs());
   }
 
-  #later(ms: number, act: () => void): void {
-    this.#run.cluster.clock.schedule(ms, () => {
-      if (!this.#run.leaseHolders.areDead) act();
-    });
+  #check(lease: LeaseId): void {
+    const earlyMs = this.#remainingMs.get(lease)?.() ?? 0;
+    if (earlyMs <= ROUNDING_MS || !this.#expired.has(lease)) return;
+    this.#run.cluster.violate(LEASES, `${lease} ends ${earlyMs} ms early`);
+  }
+
+  #demandGone(id: string | bigint): void {
+    if (!this.#run.order.model.leases.has(leaseId(BigInt(id)))) return;
+    this.#run.cluster.violate(LEASES, `${id} exists, but a node reports that it does not`);
   }
 }
+
+/** Clients renew every third of the TTL. */
+const holdMsOf = ({ renewals, ttlMs }: LeaseWish): number => ((renewals + 0.5) * ttlMs) / 3;
+
+const keysOf = ({ name }: ClientHost, { keys }: LeaseWish): string[] =>
+  Array.from({ length: keys }, (_, index) => `${name}-${index}`);

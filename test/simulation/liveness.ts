@@ -10,6 +10,7 @@ import { LEVEL_MAX } from "../../src/model/levels";
 import { membersOf } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { SLOW_SYNC_MS_MAX } from "./actions/slow-disk";
+import { demandClientProgress } from "./client-progress";
 import { coreOf, leaversOf } from "./core";
 import { demandAddresses, demandChange, demandDepartures, demandPromotions } from "./departures";
 import {
@@ -41,10 +42,9 @@ export const PROGRESS = "L progress";
 export function demandProgress(run: Run, chosen?: Core): void {
   const core = chosen ?? settledCore(run);
   healCore(run, core);
-  run.leaseHolders.areDead = true;
-  run.lockClients.stop();
+  run.leaseHolders.killAll();
   if (core.length === 0) return;
-  run.watchers.core = core;
+  run.programs.moveTo(core);
   const { cluster } = run;
   const healedMs = cluster.clock.nowMs;
   const untilMs = healedMs + PROGRESS_MS_MAX;
@@ -79,7 +79,8 @@ export function demandProgress(run: Run, chosen?: Core): void {
   run.watchers.demandHeard(core);
   run.leaseHolders.demandEnded();
   run.accountHolders.demandRights(core);
-  demandStableTerms(run, core);
+  // Each of these two leaves the core damaged.
+  if (!demandStableTerms(run, core)) demandClientProgress(run, core);
 }
 
 /**

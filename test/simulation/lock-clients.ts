@@ -1,164 +1,215 @@
-/**
- * Clients that take turns by locks. They use the product's own lock service, for which time is
- * virtual: see `VirtualHandle`.
- */
-import { RequestError } from "../../src/model/errors";
+/** Clients that compete for locks and elections. Both APIs share the same queues. */
+import type { Client } from "../../src/client";
+import type { Work } from "../../src/client/locks";
 import { keyOfText } from "../../src/model/key";
-import { logIndex, type Revision } from "../../src/model/types";
-import type { HeldLock } from "../../src/service/lock-attempt";
-import { LockService } from "../../src/service/locks";
+import { spanOfPrefix } from "../../src/model/txn";
+import { logIndex } from "../../src/model/types";
+import { type ClientHost, endpointOf } from "../../src/simulation/client-network";
 import type { SimulatedNode } from "../../src/simulation/node";
-import type { Seeded } from "../../src/simulation/seeded";
-import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
+import { keyBytes, keyOfEtcd, rangeOf, revisionIn, txnOf } from "./key-apis";
+import { ADMIN_TOKEN, type Via } from "./programs";
 import type { Run } from "./run";
-import { textOf } from "./txn-model";
-import { type Client, Continuations, VirtualHandle } from "./virtual-handle";
 
-/** What a cluster breaks that gives a lock to two, or to one that came later. */
+/** Violated by a lock that is given out of turn, or by a holder that loses its position. */
 export const LOCKS = "I23 locks";
 
 export interface LockWish {
+  /** `curl` sends plain HTTP requests, and lets the node grant the lease. */
+  readonly via?: Via | "curl";
   readonly name: string;
   readonly ttlMs: number;
   readonly waitMs: number;
-  /** How long its holder works before it gives the lock back, or dies with it. */
+  /** How long its holder works before it releases the lock, or dies with it. */
   readonly holdMs: number;
   readonly isGivenBack: boolean;
-  /** The value that the holder proclaims, like an elected leader. Only scripts set it. */
-  readonly proclaims?: string;
+  /** Whether it is an election, whose winner proclaims a new value. */
+  readonly isElection?: boolean;
 }
 
-interface Competitor extends Client {
-  readonly wish: LockWish;
-  readonly random: Seeded;
-  readonly triesLeft: number;
+interface Held {
+  readonly key: string;
+  readonly token: number;
 }
 
-/** How long each step may take. Units: ms. */
-const TIMEOUT_MS = 500;
-/** Until a client whose request has failed sends it again. Units: ms. */
-const PAUSE_MS = 300;
-/** How much longer than it is to wait a client leaves a request unanswered. Units: ms. */
-const PATIENCE_MS = 2000;
-const TRIES_MAX = 5;
-/** With these a request is over. */
-const FINAL_CODES = ["lock_held", "lease_not_found", "invalid_request"];
+const ELECTION = "/v3electionpb.Election";
+
+const waiting = (first: SimulatedNode, { waitMs }: LockWish) => ({
+  first,
+  timeoutMs: waitMs + 500,
+  tries: 2,
+});
 
 export class LockClients {
   readonly #run: Run;
-  readonly #continuations: Continuations;
-  /** Aborted when progress is demanded: all clients go. */
-  readonly #end = new AbortController();
-  #count = 0;
 
   constructor(run: Run) {
     this.#run = run;
-    this.#continuations = new Continuations(run.cluster.clock);
   }
 
-  add(node: SimulatedNode, wish: LockWish): void {
-    const id = `lock-${this.#count++}`;
-    const { clock, random } = this.#run.cluster;
-    const client = { id, sinceMs: clock.nowMs, random: random.fork(id) };
-    this.#compete(node, { ...client, wish, triesLeft: TRIES_MAX });
-  }
-
-  stop(): void {
-    this.#end.abort();
-  }
-
-  /** Sends the same request to one node after the other until one decides it. */
-  #compete(node: SimulatedNode, competitor: Competitor): void {
-    const { id, wish } = competitor;
-    const { clock } = this.#run.cluster;
-    if ((node.running?.projection.level ?? 0) < HISTORY_LEVEL) {
-      this.#competeAgain(competitor);
-      return;
-    }
-    let isOver = false;
-    const onEnd = (isDecided: boolean) => {
-      if (!isOver && !isDecided) this.#competeAgain(competitor);
-      isOver = true;
-    };
-    const { ttlMs, waitMs } = wish;
-    const value = { kind: "text", text: id } as const;
-    const { signal } = this.#end;
-    const locks = this.#serviceOn(node, competitor);
-    locks
-      .acquire(
-        { name: keyOfText(wish.name), lease: { ttlMs }, value, waitMs },
-        { idempotencyKey: id, timeoutMs: TIMEOUT_MS, signal },
-      )
-      .then((held) => {
-        onEnd(true);
-        this.#onHeld(node, held, competitor);
-      })
-      .catch((error) => {
-        onEnd(error instanceof RequestError && FINAL_CODES.includes(error.code));
-      });
-    // The connection breaks with the process.
-    node.ask(
-      () => onEnd(false),
-      () => {},
-    );
-    clock.schedule(waitMs + PATIENCE_MS, () => onEnd(false));
-  }
-
-  #competeAgain({ triesLeft, ...competitor }: Competitor): void {
-    const { clock, nodes } = this.#run.cluster;
-    if (triesLeft === 0 || this.#end.signal.aborted) return;
-    const node = competitor.random.pick(nodes);
-    clock.schedule(PAUSE_MS, () =>
-      this.#compete(node, { ...competitor, triesLeft: triesLeft - 1 }),
-    );
-  }
-
-  /** Whoever is told that it holds a lock was the first to come of all that are there. */
-  #onHeld(node: SimulatedNode, { key, token }: HeldLock, competitor: Competitor): void {
-    const { random, wish } = competitor;
-    const { cluster, order, wrongCopies } = this.#run;
-    if (wrongCopies.has(node)) return;
-    const { model } = order;
-    const prefix = keyOfText(`${wish.name}/`);
-    const range = { prefix, after: null, limit: 1000, bytesMax: 1e9 };
-    const places = model.list(range, logIndex(model.lastIndex)).items;
-    const earlier = places.filter((item) => JSON.parse(item)[2] < token);
-    const { createRevision } = model.versionAt(key, model.indexOf(token));
-    if (earlier.length > 0 || createRevision !== token) {
-      cluster.violate(LOCKS, `${key} has the lock by token ${token}, and ${earlier} came earlier`);
-    }
-    if (wish.proclaims !== undefined) this.#proclaim(node, { key, token }, competitor);
-    cluster.clock.schedule(wish.holdMs, () => {
-      const locks = this.#serviceOn(random.pick(cluster.nodes), competitor);
-      const release = () => locks.release(keyOfText(wish.name), token, TIMEOUT_MS);
-      // It may have ended by itself.
-      if (wish.isGivenBack) release().catch(() => {});
+  add(node: SimulatedNode, wish: LockWish): ClientHost {
+    return this.#run.leaseHolders.start("lock", async (host) => {
+      if (wish.via === "etcd") await this.#byEtcd(host, node, wish);
+      else if (wish.via === "curl") await this.#byCurl(host, node, wish);
+      else await this.#byRest(host, node, wish);
+      host.kill();
     });
   }
 
-  /** A proclamation changes the value of the holder's key, and keeps its token and its lease. */
-  #proclaim(node: SimulatedNode, held: Pick<HeldLock, "key" | "token">, holder: Competitor): void {
-    const { key, token } = held;
-    const { cluster, order } = this.#run;
-    const { name, proclaims = "" } = holder.wish;
-    const value = { kind: "text", text: proclaims } as const;
-    const versionAt = (at: Revision) => order.model.versionAt(key, order.model.indexOf(at));
-    const check = (at: Revision) => {
-      const after = versionAt(at);
-      const isInPlace = after.createRevision === token && after.lease === versionAt(token).lease;
-      if (isInPlace && after.value === textOf(value)) return;
-      cluster.violate(LOCKS, `${key} lost its token, its lease or the value that it proclaimed`);
-    };
-    this.#serviceOn(node, holder)
-      .proclaim(keyOfText(name), { token, value }, TIMEOUT_MS)
-      // The check runs as an event of its own, so that the promise cannot swallow a violation.
-      .then((at) => cluster.clock.schedule(0, () => check(at)))
-      // The lease may have expired, or the node may have failed.
-      .catch(() => {});
+  /** The keys of the holder and the waiters, with their tokens. */
+  entriesOf(name: string): readonly Held[] {
+    const { model } = this.#run.order;
+    const txn = txnOf(rangeOf(spanOfPrefix(keyOfText(`${name}/`))));
+    const [[, items]] = JSON.parse(model.read(txn, logIndex(model.lastIndex)).results);
+    return items.map((text: string) => {
+      const [key, , token] = JSON.parse(text);
+      return { key, token };
+    });
   }
 
-  #serviceOn(node: SimulatedNode, client: Client): LockService {
-    const handle = new VirtualHandle(this.#run, node, client, this.#continuations);
-    return new LockService(handle.asNode, handle.clock);
+  async #byRest(host: ClientHost, node: SimulatedNode, wish: LockWish): Promise<void> {
+    const { isElection, name, ttlMs, waitMs } = wish;
+    const { leaseHolders, programs } = this.#run;
+    const client = programs.client(host, node);
+    const work: Work<void> = async (token, signal, key, lease) => {
+      leaseHolders.relyOn(`0x${key.slice(name.length + 1)}`, () => lease.remainingMs());
+      this.#checkTurn(name, { key, token });
+      if (isElection) {
+        this.#proclaim(host, node, name, { key, token }).catch(programs.tolerate);
+        this.#observe(client, name, token, signal).catch(programs.tolerate);
+      }
+      await this.#work(host, wish, signal);
+    };
+    await client[isElection ? "elect" : "lock"](name, work, { ttlMs, waitMs, value: host.name });
   }
+
+  async #byCurl(host: ClientHost, node: SimulatedNode, wish: LockWish): Promise<void> {
+    const { name, ttlMs, waitMs } = wish;
+    const sentMs = host.surroundings.nowMs();
+    const path = `/v1/locks/${name}?wait=${waitMs}ms`;
+    const held = await curl(host, node, `POST ${path}`, { ttl: `${ttlMs}ms` });
+    if (held === null) return;
+    this.#run.leaseHolders.relyOn(held.lease, () => sentMs + ttlMs - host.surroundings.nowMs());
+    this.#checkTurn(name, held);
+    await this.#work(host, wish);
+    const other = this.#run.programs.anyNode(host);
+    if (await curl(host, other, `DELETE /v1/locks/${name}?token=${held.token}`)) {
+      this.#checkReleased(name, held);
+    }
+  }
+
+  async #byEtcd(host: ClientHost, first: SimulatedNode, wish: LockWish): Promise<void> {
+    const session = await this.#run.leaseHolders.openSession(host, first, wish.ttlMs);
+    if (session === null) return;
+    if (wish.isElection) await this.#campaign(host, first, wish, session.id);
+    else await this.#lock(host, first, wish, session.id);
+    await session.close();
+  }
+
+  async #lock(host: ClientHost, first: SimulatedNode, wish: LockWish, lease: bigint) {
+    const { programs } = this.#run;
+    const request = { name: keyBytes(wish.name), lease };
+    const won = await programs.retryEtcd(
+      host,
+      waiting(first, wish),
+      "/v3lockpb.Lock/Lock",
+      request,
+    );
+    if (won === null) return;
+    // The response has no token, but its revision is at least that of the entry.
+    const held = this.entriesOf(wish.name).find(
+      ({ key, token }) => key === keyOfEtcd(won.key) && token <= revisionIn(won),
+    );
+    if (held) this.#checkTurn(wish.name, held);
+    await this.#work(host, wish);
+    const released = await programs.retryEtcd(host, { first }, "/v3lockpb.Lock/Unlock", won);
+    if (held && released) this.#checkReleased(wish.name, held);
+  }
+
+  async #campaign(host: ClientHost, first: SimulatedNode, wish: LockWish, lease: bigint) {
+    const { programs } = this.#run;
+    const request = { name: keyBytes(wish.name), lease, value: keyBytes(host.name) };
+    const won = await programs.retryEtcd(
+      host,
+      waiting(first, wish),
+      `${ELECTION}/Campaign`,
+      request,
+    );
+    if (!won?.leader) return;
+    const { leader } = won;
+    const held = { key: keyOfEtcd(leader.key), token: leader.rev - 1 };
+    this.#checkTurn(wish.name, held);
+    const value = `${host.name} leads`;
+    const proclamation = { leader, value: keyBytes(value) };
+    if (await programs.retryEtcd(host, { first }, `${ELECTION}/Proclaim`, proclamation)) {
+      this.#checkProclaimed(held, value);
+    }
+    await this.#work(host, wish);
+    if (await programs.retryEtcd(host, { first }, `${ELECTION}/Resign`, { leader })) {
+      this.#checkReleased(wish.name, held);
+    }
+  }
+
+  async #work(host: ClientHost, wish: LockWish, signal?: AbortSignal): Promise<void> {
+    await host.sleep(wish.holdMs, signal);
+    if (wish.isGivenBack) return;
+    host.kill();
+    await new Promise(() => {});
+  }
+
+  /** The client has no method for this route. */
+  async #proclaim(host: ClientHost, node: SimulatedNode, name: string, held: Held): Promise<void> {
+    const value = `${host.name} leads`;
+    const body = { token: held.token, value };
+    if (await curl(host, node, `PUT /v1/elections/${name}`, body)) {
+      this.#checkProclaimed(held, value);
+    }
+  }
+
+  /** An observer that starts after an election never sees an earlier leader. */
+  async #observe(client: Client, name: string, token: number, signal: AbortSignal): Promise<void> {
+    for await (const leader of client.leaders(name, { signal })) {
+      if (leader && leader.token < token)
+        this.#violate(`${leader.key} is seen to lead after ${token}`);
+    }
+  }
+
+  /** The holder's entry is older than all others that exist. */
+  #checkTurn(name: string, { key, token }: Held): void {
+    const { model } = this.#run.order;
+    const earlier = this.entriesOf(name).filter((entry) => entry.token < token);
+    const { createRevision } = model.versionAt(key, model.indexOf(token));
+    if (earlier.length === 0 && createRevision === token) return;
+    this.#violate(`${key} has the lock by token ${token}, after ${JSON.stringify(earlier)}`);
+  }
+
+  #checkReleased(name: string, { key, token }: Held): void {
+    const isThere = this.entriesOf(name).some((one) => one.key === key && one.token === token);
+    if (isThere) this.#violate(`${key} still exists after its release`);
+  }
+
+  /** A proclamation changes the value of the holder's key, and keeps its token and its lease. */
+  #checkProclaimed({ key, token }: Held, value: string): void {
+    const { model } = this.#run.order;
+    let version = model.versionAt(key, logIndex(model.lastIndex));
+    while (version.index > 0 && version.value !== `text ${value}`) {
+      version = model.versionAt(key, logIndex(version.index - 1));
+    }
+    const { lease } = model.versionAt(key, model.indexOf(token));
+    if (version.createRevision === token && version.lease === lease) return;
+    this.#violate(`${key} lost its token, its lease or the value that it proclaimed`);
+  }
+
+  #violate(detail: string): never {
+    return this.#run.cluster.violate(LOCKS, detail);
+  }
+}
+
+/** One HTTP request without retries. Returns the JSON of a success, or null. */
+async function curl(host: ClientHost, node: SimulatedNode, line: string, json?: object) {
+  const [method = "", path] = line.split(" ");
+  const headers = { authorization: `Bearer ${ADMIN_TOKEN}`, "content-type": "application/json" };
+  const init = { method, headers, body: JSON.stringify(json) };
+  const response = await host.surroundings.fetch(endpointOf(node) + path, init);
+  if (response.status === 400) throw new Error(`${line}: ${await response.text()}`);
+  return response.ok ? (response.json() as Promise<Held & { lease: string }>) : null;
 }

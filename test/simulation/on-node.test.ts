@@ -11,5 +11,11 @@ test("a simulated cluster writes, fails over and restores snapshots on Node", as
   const [output, errors] = await Promise.all([node.stdout.text(), node.stderr.text()]);
   expect({ code: await node.exited, errors }).toEqual({ code: 0, errors: "" });
   const stored = { isLogCompacted: true, texts: Array(3).fill("\uFEFFhello 🌍") };
-  expect(JSON.parse(output)).toEqual({ runtime: "node", messages: stored, streams: stored });
+  const client = { texts: ["hello 🌍", "hello 🌍"], isDeterministic: true };
+  expect(JSON.parse(output)).toEqual({
+    runtime: "node",
+    client,
+    messages: stored,
+    streams: stored,
+  });
 }, 60_000);

@@ -139,7 +139,7 @@ export class Questions {
     );
   }
 
-  protected count(end: string): void {
+  count(end: string): void {
     this.ends.set(end, (this.ends.get(end) ?? 0) + 1);
   }
 }

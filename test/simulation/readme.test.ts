@@ -7,7 +7,7 @@ import { Simulation } from "../../src/simulation/simulation";
 
 const text = readFileSync(join(import.meta.dir, "../../src/simulation/README.md"), "utf8");
 const examples = [...text.matchAll(/```ts\n(.*?)```/gs)].map(([, code]) => code ?? "");
-const [whole = "", awaiting = "", members = ""] = examples;
+const [whole = "", awaiting = "", client = "", members = ""] = examples;
 
 /** What whole examples import, and what they may therefore use. */
 const IMPORTS = [
@@ -30,6 +30,15 @@ describe("the simulator's README", () => {
       for (const body of tests) body();
     });
   }
+
+  test("its example with the real client passes", async () => {
+    const code = client.split("\n").filter((line) => !line.startsWith("import "));
+    const tests: Body[] = [];
+    const scope = { ...kit, expect, test: (_: string, body: Body) => tests.push(body) };
+    new Function(...Object.keys(scope), code.join("\n"))(...Object.values(scope));
+    expect(tests).toHaveLength(1);
+    await tests[0]();
+  });
 
   test("its awaiting example too", async () => {
     const sim = kit.simulate({ seed: 1, nodes: 3 });

@@ -15,6 +15,7 @@ import { Freshness } from "./freshness";
 import { Ghost } from "./ghost";
 import type { World } from "./invariant";
 import { invariants } from "./invariants";
+import { KeyClients } from "./key-clients";
 import { LeaseHolders } from "./lease-holders";
 import { limitsOf } from "./limits-of";
 import { demandProgress } from "./liveness";
@@ -22,6 +23,7 @@ import { LockClients } from "./lock-clients";
 import { LogOrder } from "./log-order";
 import { Operators } from "./operators";
 import { Past } from "./past";
+import { Programs } from "./programs";
 import type { Action, Scenario, Target } from "./scenario";
 import { TOLD_AT_ONCE, watchSteppedDown } from "./told-at-once";
 import { WantedChanges } from "./wanted-changes";
@@ -41,6 +43,8 @@ export class Run implements World {
   readonly freshness: Freshness;
   readonly clients: Clients;
   readonly wrongCopies: WrongCopies;
+  readonly programs: Programs;
+  readonly keyClients = new KeyClients(this);
   readonly past = new Past(this);
   readonly operators: Operators;
   readonly watchers = new Watchers(this);
@@ -102,6 +106,7 @@ export class Run implements World {
     this.cluster.observe(
       watchSteppedDown(this.clients, (detail) => this.cluster.violate(TOLD_AT_ONCE, detail)),
     );
+    this.programs = new Programs(this);
     this.accountHolders = new AccountHolders(this);
     for (const { observer } of [this.watchers, this.leaseHolders, this.accountHolders]) {
       this.cluster.observe(observer);
@@ -128,6 +133,7 @@ export class Run implements World {
     this.#isCalm = true;
     demandProgress(this);
     this.past.demandWhole();
+    this.keyClients.demandWrittenOnce();
     this.#judge();
   }
 
@@ -176,6 +182,12 @@ export class Run implements World {
   /** The last committed one. */
   get configuration(): Configuration {
     return this.ghost.configuration ?? this.cluster.recipe.founders;
+  }
+
+  /** The newest revision that is committed, and that some node has applied. */
+  get committedRevision(): number {
+    const { model } = this.order;
+    return model.expected(Math.min(this.ghost.committedIndex, model.lastIndex))?.revision ?? 0;
   }
 
   /** One more node, which has not started; null where there is no room for any. */

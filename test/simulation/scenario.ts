@@ -80,7 +80,7 @@ export interface Plan {
 /** A kind of thing that may be done: a fault, or a client's wish. One small file each. */
 export interface ActionKind<Params extends object = object> {
   readonly name: string;
-  readonly group: "fault" | "command" | "coordination" | "churn" | "upgrade" | "access";
+  readonly group: "fault" | "command" | "coordination" | "churn" | "upgrade" | "access" | "client";
   draw(random: Seeded, plan: Plan): Params;
   perform(run: Run, params: Params, id: number): void;
 }

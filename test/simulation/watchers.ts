@@ -1,10 +1,9 @@
 /**
- * Clients that watch. When a stream breaks, each goes on at another node. What they are told is
- * held against the model: every change once, in order, each revision whole, and nothing left out.
+ * Clients that watch, and continue at another node when a stream breaks. Most use an API. Slow ones
+ * call the node directly, because the buffers of a connection would hide their backpressure.
  */
 import { RequestError } from "../../src/model/errors";
-import type { KeySpan } from "../../src/model/txn";
-import { type Revision, revision } from "../../src/model/types";
+import type { Revision } from "../../src/model/types";
 import type { Watch, WatchMessage } from "../../src/model/watch";
 import type { Life } from "../../src/simulation/life";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
@@ -13,17 +12,15 @@ import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
 import { installs } from "./marks";
 import type { Run } from "./run";
 import { changeText } from "./txn-model";
+import { WatchCheck, type Watched } from "./watch-check";
+import { mirrorByRest, watchByEtcd, watchByRest } from "./watch-programs";
 
-/** What a node breaks that tells a watcher too much, too little, or in a wrong order. */
-export const WATCHES = "I21 watches";
 /** What a cluster breaks in which a watcher does not hear of the latest changes. */
 const HEARD = "L watches";
 
-export interface WatchWish {
-  readonly spans: readonly KeySpan[];
-  /** null for the present. */
-  readonly from: Revision | null;
-  readonly wantsPrevious: boolean;
+export interface WatchWish extends Watched {
+  /** `mirror` is the REST client with `initial`. The default is `node`. */
+  readonly via?: "node" | "rest" | "mirror" | "etcd";
   /** How many messages its client takes before it rests for `restMs`. */
   readonly room: number;
   readonly restMs: number;
@@ -54,10 +51,9 @@ interface Stream {
 }
 
 export class Watchers {
-  /** Nodes that clients find when progress is demanded: no client is slow then. */
-  core: readonly SimulatedNode[] | null = null;
   readonly #run: Run;
   readonly #watchers: Watcher[] = [];
+  readonly #checks: { readonly check: WatchCheck; readonly life?: Life }[] = [];
 
   constructor(run: Run) {
     this.#run = run;
@@ -74,10 +70,27 @@ export class Watchers {
   };
 
   add(node: SimulatedNode, wish: WatchWish): void {
-    const random = this.#run.cluster.random.fork(`watcher-${this.#watchers.length}`);
-    const watcher = new Watcher(this.#run, wish, random);
-    this.#watchers.push(watcher);
-    watcher.begin(node);
+    const run = this.#run;
+    const { via = "node" } = wish;
+    const name = `watcher ${this.#checks.length} (${via})`;
+    const watched = via === "etcd" ? { ...wish, spans: wish.spans.slice(0, 1) } : wish;
+    const check = new WatchCheck(run, watched, name);
+    if (via === "node") {
+      const watcher = new Watcher(run, wish, check, run.cluster.random.fork(name));
+      this.#watchers.push(watcher);
+      this.#checks.push({ check });
+      watcher.begin(node);
+      return;
+    }
+    const { life } = run.programs.start("watcher", (host) => {
+      const watching = { ...watched, run, host, check };
+      if (via === "etcd") return watchByEtcd(watching, node);
+      return (via === "rest" ? watchByRest : mirrorByRest)(
+        watching,
+        run.programs.client(host, node),
+      );
+    });
+    this.#checks.push({ check, life });
   }
 
   /** Every watcher comes to hear of everything, wherever it was when the core was healed. */
@@ -87,7 +100,8 @@ export class Watchers {
       (running?.projection.level ?? 0) >= HISTORY_LEVEL;
     if (!core.every(isKept)) return;
     const { revision: latest } = order.model.present;
-    const deaf = () => this.#watchers.filter(({ next }) => next === null || next <= latest);
+    const checks = this.#checks.flatMap(({ check, life }) => (life?.isOver ? [] : [check]));
+    const deaf = () => checks.filter(({ next }) => next === null || next <= latest);
     if (cluster.runUntil(() => deaf().length === 0, HEARD_MS_MAX)) return;
     const told = deaf().map(({ next }) => next);
     cluster.violate(HEARD, `watchers wait for revisions ${told}, and ${latest} is there`);
@@ -95,37 +109,31 @@ export class Watchers {
 }
 
 class Watcher {
-  /** It was told everything before this one; null until it has begun at the present. */
-  next: Revision | null;
   readonly #run: Run;
   readonly #wish: WatchWish;
+  readonly #check: WatchCheck;
   readonly #random: Seeded;
-  /** What it was told of a revision whose rest is to follow. */
-  #part: string[] | null = null;
   #stream: Stream | null = null;
 
-  constructor(run: Run, wish: WatchWish, random: Seeded) {
+  constructor(run: Run, wish: WatchWish, check: WatchCheck, random: Seeded) {
     this.#run = run;
     this.#wish = wish;
+    this.#check = check;
     this.#random = random;
-    this.next = wish.from;
   }
 
   begin(node: SimulatedNode): void {
-    const { clients, cluster, ghost, order } = this.#run;
+    const { clients, cluster, committedRevision: floor } = this.#run;
     const { life } = node;
     const { nowMs: heardMs } = cluster.clock;
     const room = { taken: 0, isFull: false, fullSinceMs: 0 };
     const stream: Stream = { node, life, watch: null, ...room, isCurrent: false, heardMs };
     this.#stream = stream;
-    this.#part = null;
+    this.#check.part = null;
     const { spans, wantsPrevious } = this.#wish;
-    const { model } = order;
-    const committed = Math.min(ghost.committedIndex, model.lastIndex);
-    const { revision: floor = 0 } = model.expected(committed) ?? {};
     clients.watch(
       node,
-      { spans, wantsPrevious, from: this.next },
+      { spans, wantsPrevious, from: this.#check.next as Revision | null },
       { timeoutMs: TIMEOUT_MS, sink: (message) => this.#hear(stream, message) },
       (end) => this.#onBegun(stream, end, floor),
     );
@@ -147,16 +155,14 @@ class Watcher {
     if (typeof end === "string" || end instanceof RequestError) {
       if (hasLeft) return;
       if (end instanceof RequestError && end.code === "compacted") {
-        this.#onCompacted(end.facts.compactedRevision);
+        this.#check.onCompacted(end.facts.compactedRevision);
       }
       this.#goOn();
       return;
     }
     stream.watch = end;
     if (hasLeft) this.#close(stream);
-    if (hasLeft || this.next !== null) return;
-    this.next = revision((stream.node.running?.projection.revision ?? 0) + 1);
-    if (this.next <= floor) this.#violate(`begins at ${this.next}, behind ${floor}`);
+    else this.#check.onStarted((stream.node.running?.projection.revision ?? 0) + 1, floor);
   }
 
   #hear(stream: Stream, message: WatchMessage): boolean {
@@ -170,10 +176,11 @@ class Watcher {
       this.#onEnd(stream, message);
       return true;
     }
-    if (stream.isFull) this.#violate("is told more than it has room for");
-    if (message.kind === "changes") this.#onChanges(message);
-    else {
-      this.#onProgress(message.revision);
+    if (stream.isFull) this.#check.violate("is told more than it has room for");
+    if (message.kind === "changes") {
+      this.#check.onChanges(message.revision, message.changes.map(changeText), message.more);
+    } else {
+      this.#check.onProgress(message.revision);
       stream.isCurrent = true;
     }
     if (++stream.taken < this.#wish.room) return true;
@@ -181,72 +188,27 @@ class Watcher {
     return false;
   }
 
-  #onChanges({ changes, more, revision: at }: Extract<WatchMessage, { kind: "changes" }>): void {
-    const next = this.next ?? 0;
-    if (at < next || (at > next && this.#part !== null)) {
-      this.#violate(`is told of revision ${at}, and ${next} is next`);
-    }
-    if (more && changes.length === 0) this.#violate(`is told nothing of revision ${at}`);
-    this.#passTo(at);
-    const told = [...(this.#part ?? []), ...changes.map(changeText)];
-    this.#part = more ? told : null;
-    if (more) return;
-    const expected = this.#changesAt(at).sort().join();
-    if (expected === "" || told.sort().join() !== expected) {
-      this.#violate(`is told ${told} of revision ${at}, not ${expected}`);
-    }
-    this.next = revision(at + 1);
-  }
-
-  /** "After progress R nothing at or below R comes": so all of that has come. */
-  #onProgress(at: Revision): void {
-    const next = this.next ?? 0;
-    if (this.#part !== null || at < next - 1 || at > this.#run.order.model.present.revision) {
-      this.#violate(`has come to revision ${at}, it is told, and ${next} is next`);
-    }
-    this.#passTo(revision(at + 1));
-  }
-
   #onEnd(stream: Stream, message: Extract<WatchMessage, { kind: "end" }>): void {
     if (message.reason === "too_slow") {
       const { clock, recipe } = this.#run.cluster;
       const fullMs = stream.isFull ? clock.nowMs - stream.fullSinceMs : 0;
-      if (fullMs < recipe.limits.watchStallMs) this.#violate(`is too slow after ${fullMs} ms`);
+      if (fullMs < recipe.limits.watchStallMs)
+        this.#check.violate(`is too slow after ${fullMs} ms`);
     }
     if (message.reason === "compacted") {
       // Under tight bounds a watch may be behind for a moment though its client is not.
       if (stream.isCurrent && !this.#run.scenario.setup.isCramped) {
-        this.#violate(`has kept up and is ended by a compaction to ${message.compactedRevision}`);
+        this.#check.violate(
+          `has kept up and is ended by a compaction to ${message.compactedRevision}`,
+        );
       }
-      this.#onCompacted(message.compactedRevision);
+      this.#check.onCompacted(message.compactedRevision);
     }
     this.#goOn();
   }
 
-  /** It begins anew with the oldest revision that it can have. */
-  #onCompacted(oldest: Revision | undefined): void {
-    const { compacted } = this.#run.order.model.present;
-    if (this.next === null || oldest === undefined || this.next > compacted) {
-      this.#violate(`cannot have revision ${this.next}, and only ${compacted} is compacted`);
-    }
-    this.next = oldest;
-  }
-
-  /** Nothing that it wants lies between the last revision that it was told and `at`. */
-  #passTo(at: Revision): void {
-    for (let missed = this.next ?? at; missed < at; missed = revision(missed + 1)) {
-      if (this.#changesAt(missed).length > 0) this.#violate(`never hears of revision ${missed}`);
-    }
-    this.next = at;
-  }
-
-  #changesAt(at: Revision): string[] {
-    const { spans, wantsPrevious } = this.#wish;
-    return this.#run.order.model.changes.at(at, spans, wantsPrevious);
-  }
-
   #rest(stream: Stream): void {
-    const { cluster, watchers } = this.#run;
+    const { cluster, programs } = this.#run;
     stream.isFull = true;
     stream.fullSinceMs = cluster.clock.nowMs;
     stream.isCurrent = false;
@@ -255,7 +217,7 @@ class Watcher {
       stream.taken = 0;
       stream.watch?.resume();
     };
-    const restMs = watchers.core === null ? this.#wish.restMs : 0;
+    const restMs = programs.listening === null ? this.#wish.restMs : 0;
     cluster.clock.schedule(restMs, resume, stream.life);
   }
 
@@ -269,20 +231,15 @@ class Watcher {
   }
 
   #goOn(): void {
-    const { cluster, watchers } = this.#run;
+    const { cluster, programs } = this.#run;
     if (this.#stream !== null) this.#close(this.#stream);
     this.#stream = null;
     cluster.clock.schedule(PAUSE_MS, () =>
-      this.begin(this.#random.pick(watchers.core ?? cluster.nodes)),
+      this.begin(this.#random.pick(programs.listening ?? cluster.nodes)),
     );
   }
 
   #close({ life, watch }: Stream): void {
     this.#run.cluster.clock.schedule(0, () => watch?.cancel(), life);
-  }
-
-  #violate(detail: string): never {
-    const { node } = this.#stream ?? {};
-    return this.#run.cluster.violate(WATCHES, `a watcher on node ${node?.id} ${detail}`);
   }
 }

@@ -5,7 +5,7 @@ interface Params extends RightsWish {
   readonly node: Target;
 }
 
-const PREFIXES = [["acl/"], ["acl/a"], ["acl/b"], ["acl/a1", "acl/b"], []] as const;
+const PREFIXES = [["acl/"], ["acl/a"], ["acl/b"], ["acl/a1", "acl/b"], []];
 
 /** The administrator gives an account other rights, or ends it. */
 export const changeRights: ActionKind<Params> = {

@@ -1,9 +1,12 @@
 /** Every kind of action. A new fault or command is a file and a line here. */
 import type { ActionKind } from "../scenario";
 import { addMember } from "./add-member";
+import { apiQuery } from "./api-query";
+import { apiRequest } from "./api-request";
 import { behind } from "./behind";
 import { changeInVain } from "./change-in-vain";
 import { changeRights } from "./change-rights";
+import { clientFault } from "./client-fault";
 import { clog } from "./clog";
 import { comeBack } from "./come-back";
 import { compactHistory } from "./compact-history";
@@ -112,4 +115,7 @@ export const actionKinds: readonly ActionKind[] = [
   changeInVain,
   changeRights,
   useAccount,
+  apiRequest,
+  apiQuery,
+  clientFault,
 ];

@@ -11,11 +11,12 @@ export const lease: ActionKind<Params> = {
   group: "coordination",
   draw: (random, plan) => ({
     node: drawTarget(random, plan),
-    ttlMs: random.pick([500, 2000, 5000]),
+    via: random.pick(["rest", "etcd"] as const),
+    ttlMs: random.pick([2000, 2000, 5000]),
     keys: random.whole(0, 3),
     renewals: random.pick([0, 2, 5, 20]),
     isGivenBack: random.chance(0.2),
-    isLoyal: random.chance(0.5),
+    isRegistered: random.chance(0.3),
   }),
   perform(run, { node, ...wish }) {
     run.leaseHolders.add(run.target(node), wish);

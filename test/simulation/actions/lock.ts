@@ -11,6 +11,8 @@ export const lock: ActionKind<Params> = {
   group: "coordination",
   draw: (random, plan) => ({
     node: drawTarget(random, plan),
+    via: random.pick(["rest", "rest", "etcd", "etcd", "curl"] as const),
+    isElection: random.chance(0.5),
     name: random.pick(["job", "job", "task"]),
     ttlMs: random.pick([2000, 4000]),
     waitMs: random.pick([0, 500, 3000, 8000]),

@@ -140,7 +140,7 @@ const isNamed = (name: string, { isPrefix, name: wanted }: Names): boolean =>
   isPrefix ? name.startsWith(wanted) : name === wanted;
 
 /** Makes of a draft what a client asks, by what it knows at that moment. */
-class Translation {
+export class Translation {
   readonly #run: Run;
   readonly #id: number;
   #sets = 0;

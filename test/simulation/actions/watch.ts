@@ -1,9 +1,11 @@
 import { keyOfText } from "../../../src/model/key";
 import { spanOfPrefix } from "../../../src/model/txn";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
+import type { WatchWish } from "../watchers";
 
 interface Params {
   readonly node: Target;
+  readonly via?: NonNullable<WatchWish["via"]>;
   readonly names: readonly { readonly name: string; readonly isPrefix: boolean }[];
   /** Of the revisions that are kept: 0 for the oldest, more than 1 for the future. */
   readonly part: number | null;
@@ -27,6 +29,7 @@ export const watch: ActionKind<Params> = {
         : { name: random.pick(plan.setup.keys), isPrefix: false };
     return {
       node: drawTarget(random, plan),
+      via: isSlow ? "node" : random.pick(["rest", "rest", "mirror", "etcd", "etcd"] as const),
       names: Array.from({ length: random.pick([1, 1, 2]) }, drawName),
       part: random.pick([null, null, 0, random.next(), 1.1]),
       wantsPrevious: random.chance(0.5),

@@ -2,17 +2,17 @@
 
 import { accountOf, decodeCommandIn } from "../../../src/codec/entries";
 import { AccessTable, mayPropose, NO_ACCESS } from "../../../src/model/access";
-import type { Account } from "../../../src/model/account";
+import type { Account, Rights } from "../../../src/model/account";
 import type { Command, CommandResult } from "../../../src/model/command";
-import type { Operation } from "../../../src/model/txn";
+import type { RangeRequest, TxnRequest } from "../../../src/model/request";
+import { REQUEST_KINDS } from "../../../src/model/request-kinds";
 import { accountId, type LogEntry } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { HISTORY_LEVEL } from "../../../src/store/kv/kv-state";
-import type { DeedKind } from "../account-deeds";
-import { RIGHTS, type RightsWish } from "../account-holders";
+import { type DeedKind, RIGHTS, type RightsWish } from "../account-holders";
 import { leaveBehind } from "./lagging";
-import type { Mutant } from "./mutant";
+import { type Mutant, replace } from "./mutant";
 import { clockOf } from "./parts";
 import type { Script, Stage } from "./script";
 
@@ -28,8 +28,11 @@ function allow({ kit, run }: Stage, rights: RightsWish["rights"]): void {
   kit.run(400);
 }
 
-const act = ({ run }: Stage, node: SimulatedNode, kind: DeedKind, other = "acl/b1"): void =>
-  run.cluster.act(() => run.accountHolders.act(node, { holder: 0, kind, key: "acl/a1", other }));
+const act = ({ run }: Stage, node: SimulatedNode, kind: DeedKind, other = "acl/b1"): void => {
+  run.accountHolders.act(node, { holder: 0, kind, key: "acl/a1", other });
+  // Until the request has reached the node.
+  run.cluster.run(10);
+};
 
 /** Units: ms. */
 const REMEMBERED_MS = 1000;
@@ -54,35 +57,11 @@ const askingSleeper = (kind: DeedKind, after: RightsWish["rights"]): Script => (
   },
 });
 
-/** No end, an end beyond the prefix `acl/`, and the end of that prefix. */
-const RANGE_ENDS = ["", "acl1", "acl0"];
-
-/** An account that is limited to `acl/` reads and deletes ranges that start in that prefix. */
-const leavingPrefix: Script = {
-  seedsMax: SEEDS_MAX,
-  play(stage) {
-    const { kit } = stage;
-    allow(stage, { read: [""], write: [""] });
-    kit.set("later", "outside the prefix").wait();
-    const [sleeper] = kit.others(kit.leader());
-    if (sleeper === undefined) throw new Error("three nodes");
-    // A node that still has the old rights forwards the request, so the state machine decides.
-    kit.pause(sleeper);
-    allow(stage, ALL);
-    act(stage, sleeper, "deleteRange", "");
-    kit.resume(sleeper);
-    kit.run(1000);
-    for (const kind of ["readRange", "deleteRange"] as const) {
-      for (const end of RANGE_ENDS) act(stage, kit.leader(), kind, end);
-      kit.run(200);
-    }
-    stage.demand(RIGHTS, () => kit.nodes.every((node) => kit.textAt(node, "later") !== null), 100);
-  },
-};
-
 /** Reduces a range without an end to its first key. */
-const firstKeyOnly = (operation: Operation): Operation =>
-  "end" in operation && operation.end === "" ? { ...operation, end: null } : operation;
+const firstKeyOnly = <Part extends object>(part: Part): Part =>
+  "end" in part && part.end === "" ? { ...part, end: null } : part;
+
+type Right<Request> = (rights: Rights, request: Request) => boolean;
 
 /** A state machine that carries some commands out without asking who may. */
 const sparing =
@@ -158,6 +137,7 @@ export const accountMutants: readonly Mutant[] = [
         act(stage, stage.kit.leader(), "watch");
         stage.kit.run(100);
         allow(stage, null);
+        stage.write(stage.kit.leader(), "after the removal");
         stage.kit.run(1500);
       },
     },
@@ -197,6 +177,8 @@ export const accountMutants: readonly Mutant[] = [
         allow(stage, ALL);
         stage.kit.run(REMEMBERED_MS);
         allow(stage, null);
+        act(stage, stage.kit.leader(), "read");
+        stage.kit.run(100);
       },
     },
   },
@@ -207,10 +189,10 @@ export const accountMutants: readonly Mutant[] = [
     caughtBy: [RIGHTS],
     ports: (ran) => ({
       changeActor({ handle }) {
-        const submit = handle.submit.bind(handle);
-        handle.submit = (command, timeoutMs, settle, id) => {
-          if (id !== undefined) ran();
-          submit(command, timeoutMs, settle, id && accountId(1));
+        const execute = handle.execute.bind(handle);
+        handle.execute = (request, context, done) => {
+          ran();
+          execute(request, { ...context, account: context.account && accountId(1) }, done);
         };
       },
     }),
@@ -220,12 +202,31 @@ export const accountMutants: readonly Mutant[] = [
     id: "A7",
     bug: "A range without an end is authorized by its first key, so it reaches all later keys.",
     source: "ours: an empty end sorts before the end of every prefix",
-    caughtBy: [RIGHTS, ORDER],
+    caughtBy: [RIGHTS, ORDER, "I8"],
     ports: sparing(
       (command, account) =>
         command.op === "txn" &&
         mayPropose(account, { ...command, success: command.success.map(firstKeyOnly) }),
     ),
-    script: leavingPrefix,
+    patches: (ran) => [
+      replace<Right<TxnRequest>>(REQUEST_KINDS.txn, "right", (right) => (rights, request) => {
+        const { command } = request;
+        const success = command.success.map(firstKeyOnly);
+        ran();
+        return right(rights, { ...request, command: { ...command, success } });
+      }),
+    ],
+  },
+  {
+    id: "A7r",
+    bug: "A read of a range without an end is authorized by its first key.",
+    source: "ours: an empty end sorts before the end of every prefix",
+    caughtBy: [RIGHTS],
+    patches: (ran) => [
+      replace<Right<RangeRequest>>(REQUEST_KINDS.range, "right", (right) => (rights, request) => {
+        ran();
+        return right(rights, firstKeyOnly(request));
+      }),
+    ],
   },
 ];

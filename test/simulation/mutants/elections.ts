@@ -1,30 +1,11 @@
-/** Bugs of elections: a leader loses its position in the queue when it proclaims a value. */
-import { keyOfText } from "../../../src/model/key";
+/** Bugs of elections and locks. */
 import type { Operation } from "../../../src/model/txn";
-import { logIndex, NO_LEASE } from "../../../src/model/types";
-import { HISTORY_LEVEL } from "../../../src/store/kv/kv-state";
+import { NO_LEASE } from "../../../src/model/types";
+import type { Handler } from "../../../src/service/caller";
+import { HANDLERS } from "../../../src/service/handlers";
+import { demandDeadWaitersLeave, WAITERS_LEAVE } from "../client-progress";
 import { LOCKS } from "../lock-clients";
-import type { Mutant } from "./mutant";
-import type { Script } from "./script";
-
-/** Two candidates campaign. Each proclaims a value once it leads, and then resigns. */
-const proclaiming: Script = {
-  seedsMax: 1,
-  play({ demand, kit, run }) {
-    kit.until(() => (kit.leader().running?.projection.level ?? 0) >= HISTORY_LEVEL);
-    const wish = { name: "job", ttlMs: 4000, waitMs: 3000, holdMs: 500, isGivenBack: true };
-    const names = ["first", "second"];
-    for (const proclaims of names) {
-      run.cluster.act(() => run.lockClients.add(kit.leader(), { ...wish, proclaims }));
-      kit.run(100);
-    }
-    const { model } = run.order;
-    const range = { prefix: keyOfText("job/"), after: null, limit: 1, bytesMax: 1e9 };
-    const firstEntry = () => model.list(range, logIndex(model.lastIndex)).items[0] ?? "";
-    for (const name of names) demand(LOCKS, () => firstEntry().includes(name), 1000);
-    demand(LOCKS, () => firstEntry() === "", 1000);
-  },
-};
+import { type Mutant, replace } from "./mutant";
 
 export const electionMutants: readonly Mutant[] = [
   {
@@ -32,20 +13,52 @@ export const electionMutants: readonly Mutant[] = [
     bug: "A proclamation detaches the leader's key from its lease, so the key leaves the queue.",
     source: "ours: a put that names no lease removes the present one",
     caughtBy: [LOCKS],
-    ports: (ran) => ({
-      changeActor({ handle }) {
-        const submit = handle.submit.bind(handle);
-        const detach = (operation: Operation): Operation => {
-          if (operation.op !== "put" || operation.lease !== null) return operation;
-          ran();
-          return { ...operation, lease: NO_LEASE };
-        };
-        handle.submit = (command, ...rest) => {
-          if (command.op !== "txn") submit(command, ...rest);
-          else submit({ ...command, success: command.success.map(detach) }, ...rest);
-        };
+    patches: (ran) => {
+      const detach = (operation: Operation): Operation => {
+        if (operation.op !== "put" || operation.lease !== null) return operation;
+        ran();
+        return { ...operation, lease: NO_LEASE };
+      };
+      return [
+        replace<Handler<"txn">>(HANDLERS, "txn", (txn) => (caller, request, timeoutMs) => {
+          const command = { ...request.command, success: request.command.success.map(detach) };
+          return txn(caller, { ...request, command }, timeoutMs);
+        }),
+      ];
+    },
+  },
+  ...(["rest", "etcd"] as const).map(
+    (via): Mutant => ({
+      id: via === "rest" ? "E2" : "E2e",
+      bug: `A node renews the lease that a waiter brought, even if the waiter is dead (${via}).`,
+      source: "ours: six dead waiters left a lock idle for 18 s",
+      caughtBy: [WAITERS_LEAVE],
+      patches: (ran) => [replace<Handler<"lock">>(HANDLERS, "lock", (lock) => renewing(lock, ran))],
+      script: {
+        seedsMax: 1,
+        play({ kit, run }) {
+          kit.until(() => kit.nodes.every((node) => run.past.isKeptOn(node)));
+          demandDeadWaitersLeave(run, kit.nodes, via);
+        },
       },
     }),
-    script: proclaiming,
-  },
+  ),
 ];
+
+/** Renews the waiter's lease for as long as its request waits. */
+const renewing =
+  (lock: Handler<"lock">, ran: () => void): Handler<"lock"> =>
+  (caller, request, timeoutMs) => {
+    const { clock } = caller.environment;
+    const leases = "id" in request.lease ? [request.lease.id] : [];
+    const renew = () => {
+      ran();
+      const command = { op: "renew", idempotencyKey: null, leases } as const;
+      caller
+        .execute<"renew">({ kind: "renew", command, isUrgent: true }, timeoutMs)
+        .catch(() => {});
+      timer = clock.setTimeout(renew, 600);
+    };
+    let timer = leases.length > 0 ? clock.setTimeout(renew, 600) : null;
+    return lock(caller, request, timeoutMs).finally(() => clock.clearTimeout(timer));
+  };

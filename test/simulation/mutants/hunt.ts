@@ -2,7 +2,7 @@
 import { InvariantViolation } from "../../../src/simulation/violation";
 import { drawScenario } from "../draw-scenario";
 import { Run } from "../run";
-import { type Mutant, type Runs, recipeOf } from "./mutant";
+import { type Mutant, type Runs, recipeOf, whilePatched } from "./mutant";
 import { playScript } from "./script";
 
 export interface Hunt {
@@ -21,8 +21,10 @@ export function hunt(mutant: Mutant, seedsMax: number): Hunt {
   for (let seed = 1; seed <= last; seed++) {
     const recipe = recipeOf(mutant, runs);
     try {
-      if (script) playScript(script, `${seed}`, recipe);
-      else new Run(drawScenario(`${seed}`), recipe).carryOut();
+      whilePatched(mutant, runs, () => {
+        if (script) playScript(script, `${seed}`, recipe);
+        else new Run(drawScenario(`${seed}`), recipe).carryOut();
+      });
     } catch (error) {
       if (!(error instanceof InvariantViolation)) throw error;
       return { violation: error, seeds: seed, runs };

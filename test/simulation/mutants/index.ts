@@ -6,6 +6,7 @@
 import { accountMutants } from "./accounts";
 import { statesNeverCompared } from "./c1-states-never-compared";
 import { memoryNeverRead } from "./c2-memory-never-read";
+import { clientMutants } from "./clients";
 import { electionMutants } from "./elections";
 import { freedTwice } from "./h1-freed-twice";
 import { freedAsSnapshotsAllow } from "./h2-freed-as-snapshots-allow";
@@ -152,6 +153,7 @@ export const mutants: readonly Mutant[] = [
   ...watchMutants,
   ...accountMutants,
   ...electionMutants,
+  ...clientMutants,
   readsBeforeTheTransaction,
   revisionWithoutAChange,
   refusedAfterAWrite,

@@ -12,12 +12,12 @@ import type { Stage } from "./script";
 
 const TTL_MS = 3000;
 /** Half of what a slow disk takes. */
-const SHORT_TTL_MS = 1500;
+const SHORT_TTL_MS = 2000;
 
 /** A client holds a lease at the leader, which it can always reach. */
 function hold({ kit, run }: Stage, wish: Partial<LeaseWish>): void {
   kit.until(() => (kit.leader().running?.projection.level ?? 0) >= HISTORY_LEVEL);
-  const whole = { ttlMs: TTL_MS, keys: 1, renewals: 0, isGivenBack: false, isLoyal: true };
+  const whole = { ttlMs: TTL_MS, keys: 1, renewals: 0, isGivenBack: false };
   run.cluster.act(() => run.leaseHolders.add(kit.leader(), { ...whole, ...wish }));
 }
 

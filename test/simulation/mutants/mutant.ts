@@ -44,8 +44,35 @@ export interface Mutant {
   readonly actions?: Readonly<Record<string, (ran: Ran) => BoundAction>>;
   readonly guards?: Readonly<Record<string, (asked: Asked) => boolean>>;
   readonly ports?: (ran: Ran) => Ports;
+  /** Changes to code that no recipe reaches, such as the client. See `replace`. */
+  readonly patches?: (ran: Ran) => readonly Restore[];
   /** The story in which it shows, for which random search would look too long. */
   readonly script?: Script;
+}
+
+type Restore = () => void;
+
+/** Replaces a method or getter for the whole process. Throws if there is no such member. */
+export function replace<Member>(
+  owner: object,
+  name: string,
+  wrap: (original: Member) => Member,
+): Restore {
+  const original = Object.getOwnPropertyDescriptor(owner, name);
+  if (original === undefined) throw new Error(`there is no ${name} to replace`);
+  const part = original.get ? "get" : "value";
+  Object.defineProperty(owner, name, { ...original, [part]: wrap(original[part]) });
+  return () => Object.defineProperty(owner, name, original);
+}
+
+/** Applies the patches of a mutant while `work` runs. */
+export function whilePatched(mutant: Mutant, runs: Runs, work: () => void): void {
+  const restores = mutant.patches?.(() => runs.set("patches", (runs.get("patches") ?? 0) + 1));
+  try {
+    work();
+  } finally {
+    for (const restore of restores ?? []) restore();
+  }
 }
 
 /** Another rule under the name of one that needs no event. */
@@ -95,8 +122,9 @@ export function recipeOf(mutant: Mutant, runs: Runs): Partial<NodeRecipe> {
 }
 
 /** Everything that must have run. */
-export const overridesOf = ({ actions, guards, ports }: Mutant): readonly string[] => [
+export const overridesOf = ({ actions, guards, patches, ports }: Mutant): readonly string[] => [
   ...Object.keys(actions ?? {}),
   ...Object.keys(guards ?? {}),
   ...(ports === undefined ? [] : ["ports"]),
+  ...(patches === undefined ? [] : ["patches"]),
 ];

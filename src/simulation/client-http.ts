@@ -1,0 +1,79 @@
+/** `fetch` over a simulated connection, served by the production routes. */
+import type { Fetch } from "../client/surroundings";
+import type { ClientConnection } from "./client-connection";
+import type { FrontEnds } from "./front-ends";
+
+/** Opens a connection. `onAccepted` runs on the node and `onBroken` on the client. */
+export type Connect = (
+  onAccepted: (frontEnds: FrontEnds) => void,
+  onBroken: (error: Error) => void,
+) => ClientConnection;
+
+/** Sends one request on a connection of its own. */
+export function exchange(connect: Connect, ...[url, init]: Parameters<Fetch>): Promise<Response> {
+  return new Promise((resolve, reject) => {
+    const { signal } = init;
+    signal?.throwIfAborted();
+    let fail: (error: unknown) => void = reject;
+    const abort = () => {
+      connection.close();
+      fail(signal?.reason);
+    };
+    const finish = () => {
+      signal?.removeEventListener("abort", abort);
+      connection.close();
+    };
+    const serve = async ({ api }: FrontEnds) => {
+      const response = await api.handle(new Request(url, { ...init, signal: connection.signal }));
+      const { body, headers, status } = response;
+      if (body !== null && headers.get("content-type")?.startsWith("text/event-stream")) {
+        const relayed = relay(connection, body, finish);
+        connection.toClient(() => {
+          fail = relayed.fail;
+          resolve(new Response(relayed.stream, { headers, status }));
+        });
+        return;
+      }
+      const bytes = await response.arrayBuffer();
+      connection.toClient(() => {
+        finish();
+        resolve(new Response(bytes.byteLength > 0 ? bytes : null, { headers, status }));
+      });
+    };
+    const connection = connect(
+      (frontEnds) => void serve(frontEnds).catch(() => connection.reset()),
+      (error) => fail(error),
+    );
+    signal?.addEventListener("abort", abort);
+  });
+}
+
+/** Forwards a stream one chunk at a time, so that a slow client causes backpressure on the node. */
+function relay(connection: ClientConnection, body: ReadableStream<Uint8Array>, finish: () => void) {
+  const reader = body.getReader();
+  const cancel = () => void reader.cancel().catch(() => {});
+  if (connection.signal.aborted) cancel();
+  connection.signal.addEventListener("abort", cancel);
+  let fail: (error: unknown) => void = () => {};
+  const nextChunk = () =>
+    new Promise<Uint8Array | undefined>((resolve) => {
+      const forward = async () => {
+        const { value } = await reader.read();
+        connection.toClient(() => resolve(value));
+      };
+      connection.toNode(() => void forward().catch(() => connection.reset()));
+    });
+  const stream = new ReadableStream<Uint8Array>({
+    start(controller) {
+      fail = (error) => controller.error(error);
+    },
+    async pull(controller) {
+      const chunk = await nextChunk();
+      if (chunk !== undefined) return controller.enqueue(chunk);
+      finish();
+      controller.close();
+    },
+    cancel: finish,
+  });
+  return { stream, fail };
+}

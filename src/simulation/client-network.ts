@@ -1,0 +1,194 @@
+/** Simulated machines that run the production client, and their connections to the nodes. */
+import { type Client, createClient } from "../client/client";
+import type { ClientOptions } from "../client/options";
+import { pause, type Surroundings } from "../client/surroundings";
+import type { MethodPath } from "../etcd/protocol/methods";
+import { GrpcError, STATUS } from "../grpc/calls";
+import { ClientConnection, type Direction, socketError } from "./client-connection";
+import { EtcdCall, type EtcdRequest, type EtcdResponse } from "./client-etcd";
+import { type Connect, exchange } from "./client-http";
+import type { SimulatedCluster } from "./cluster";
+import { type FrontEndOptions, type FrontEnds, frontEndsOf } from "./front-ends";
+import { Life } from "./life";
+import type { SimulatedNode } from "./node";
+import type { Seeded } from "./seeded";
+
+/** Clients are as far from the nodes as these are from each other, up to this limit. */
+const DELAY_MS_MEAN_MAX = 30;
+
+export const endpointOf = ({ id }: { readonly id: number }): string => `http://node-${id}:8080`;
+
+/** Clients use promises, so all microtasks must run between two events: see `runUntilSettled`. */
+export class ClientNetwork {
+  /** A node for which this is false refuses clients, and resets them instead of responding. */
+  isListening: (node: SimulatedNode) => boolean = () => true;
+  readonly hosts: ClientHost[] = [];
+  readonly #frontEnds = new WeakMap<Life, FrontEnds>();
+
+  constructor(
+    readonly cluster: SimulatedCluster,
+    private readonly options: FrontEndOptions,
+  ) {
+    cluster.observe({
+      onEnded: (node, { kind }) => {
+        if (kind !== "powerLost") for (const host of this.hosts) host.resetConnections(node);
+      },
+    });
+  }
+
+  /** `name` must be unique: it seeds the host's randomness and starts its idempotency keys. */
+  addHost(name: string): ClientHost {
+    const host = new ClientHost(this, name);
+    this.hosts.push(host);
+    return host;
+  }
+
+  /** The front ends of a running node. They are built for its first client. */
+  frontEndsOf(node: SimulatedNode): FrontEnds {
+    const frontEnds = this.#frontEnds.get(node.life) ?? frontEndsOf(node, this.options);
+    this.#frontEnds.set(node.life, frontEnds);
+    return frontEnds;
+  }
+}
+
+/** One client process on a machine of its own. */
+export class ClientHost {
+  readonly life = new Life((error) => {
+    throw error;
+  });
+  readonly random: Seeded;
+  /** The network, clock and randomness of this process. */
+  readonly surroundings: Surroundings;
+  readonly #network: ClientNetwork;
+  readonly #connections = new Set<ClientConnection>();
+  readonly #blocked: Record<Direction, Set<SimulatedNode>> = {
+    toNode: new Set(),
+    toClient: new Set(),
+  };
+
+  constructor(
+    network: ClientNetwork,
+    readonly name: string,
+  ) {
+    const { cluster } = network;
+    const clock = cluster.clock.clockOf(this.life, () => 0);
+    let keys = 0;
+    this.#network = network;
+    this.random = cluster.random.fork(`host-${name}`);
+    this.surroundings = {
+      fetch: async (url, init) => {
+        const node = cluster.nodes.find((node) => url.startsWith(`${endpointOf(node)}/`));
+        if (node === undefined) throw socketError("ECONNREFUSED");
+        return exchange(this.#connector(node), url, init);
+      },
+      proxyOf: () => null,
+      pageOrigin: null,
+      nowMs: clock.nowMs,
+      wallMs: clock.wallMs,
+      after: (delayMs, callback) => {
+        const timer = clock.setTimeout(callback, delayMs);
+        return () => clock.clearTimeout(timer);
+      },
+      random: this.random.next,
+      drawIdempotencyKey: () => `${name}-${++keys}`,
+    };
+  }
+
+  /** The nodes with which it has a connection. */
+  get peers(): readonly SimulatedNode[] {
+    return [...this.#connections].map(({ node }) => node);
+  }
+
+  /** The production client. By default it knows all nodes that exist now. */
+  createClient(options: Partial<ClientOptions> = {}): Client {
+    const endpoints = this.#network.cluster.nodes.map(endpointOf);
+    return createClient({ endpoints, ...options, surroundings: this.surroundings });
+  }
+
+  /** Starts a streaming call of etcd's API. */
+  etcdStream<Path extends MethodPath>(node: SimulatedNode, path: Path, token?: string) {
+    return new EtcdCall(this.#connector(node), path, { token });
+  }
+
+  /** Makes a unary call of etcd's API, without retries. */
+  etcdCall<Path extends MethodPath>(
+    node: SimulatedNode,
+    path: Path,
+    request: EtcdRequest<Path>,
+    { timeoutMs, token }: { readonly timeoutMs: number; readonly token?: string | undefined },
+  ): Promise<EtcdResponse<Path>> {
+    const deadlineMs = this.surroundings.nowMs() + timeoutMs;
+    const call = new EtcdCall(this.#connector(node), path, { deadlineMs, token });
+    const clearTimer = this.surroundings.after(timeoutMs, () =>
+      call.cancel(new GrpcError(STATUS.DEADLINE_EXCEEDED, "context deadline exceeded")),
+    );
+    call.send(request);
+    return call.receive().finally(clearTimer);
+  }
+
+  /** Resolves after `ms` of virtual time, or when `signal` aborts. */
+  sleep(ms: number, signal?: AbortSignal): Promise<void> {
+    return pause(this.surroundings, ms, signal);
+  }
+
+  /** Blocks the way to a node, by default in both directions. Neither side is notified. */
+  cut(node: SimulatedNode, directions: readonly Direction[] = ["toNode", "toClient"]): void {
+    for (const direction of directions) this.#blocked[direction].add(node);
+  }
+
+  heal(): void {
+    this.#blocked.toNode.clear();
+    this.#blocked.toClient.clear();
+  }
+
+  /** Resets its connections to one node, or to all. */
+  resetConnections(node?: SimulatedNode): void {
+    for (const connection of this.#connections) {
+      if (node === undefined || connection.node === node) connection.reset();
+    }
+  }
+
+  /** SIGSTOP and SIGCONT. */
+  pause(): void {
+    this.life.pause();
+  }
+  resume(): void {
+    this.#network.cluster.clock.resume(this.life);
+  }
+
+  /** The process dies, and its kernel closes the connections. */
+  kill(): void {
+    if (this.life.isOver) return;
+    this.life.end();
+    for (const connection of this.#connections) connection.close();
+  }
+
+  /** The machine dies. The nodes keep half-open connections. */
+  losePower(): void {
+    this.life.end();
+    for (const connection of this.#connections) connection.abandon();
+  }
+
+  #connector(node: SimulatedNode): Connect {
+    const network = this.#network;
+    const { cluster } = network;
+    const route = {
+      cluster,
+      node,
+      clientLife: this.life,
+      delayMs: () =>
+        this.random.exponential(Math.min(cluster.network.faults.delayMsMean, DELAY_MS_MEAN_MAX)),
+      isBlocked: (direction: Direction) => this.#blocked[direction].has(node),
+      isListening: () => network.isListening(node),
+      onGone: (connection: ClientConnection) => this.#connections.delete(connection),
+    };
+    return (onAccepted, onBroken) => {
+      const accept = () => onAccepted(network.frontEndsOf(node));
+      const connection = new ClientConnection(route, accept, onBroken);
+      this.#connections.add(connection);
+      // Microtasks that were pending when the process died must not send anything.
+      if (this.life.isOver) connection.abandon();
+      return connection;
+    };
+  }
+}
