@@ -55,7 +55,7 @@ export const accessRoutes = (service: Service, replies: Replies) =>
         return replies.json(answerJson(EnabledAnswer, facts));
       },
       {
-        parse: ({ request }) => readOptionalJsonBody(request),
+        parse: ({ request }) => readOptionalJsonBody(request, service.clock),
         body: EnableBody,
         query: TimeoutQuery,
         response: { 200: EnabledAnswer, ...changeProblems },
@@ -108,7 +108,7 @@ const accountRoutes = (service: Service, replies: Replies) =>
         return replies.json(answerJson(MadeAccountAnswer, madeFacts(made)));
       },
       {
-        parse: ({ request }) => readJsonBody(request),
+        parse: ({ request }) => readJsonBody(request, service.clock),
         body: AccountBody,
         query: TimeoutQuery,
         response: { 200: MadeAccountAnswer, ...changeProblems, 413: Problem },
@@ -127,7 +127,7 @@ const accountRoutes = (service: Service, replies: Replies) =>
         return replies.json(answerJson(AccountAnswer, accountFacts(account)));
       },
       {
-        parse: ({ request }) => readJsonBody(request),
+        parse: ({ request }) => readJsonBody(request, service.clock),
         params: AccountParams,
         body: RightsBody,
         query: TimeoutQuery,
@@ -162,7 +162,7 @@ const passwordRoutes = (service: Service, replies: Replies) =>
       return replies.json(answerJson(AccountAnswer, accountFacts(account)));
     },
     {
-      parse: ({ request }) => readJsonBody(request),
+      parse: ({ request }) => readJsonBody(request, service.clock),
       params: AccountParams,
       body: PasswordBody,
       query: TimeoutQuery,

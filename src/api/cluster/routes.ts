@@ -69,7 +69,7 @@ export const clusterRoutes = (service: Service, replies: Replies) =>
         return replies.json(answerJson(TransferAnswer, { leaderId }));
       },
       {
-        parse: ({ request }) => readOptionalJsonBody(request),
+        parse: ({ request }) => readOptionalJsonBody(request, service.clock),
         body: TransferBody,
         query: TimeoutQuery,
         response: { 200: TransferAnswer, 404: Problem, ...changeProblems },
@@ -96,7 +96,7 @@ const changeRoutes = (service: Service, replies: Replies) =>
         });
       },
       {
-        parse: ({ request }) => readJsonBody(request),
+        parse: ({ request }) => readJsonBody(request, service.clock),
         body: AddMemberBody,
         query: AddMemberQuery,
         response: { 200: MemberAnswer, 202: MemberAnswer, ...changeProblems },
@@ -124,7 +124,7 @@ const changeRoutes = (service: Service, replies: Replies) =>
         );
       },
       {
-        parse: ({ request }) => readJsonBody(request),
+        parse: ({ request }) => readJsonBody(request, service.clock),
         params: MemberParams,
         body: ChangeMemberBody,
         query: TimeoutQuery,

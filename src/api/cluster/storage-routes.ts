@@ -29,7 +29,7 @@ export const storageRoutes = (service: Service, replies: Replies) =>
       async ({ credentials, query }) => {
         const options = callOptions(query);
         // A page may have 4 MiB.
-        await nextTurn();
+        await nextTurn(service.clock);
         const from = query.from === undefined ? null : logIndex(query.from);
         const request = { kind: "log", from, limit: query.limit ?? LOG_ITEMS_DEFAULT } as const;
         return replies.json(logJson(await service.call(credentials, request, options)));
@@ -65,7 +65,7 @@ export const storageRoutes = (service: Service, replies: Replies) =>
       async ({ credentials, query }) => {
         const backup = await service.call(credentials, { kind: "backup" }, callOptions(query));
         const name = `balsa-${backup.revision}.backup`;
-        return replies.body(pieceStream(backup), {
+        return replies.body(pieceStream(backup, service.clock), {
           type: "application/octet-stream",
           revision: backup.revision,
           headers: { "Content-Disposition": `attachment; filename="${name}"` },

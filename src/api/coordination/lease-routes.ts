@@ -44,7 +44,7 @@ export const leaseRoutes = (service: Service, replies: Replies) =>
         return replies.json(answerJson(LeaseAnswer, grantedFacts(lease)));
       },
       {
-        parse: ({ request }) => readJsonBody(request),
+        parse: ({ request }) => readJsonBody(request, service.clock),
         body: GrantBody,
         query: TimeoutQuery,
         response: { 200: LeaseAnswer, ...leaseProblems, 422: mismatch },
@@ -129,7 +129,7 @@ const renewalRoutes = (service: Service, replies: Replies) =>
         return replies.json(answerJson(RenewedAnswer, { renewed: renewed.map(grantedFacts) }));
       },
       {
-        parse: ({ request }) => readJsonBody(request),
+        parse: ({ request }) => readJsonBody(request, service.clock),
         body: RenewBody,
         query: TimeoutQuery,
         response: { 200: RenewedAnswer, ...leaseProblems },

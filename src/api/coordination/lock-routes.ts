@@ -56,7 +56,7 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
     const options = { ...callOptions(query), connection: request };
     const idempotencyKey = request.headers.get("idempotency-key");
     const lock = { kind: "lock", name: keyFromText(name), waitMs, idempotencyKey } as const;
-    const body = await readLockBody(request);
+    const body = await readLockBody(request, service.clock);
     keepOpen(request);
     const { key, lease, token } = await service.call(credentials, { ...lock, ...body }, options);
     const facts = { name, ...keyFieldsOf(key), token, ...grantedFacts(lease) };
@@ -100,7 +100,7 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
     .put(
       "/v1/elections/:name",
       async ({ credentials, params: { name }, query, request }) => {
-        const { token, value } = await readProclaimBody(request);
+        const { token, value } = await readProclaimBody(request, service.clock);
         const entry = { name: keyFromText(name), token: revision(token), value };
         await service.call(credentials, { kind: "proclaim", ...entry }, callOptions(query));
         return replies.json(answerJson(ReleaseAnswer, { name, token }));

@@ -1,6 +1,8 @@
 /** Reads the bodies of requests. */
+
 import type { TSchema } from "@sinclair/typebox";
 import { type TypeCheck, TypeCompiler } from "@sinclair/typebox/compiler";
+import type { Clock } from "../../actors/clock";
 import { parseDurationMs } from "../../base/durations";
 import { invalidRequest, refused } from "../../model/errors";
 import { LOCK_TTL_MS_DEFAULT, SMALL_BODY_BYTES_MAX } from "../../model/limits";
@@ -18,19 +20,19 @@ import { nextTurn } from "./streams";
 import { parseStrictJson } from "./strict-json";
 
 /** Reads the body as JSON, whatever its content type. **Errors**: `invalid_request`. */
-export async function readJsonBody(request: Request): Promise<unknown> {
-  return parseStrictJson(decodeJson(await readBytes(request))).parsed;
+export async function readJsonBody(request: Request, clock: Clock): Promise<unknown> {
+  return parseStrictJson(decodeJson(await readBytes(request, clock))).parsed;
 }
 
 /** Likewise, and returns an empty object where there is no body. **Errors**: `invalid_request`. */
-export async function readOptionalJsonBody(request: Request): Promise<unknown> {
-  const text = decodeJson(await readBytes(request));
+export async function readOptionalJsonBody(request: Request, clock: Clock): Promise<unknown> {
+  const text = decodeJson(await readBytes(request, clock));
   return text === "" ? {} : parseStrictJson(text).parsed;
 }
 
 /** Reads the body of `POST /v1/txn`. **Errors**: `invalid_request`. */
-export const readTxnBody = async (request: Request): Promise<Txn> =>
-  readTxn(parseStrictJson(decodeJson(await readBytes(request))));
+export const readTxnBody = async (request: Request, clock: Clock): Promise<Txn> =>
+  readTxn(parseStrictJson(decodeJson(await readBytes(request, clock))));
 
 const setBody = TypeCompiler.Compile(SetBody);
 const lockBody = TypeCompiler.Compile(LockBody);
@@ -43,16 +45,17 @@ export interface KeyAndValue {
 }
 
 /** Reads the body of `POST /set`. **Errors**: `invalid_request`. */
-export async function readSetBody(request: Request): Promise<KeyAndValue> {
-  const { body, value } = parseWithValue(await readBytes(request), setBody);
+export async function readSetBody(request: Request, clock: Clock): Promise<KeyAndValue> {
+  const { body, value } = parseWithValue(await readBytes(request, clock), setBody);
   return { key: keyFromText(body.key), value };
 }
 
 /** Reads what a request for a lock says, which may be nothing. **Errors**: `invalid_request`. */
 export async function readLockBody(
   request: Request,
+  clock: Clock,
 ): Promise<Pick<LockRequest, "lease" | "value">> {
-  const { body, value: written } = parseWithValue(await readBytes(request), lockBody, "{}");
+  const { body, value: written } = parseWithValue(await readBytes(request, clock), lockBody, "{}");
   const { encoding, lease, ttl } = body;
   const value = encoding === undefined ? written : bytesIn(written);
   if (lease === undefined) {
@@ -69,8 +72,8 @@ function bytesIn(value: Value): Value {
 }
 
 /** **Errors**: `invalid_request`. */
-export async function readProclaimBody(request: Request) {
-  const { body, value } = parseWithValue(await readBytes(request), proclaimBody);
+export async function readProclaimBody(request: Request, clock: Clock) {
+  const { body, value } = parseWithValue(await readBytes(request, clock), proclaimBody);
   return { token: body.token, value };
 }
 
@@ -103,12 +106,12 @@ function parseWithValue<Schema extends TSchema>(
  * Reads a value by its content type. A JSON string becomes text; other JSON stays as it is written.
  * **Errors**: `invalid_request`.
  */
-export async function readValueBody(request: Request): Promise<Value> {
+export async function readValueBody(request: Request, clock: Clock): Promise<Value> {
   if (request.headers.has("content-range")) {
     throw invalidRequest("a value is set as a whole: send all of it, without Content-Range");
   }
   const contentType = request.headers.get("content-type") ?? "";
-  const bytes = await readBytes(request);
+  const bytes = await readBytes(request, clock);
   const mediaType = contentType.split(";", 1)[0]?.trim().toLowerCase() ?? "";
   if (mediaType === "application/json") {
     const { parsed, text } = parseStrictJson(decodeJson(bytes));
@@ -125,18 +128,17 @@ const isText = (mediaType: string): boolean =>
   mediaType.startsWith("text/") || mediaType === "application/x-www-form-urlencoded";
 
 /** **Errors**: `invalid_request`; `unsupported_encoding`, because a value is kept without one. */
-function readBytes(request: Request): Promise<Uint8Array> {
+function readBytes(request: Request, clock: Clock): Promise<Uint8Array> {
   const encoding = request.headers.get("content-encoding")?.trim() || "identity";
   if (encoding.toLowerCase() !== "identity") {
     const mend = "send it uncompressed, or store compressed bytes without this header";
     throw refused("unsupported_encoding", `the body has Content-Encoding ${encoding}; ${mend}`);
   }
-  return request.bytes().then(whole, cutOff);
+  // A large body lets other requests go first.
+  return request.bytes().then((bytes) => {
+    return bytes.length > SMALL_BODY_BYTES_MAX ? nextTurn(clock).then(() => bytes) : bytes;
+  }, cutOff);
 }
-
-/** What is large waits for other requests before it is parsed. */
-const whole = (bytes: Uint8Array): Uint8Array | Promise<Uint8Array> =>
-  bytes.length > SMALL_BODY_BYTES_MAX ? nextTurn().then(() => bytes) : bytes;
 
 /** The connection broke: the client does not get this answer. */
 function cutOff(): never {

@@ -1,20 +1,21 @@
 /** Bodies that are made while they are sent: large answers in pieces, and server-sent events. */
+import type { Clock } from "../../actors/clock";
 import { utf8Bytes } from "../../base/bytes";
 import { BodyWriter } from "../../base/streams";
 import type { Said, Subscription } from "../../observe/watchers";
 import { endEventText, eventText, HEARTBEAT } from "./server-events";
 
-export { EVENT_STREAM, EVENTS } from "./server-events";
-
-let lastTurn: Promise<void> = Promise.resolve();
+const lastTurns = new WeakMap<Clock, Promise<void>>();
 
 /**
  * Resolves in a later turn of the event loop, a different one for each caller. Sockets and timers,
  * such as those of heartbeats, are served in between.
  */
-export function nextTurn(): Promise<void> {
-  lastTurn = lastTurn.then(() => new Promise((resume) => setImmediate(resume)));
-  return lastTurn;
+export function nextTurn(clock: Clock): Promise<void> {
+  const last = lastTurns.get(clock) ?? Promise.resolve();
+  const turn = last.then(() => new Promise<void>((resume) => clock.defer(resume)));
+  lastTurns.set(clock, turn);
+  return turn;
 }
 
 export interface Pieces {
@@ -24,11 +25,11 @@ export interface Pieces {
 }
 
 /** Produces each piece when the client has taken the previous one, each in its own turn. */
-export function pieceStream({ pieces, release }: Pieces): ReadableStream<Uint8Array> {
+export function pieceStream({ pieces, release }: Pieces, clock: Clock): ReadableStream<Uint8Array> {
   const writer: BodyWriter = new BodyWriter({
     bufferBytes: 1,
     async pull() {
-      await nextTurn();
+      await nextTurn(clock);
       if (writer.isClosed) return;
       const next = pieces.next();
       if (next.done) writer.end();

@@ -42,7 +42,7 @@ export const basicRoutes = (service: Service, keys: KeyAnswers, replies: Replies
     .post(
       "/set",
       ({ credentials, request, query }) =>
-        keys.set({ credentials, request, query }, () => readSetBody(request)),
+        keys.set({ credentials, request, query }, () => readSetBody(request, keys.clock)),
       {
         // Read by the handler: a plain `curl -d` names another content type, and Elysia's parsers
         // touch `request.body`, which makes Bun create a stream.

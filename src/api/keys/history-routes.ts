@@ -18,7 +18,7 @@ export const historyRoutes = (keys: KeyAnswers) =>
     .post(
       "/v1/txn",
       ({ credentials, request, query }) =>
-        keys.transact({ credentials, request, query }, () => readTxnBody(request)),
+        keys.transact({ credentials, request, query }, () => readTxnBody(request, keys.clock)),
       {
         // As with `POST /set`.
         parse: "none",
@@ -42,7 +42,7 @@ export const historyRoutes = (keys: KeyAnswers) =>
       ({ body, credentials, query }) =>
         keys.compact(credentials, revision(body.revision), callOptions(query)),
       {
-        parse: ({ request }) => readJsonBody(request),
+        parse: ({ request }) => readJsonBody(request, keys.clock),
         body: CompactBody,
         query: TimeoutQuery,
         response: { 200: CompactAnswer, 410: Problem, ...changeProblems },

@@ -1,5 +1,6 @@
 /** Keys, values, their history, and what transactions answer, as JSON. */
 
+import { fromBase64, latin1Bytes, toBase64 } from "../../base/bytes";
 import { invalidRequest } from "../../model/errors";
 import { keyOfBytes, textOfKey } from "../../model/key";
 import type { HistoryResponse } from "../../model/request";
@@ -36,15 +37,15 @@ export const readKey = (text: string, encoding: "base64" | undefined): Key =>
 
 /** **Errors**: `invalid_request`. */
 export function bytesOfBase64(text: string, what: string): Uint8Array {
-  const bytes = Buffer.from(text, "base64");
-  if (bytes.toString("base64") === text) return new Uint8Array(bytes);
+  const bytes = fromBase64(text);
+  if (bytes !== null) return bytes;
   throw invalidRequest(`${what} is not base64 with its padding`);
 }
 
 /** A key within a sentence. */
 export const shownKey = (key: Key): string => textOfKey(key) ?? `base64:${base64(key)}`;
 
-const base64 = (key: Key): string => Buffer.from(key, "latin1").toString("base64");
+const base64 = (key: Key): string => toBase64(latin1Bytes(key));
 
 /** The members `value` and, for bytes, `encoding`; stored JSON goes verbatim. */
 export function valueMembers(value: Value): string {
@@ -54,7 +55,7 @@ export function valueMembers(value: Value): string {
     case "json":
       return `"value":${value.json}`;
     case "bytes":
-      return `"value":"${Buffer.from(value.bytes).toString("base64")}","encoding":"base64"`;
+      return `"value":"${toBase64(value.bytes)}","encoding":"base64"`;
   }
 }
 

@@ -1,4 +1,6 @@
 /** Translates HTTP requests about keys into calls of the service, and the results into JSON. */
+import type { Clock } from "../../actors/clock";
+import { fromAnyBase64, latin1Bytes, readLatin1, toBase64Url } from "../../base/bytes";
 import type { Decision, TxnResult } from "../../model/command";
 import { invalidRequest, RequestError } from "../../model/errors";
 import {
@@ -42,10 +44,14 @@ const JSON_TYPE = "application/json";
 const BYTES_TYPE = "application/octet-stream";
 
 export class KeyAnswers {
+  readonly clock: Clock;
+
   constructor(
     private readonly service: Service,
     private readonly replies: Replies,
-  ) {}
+  ) {
+    this.clock = service.clock;
+  }
 
   /** `isTagged`: with an `ETag`, and the value alone where the client asks for bytes. */
   async get(
@@ -190,7 +196,7 @@ export class KeyAnswers {
     release: ReadContext["release"],
   ): Response {
     if (release === undefined) return this.replies.json([...texts].join(""), facts);
-    const body = pieceStream({ pieces: encoded(texts), release });
+    const body = pieceStream({ pieces: encoded(texts), release }, this.clock);
     return this.replies.body(body, { ...facts, type: JSON_TYPE });
   }
 }
@@ -263,12 +269,12 @@ const WITH_REVISION = "2";
 /** An opaque place in a listing. Nodes that keep no history know only a key alone. */
 function cursorAfter(key: Key, pagedAt: Revision | null): string {
   const text = pagedAt === null ? KEY_ALONE + key : `${WITH_REVISION}${pagedAt}:${key}`;
-  return Buffer.from(text, "latin1").toString("base64url");
+  return toBase64Url(latin1Bytes(text));
 }
 
 /** **Errors**: `invalid_request` for a cursor of another listing. */
 function readCursor(cursor: string, prefix: Key): Place {
-  const text = Buffer.from(cursor, "base64url").toString("latin1");
+  const text = readLatin1(fromAnyBase64(cursor) ?? new Uint8Array());
   const [, digits, key = ""] = /^(?:1|2([0-9]{1,16}):)(.+)$/s.exec(text) ?? [];
   const pagedAt = digits === undefined ? null : revision(Number(digits));
   const after = key as Key;

@@ -39,7 +39,7 @@ export const kvRoutes = (keys: KeyAnswers) =>
       ({ credentials, request, query, params }) =>
         keys.set({ credentials, request, query }, async () => ({
           key: keyFromText(params.key),
-          value: await readValueBody(request),
+          value: await readValueBody(request, keys.clock),
           lease: query.lease === undefined ? undefined : readLease(query.lease),
         })),
       {

@@ -7,7 +7,8 @@ import type { Subscription } from "../../observe/watchers";
 import type { Credentials, Service } from "../../service/service";
 import type { Replies } from "../http/replies";
 import { callOptions, requestState, wantsType } from "../http/requests";
-import { EVENT_STREAM, EVENTS, eventStream } from "../http/streams";
+import { EVENT_STREAM, EVENTS } from "../http/server-events";
+import { eventStream } from "../http/streams";
 import { NoQuery } from "../request-schemas";
 import { answerJson, anyProblems, Problem } from "../schemas";
 import {
