@@ -7,7 +7,7 @@ import { BodyWriter } from "../base/streams";
 import { type CallContext, GrpcError, STATUS } from "../grpc/calls";
 import { MalformedMessage } from "../grpc/schema";
 import { PIECE_LENGTH, SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../model/limits";
-import { challengeFor } from "../service/challenge";
+import { challengeFor } from "../service/auth/challenge";
 import type { Service } from "../service/service";
 import type { Calls } from "./calls";
 import { etcdError } from "./errors";

@@ -13,7 +13,7 @@ import type {
   Txn,
 } from "../model/txn";
 import type { Revision } from "../model/types";
-import { assertWrittenOnce } from "../service/txn";
+import { assertWrittenOnce } from "../service/validation";
 import { etcdError } from "./errors";
 import { fromEtcd, keyValueOf, leaseOf, NO_KEYS, spanOf, toEtcd, valueFrom } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";

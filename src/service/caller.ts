@@ -127,7 +127,9 @@ export class Caller {
     done.then(
       (response) => {
         const line = rules.audit(request, response);
-        if (line !== null) audit({ account, ...line, outcome: line.outcome ?? "applied" });
+        if (line === null) return;
+        const { action, of, outcome = "applied", revision } = line;
+        audit({ account, action, of, outcome, revision });
       },
       (error: unknown) => {
         const line = rules.audit(request);

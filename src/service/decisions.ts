@@ -1,4 +1,4 @@
-/** What became of a command: the expected result, or the error that a refusal stands for. */
+/** Turns the result of a command that the log did not carry out into an error. */
 import { AssertionError } from "../base/assert";
 import type { CommandResult, Rejection } from "../model/command";
 import {
@@ -12,18 +12,14 @@ import {
 import type { TxnRefusal } from "../model/txn";
 import type { Revision } from "../model/types";
 
-export type ResultOf<Kind extends CommandResult["kind"]> = Extract<CommandResult, { kind: Kind }>;
+type ResultOf<Kind extends CommandResult["kind"]> = Extract<CommandResult, { kind: Kind }>;
 
-/**
- * The result, which is of one of these `kinds` unless the command was refused. **Errors**:
- * `precondition_failed`, `idempotency_mismatch`, and those of `refusalOf`.
- */
+/** Returns the result if it has the expected kind, and throws if the command was rejected. */
 export function decidedAs<Kind extends CommandResult["kind"]>(
-  kinds: readonly Kind[],
+  kind: Kind,
   result: CommandResult,
 ): ResultOf<Kind> {
-  if (isOf(kinds, result)) return result;
-  if (result.kind === "preconditionFailed") throw preconditionFailed(result.modRevision);
+  if (isOf(kind, result)) return result;
   if (result.kind === "refused" || result.kind === "idempotencyMismatch") throw errorOf(result);
   throw new AssertionError(`a command has the unexpected result ${result.kind}`);
 }
@@ -35,13 +31,10 @@ export function errorOf(rejection: Rejection): RequestError {
   return refused("idempotency_mismatch", detail);
 }
 
-function isOf<Kind extends CommandResult["kind"]>(
-  kinds: readonly Kind[],
+const isOf = <Kind extends CommandResult["kind"]>(
+  kind: Kind,
   result: CommandResult,
-): result is ResultOf<Kind> {
-  const expected: readonly string[] = kinds;
-  return expected.includes(result.kind);
-}
+): result is ResultOf<Kind> => result.kind === kind;
 
 /** `modRevision` is 0 for an absent key, and absent where it is not known any more. */
 export function preconditionFailed(modRevision?: Revision): RequestError {

@@ -1,20 +1,24 @@
 /** Checks requests against the limits of the API. Throws `invalid_request` or `too_large`. */
 import { utf8Length } from "../base/bytes";
-import { invalidRequest } from "../model/errors";
-import { keyOfText } from "../model/key";
+import { invalidRequest, refused } from "../model/errors";
+import { keyOfText, textOfKey } from "../model/key";
 import {
   IDEMPOTENCY_KEY_BYTES_MAX,
   KEY_BYTES_MAX,
   LEASE_TTL_MS_MAX,
   LIST_ITEMS_MAX,
+  TXN_BYTES_MAX,
+  TXN_CONDITIONS_MAX,
+  TXN_DEPTH_MAX,
+  TXN_OPERATIONS_MAX,
+  VALUE_BYTES_MAX,
   WATCH_SPANS_MAX,
 } from "../model/limits";
 import type { ServiceRequest } from "../model/service-request";
 import { singleWriteOf } from "../model/single-key";
-import type { KeySpan, Txn } from "../model/txn";
-import type { Key } from "../model/types";
-import { assertKeySize, assertPrefixSize, assertValueSize } from "./sizes";
-import { assertTxn } from "./txn";
+import { isWithin, type KeySpan, type Operation, type Txn } from "../model/txn";
+import { summarize, valueBytes } from "../model/txn-summary";
+import type { Key, Value } from "../model/types";
 
 export function validate(request: ServiceRequest, valueBytesMax?: number): void {
   if ("command" in request) assertIdempotencyKey(request.command.idempotencyKey);
@@ -57,14 +61,83 @@ function assertWrite(txn: Txn, valueBytesMax?: number): void {
   if (write?.op === "put" && write.value !== null) assertValueSize(write.value, valueBytesMax);
 }
 
+function assertTxn(txn: Txn, valueBytesMax?: number): void {
+  const { bytes: actual, ...summary } = summarize(txn);
+  assertCount(summary.compareCount, TXN_CONDITIONS_MAX, "conditions");
+  assertCount(summary.operationCount, TXN_OPERATIONS_MAX, "operations in one branch");
+  if (summary.depth > TXN_DEPTH_MAX) {
+    throw invalidRequest(`transactions are nested more than ${TXN_DEPTH_MAX} deep`);
+  }
+  for (const span of [...summary.reads, ...summary.writes]) assertSpanSize(span);
+  assertValueBytes(summary.largestValueBytes, valueBytesMax);
+  if (actual > TXN_BYTES_MAX) {
+    const detail = `the transaction has ${actual} bytes of keys and values; at most`;
+    const facts = { actual, limit: TXN_BYTES_MAX };
+    throw refused("too_large", `${detail} ${TXN_BYTES_MAX} are taken`, facts);
+  }
+  assertWrittenOnce(txn);
+}
+
+/** No branch may write a key twice, because a revision has one version of each key. */
+export function assertWrittenOnce(txn: Txn): void {
+  for (const branch of [txn.success, txn.failure]) writesOf(branch);
+}
+
+function assertCount(count: number, max: number, what: string): void {
+  if (count <= max) return;
+  const within = "those of transactions within it included";
+  throw invalidRequest(`the transaction has ${count} ${what}, ${within}; at most ${max} are taken`);
+}
+
+interface Writes {
+  readonly puts: ReadonlySet<Key>;
+  readonly deletes: readonly KeySpan[];
+}
+
+/** Returns what a branch may write. Throws if it could write a key twice. */
+function writesOf(operations: readonly Operation[]): Writes {
+  const puts = new Set<Key>();
+  const deletes: KeySpan[] = [];
+  for (const operation of operations) {
+    const next = writesOfOne(operation);
+    const twice =
+      [...next.puts].find((key) => puts.has(key) || deletes.some((span) => isWithin(key, span))) ??
+      [...puts].find((key) => next.deletes.some((span) => isWithin(key, span)));
+    if (twice !== undefined) {
+      const name = textOfKey(twice);
+      const key = name === null ? "the same key" : `the key ${JSON.stringify(name)}`;
+      throw invalidRequest(`two operations of the transaction write ${key}`);
+    }
+    for (const key of next.puts) puts.add(key);
+    deletes.push(...next.deletes);
+  }
+  return { puts, deletes };
+}
+
+function writesOfOne(operation: Operation): Writes {
+  switch (operation.op) {
+    case "range":
+      return { puts: new Set(), deletes: [] };
+    case "put":
+      return { puts: new Set([operation.key]), deletes: [] };
+    case "delete":
+      return { puts: new Set(), deletes: [operation] };
+    case "txn": {
+      // Only one of the two happens, so both may write the same key.
+      const [success, failure] = [writesOf(operation.success), writesOf(operation.failure)];
+      return {
+        puts: new Set([...success.puts, ...failure.puts]),
+        deletes: [...success.deletes, ...failure.deletes],
+      };
+    }
+  }
+}
+
 function assertWatchable(spans: readonly KeySpan[]): void {
   if (spans.length === 0 || spans.length > WATCH_SPANS_MAX) {
     throw invalidRequest(`a watch is of 1 to ${WATCH_SPANS_MAX} keys and prefixes`);
   }
-  for (const { end, key } of spans) {
-    if (end === null) assertKeySize(key.length);
-    else assertPrefixSize(key.length);
-  }
+  for (const span of spans) assertSpanSize(span);
 }
 
 /** A lock's keys append a slash and a lease ID in hex to its name. */
@@ -84,6 +157,34 @@ function assertIdempotencyKey(key: string | null): void {
   throw invalidRequest(
     `Idempotency-Key must have 1 to ${IDEMPOTENCY_KEY_BYTES_MAX} printable ASCII characters`,
   );
+}
+
+function assertSpanSize({ end, key }: KeySpan): void {
+  if (end === null) assertKeySize(key.length);
+  else assertPrefixSize(key.length);
+}
+
+export function assertKeySize(bytes: number): void {
+  if (bytes === 0) throw invalidRequest("the key is empty; a key has at least one byte");
+  if (bytes > KEY_BYTES_MAX) {
+    throw invalidRequest(`the key has ${bytes} bytes; at most ${KEY_BYTES_MAX} are taken`);
+  }
+}
+
+/** A prefix may be empty. */
+export function assertPrefixSize(bytes: number): void {
+  if (bytes <= KEY_BYTES_MAX) return;
+  throw invalidRequest(`the prefix has ${bytes} bytes; a key has at most ${KEY_BYTES_MAX}`);
+}
+
+function assertValueSize(value: Value, limit = VALUE_BYTES_MAX): void {
+  assertValueBytes(valueBytes(value), limit);
+}
+
+function assertValueBytes(actual: number, limit = VALUE_BYTES_MAX): void {
+  if (actual <= limit) return;
+  const detail = `the value has ${actual} bytes; at most ${limit} are taken`;
+  throw refused("too_large", detail, { actual, limit });
 }
 
 /** Encodes a key as UTF-8. Checks the size first, because encoding megabytes blocks the node. */

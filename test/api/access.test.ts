@@ -1,7 +1,7 @@
 /** Accounts over HTTP. */
 import { expect, test } from "bun:test";
 import { noLeader } from "../../src/model/errors";
-import type { AuditRecord } from "../../src/service/audited-node";
+import type { AuditRecord } from "../../src/service/service";
 import { bearer, guardedApi, unawareApi } from "./accounts";
 import { type Answer, testApi } from "./asking";
 

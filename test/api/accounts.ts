@@ -1,6 +1,6 @@
 /** An API with accounts, on a simulated node. */
 import { expect } from "bun:test";
-import type { Audit } from "../../src/service/audited-node";
+import type { Audit } from "../../src/service/service";
 import { type TestApiOptions, testApi } from "./asking";
 import { testNode } from "./test-node";
 

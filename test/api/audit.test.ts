@@ -1,6 +1,6 @@
 /** What the audit log is told. */
 import { expect, test } from "bun:test";
-import type { AuditRecord } from "../../src/service/audited-node";
+import type { AuditRecord } from "../../src/service/service";
 import { guardedApi } from "./accounts";
 import { testNode } from "./test-node";
 

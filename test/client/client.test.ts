@@ -1,7 +1,7 @@
 /** Every call, against the real routes on a simulated node. */
 import { describe, expect, test } from "bun:test";
 import { ClientError, createClient, type StandardSchema } from "../../src/client";
-import { IDEMPOTENCY_KEY_PATTERN } from "../../src/service/keys";
+import { IDEMPOTENCY_KEY_PATTERN } from "../../src/service/validation";
 import { replacePieces } from "../api/asking";
 import { foldOf, snapshotOf } from "../store/snapshots/snapshot-rig";
 import { FakeNetwork } from "./fake-network";

@@ -2,7 +2,7 @@
 
 import { invalidRequest, RequestError, type RequestErrorCode, refused } from "../../model/errors";
 import { DETAIL_LENGTH_MAX } from "../../model/limits";
-import { BEARER_CHALLENGE } from "../../service/challenge";
+import { BEARER_CHALLENGE } from "../../service/auth/challenge";
 import { shownKey } from "../keys/json";
 
 interface ProblemKind {

@@ -4,7 +4,7 @@ import type { NodeVitals } from "../../actors/node-handle";
 import { isProvisional } from "../../model/cluster-id";
 import type { RequestError } from "../../model/errors";
 import type { Revision } from "../../model/types";
-import { challengeFor } from "../../service/challenge";
+import { challengeFor } from "../../service/auth/challenge";
 import type { NodeFacts } from "../../service/service";
 import { problemOf } from "./problem";
 

@@ -14,7 +14,7 @@ import { accountId, type Key, type Revision } from "../../model/types";
 import { hashOfToken, makeToken } from "../auth/secrets";
 import type { Caller, Handlers } from "../caller";
 import { decidedAs } from "../decisions";
-import { assertPrefixSize } from "../sizes";
+import { assertPrefixSize } from "../validation";
 
 /** How often a change is retried after a concurrent one. Scripts add many accounts at once. */
 const TRIES_MAX = 32;
@@ -44,7 +44,7 @@ export const accountHandlers: Handlers<
   },
 
   access: async (caller, request, timeoutMs) =>
-    decidedAs(["accessChanged"], await caller.execute(request, timeoutMs)),
+    decidedAs("accessChanged", await caller.execute(request, timeoutMs)),
 
   enableAuth: (caller, { administrator: name }) =>
     update<{ administrator: NewAccount | null }>(caller, async (access) => {
@@ -110,7 +110,7 @@ async function update<Response>(
     const result = await caller.execute({ kind: "access", command }, timeoutMs);
     const isOvertaken = result.kind === "refused" && result.reason === "accessChanged";
     if (isOvertaken && tries < TRIES_MAX) continue;
-    return { ...response, revision: decidedAs(["accessChanged"], result).revision };
+    return { ...response, revision: decidedAs("accessChanged", result).revision };
   }
 }
 

@@ -19,7 +19,7 @@ export const keyHandlers: Handlers<"txn" | "compact" | "watch"> = {
     }),
 
   compact: async (caller, request, timeoutMs) =>
-    decidedAs(["compacted"], await caller.execute(request, timeoutMs, caller.operatorId)),
+    decidedAs("compacted", await caller.execute(request, timeoutMs, caller.operatorId)),
 
   async watch(caller, request, timeoutMs) {
     const { node } = caller.environment;

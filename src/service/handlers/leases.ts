@@ -16,12 +16,12 @@ export const leaseHandlers: Handlers<"grant" | "revoke" | "renew" | "lease" | "l
   async grant(caller, { command }, timeoutMs) {
     const ttlMs = Math.max(LEASE_TTL_MS_MIN, Math.ceil(command.ttlMs));
     const request = { kind: "grant", command: { ...command, ttlMs } } as const;
-    const { lease, revision } = decidedAs(["granted"], await caller.execute(request, timeoutMs));
+    const { lease, revision } = decidedAs("granted", await caller.execute(request, timeoutMs));
     return { id: lease, ttlMs, revision };
   },
 
   revoke: async (caller, request, timeoutMs) =>
-    decidedAs(["revoked"], await caller.execute(request, timeoutMs)),
+    decidedAs("revoked", await caller.execute(request, timeoutMs)),
 
   async renew(caller, request, timeoutMs) {
     const ttlsMs = await renew(caller, request, timeoutMs);

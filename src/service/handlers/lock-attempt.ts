@@ -7,8 +7,8 @@ import { deleteTxn } from "../../model/single-key";
 import type { Operation, Txn } from "../../model/txn";
 import { type Key, type LeaseId, NO_LEASE, type Revision, revision } from "../../model/types";
 import type { Caller } from "../caller";
-import { assertKeySize } from "../sizes";
 import { sleep } from "../sleep";
+import { assertKeySize } from "../validation";
 import { leaseNotFound } from "./leases";
 import { isLockEntry, type LockQueue, queueOf, spanOfLock, writeEntry } from "./lock-queue";
 
