@@ -16,7 +16,6 @@ import type {
   TxnRequest,
   TxnResponse,
 } from "../model/request";
-import { byteLengthOf } from "../model/txn";
 import type { LeaseId, Revision } from "../model/types";
 import type { KvProjection } from "../store/kv/kv-projection";
 import type { Clock } from "./clock";
@@ -94,7 +93,7 @@ export class StateReader implements Module {
     const { projection } = this.#options;
     this.#read(LINEARIZABLE, timeoutMs, done, () => {
       const result = projection.resultOf(command, projection.read(command), resultsBytesMax);
-      const byteLength = result.kind === "txn" ? byteLengthOf(result.results ?? []) : 0;
+      const byteLength = result.kind === "txn" ? result.resultsBytes : 0;
       return { byteLength, load: ({ release }) => ({ ...result, release }) };
     });
   }

@@ -109,6 +109,8 @@ export interface TxnResult extends Decision, TxnBranch {
   readonly changes: number;
   /** Empty for a single key. null if they are too large, compacted, or not applied here yet. */
   readonly results: readonly OperationResult[] | null;
+  /** The size of the keys and values in `results`. */
+  readonly resultsBytes: number;
   /** The revision of a single key whose condition failed, if it is known; 0 for an absent key. */
   readonly modRevision: Revision | undefined;
 }

@@ -163,22 +163,3 @@ export const isWriting = ({ failure, success }: Txn): boolean =>
   [...success, ...failure].some((operation) =>
     operation.op === "txn" ? isWriting(operation) : operation.op !== "range",
   );
-
-/** Whether any branch, at any depth, contains a put. */
-export const containsPut = ({ failure, success }: Txn): boolean =>
-  [...success, ...failure].some((operation) =>
-    operation.op === "txn" ? containsPut(operation) : operation.op === "put",
-  );
-
-/** Of the values in the answers, about. Units: bytes. */
-export const byteLengthOf = (results: readonly OperationResult[]): number =>
-  results.reduce((sum, result) => {
-    if (result.op === "txn") return sum + byteLengthOf(result.results);
-    const items = result.op === "range" ? result.items : [];
-    return items.reduce((bytes, { value }) => bytes + lengthOf(value), sum);
-  }, 0);
-
-function lengthOf(value: Value): number {
-  if (value.kind === "bytes") return value.bytes.length;
-  return value.kind === "text" ? value.text.length : value.json.length;
-}

@@ -1,9 +1,11 @@
 /** Nodes that have more to write than they take: who waits, who is told so, and when. */
+
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
 import type { CommandResult } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
 import type { SimulatedNode } from "../../src/simulation/node";
+import { setCommand } from "../store/kv/applied-log";
 import { ledWithMuteDisks } from "./mute-disks";
 
 type End = CommandResult | RequestError | "refused" | "lost";
@@ -18,15 +20,7 @@ function crowded() {
   const write = (node: SimulatedNode, timeoutMs = 5000) =>
     cluster.act(() =>
       node.ask<CommandResult | RequestError>(tell, (actor, answer) => {
-        const value = { kind: "text", text: "value" } as const;
-        const set = {
-          op: "set",
-          key: "key",
-          value,
-          condition: null,
-          idempotencyKey: null,
-        } as const;
-        actor.handle.submit(set, timeoutMs, answer);
+        actor.handle.submit(setCommand("key", "value"), timeoutMs, answer);
       }),
     );
   const slowDisks = (syncMs: number) => {

@@ -52,7 +52,7 @@ export function testNode(options: TestNodeOptions = {}): TestNode {
     if (cluster.leader()?.id !== leaderId) continue;
     // Simulated nodes announce the current version, so the follower has to be told otherwise.
     if (options.isOld && leaderId !== 1) {
-      cluster.first.running.actor.handle.parts.upkeep.heldBackBy = () => [leaderId];
+      cluster.first.running.actor.handle.parts.levels.heldBackBy = () => [leaderId];
     }
     const hasLevel = ({ running }: SimulatedNode) => running.projection.level > 0;
     if (!options.isOld) cluster.runUntil(() => cluster.nodes.every(hasLevel), 10_000);
@@ -364,7 +364,7 @@ export class TestNode {
 
   /** Begins to shut down. */
   stop(): void {
-    this.simulated.running.actor.handle.close();
+    void this.simulated.running.actor.stop();
   }
 
   #call(request: SeenRequest | undefined, call: () => unknown): unknown {

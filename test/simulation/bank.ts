@@ -65,7 +65,7 @@ export class Bank {
     const read = { compares: [], success: [getOf(from), getOf(to)], failure: [] };
     this.#whenReadable((projection) => {
       const result = projection.read(read);
-      const results = result.kind === "txn" ? projection.resultsOf(read, result) : null;
+      const results = result.kind === "txn" ? projection.resultOf(read, result).results : null;
       const [giver, taker] = (results ?? []).flatMap((one) =>
         one.op === "range" ? one.items : [],
       );

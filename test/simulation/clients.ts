@@ -232,7 +232,7 @@ export class Clients extends Questions {
     }: Attempt & { readonly settle: (results: readonly OperationResult[] | null) => void },
   ): void {
     const read = ({ projection }: Pick<Copy, "projection">) => {
-      const results = projection.resultsOf(txn, result);
+      const results = projection.resultOf(txn, result).results;
       this.#order.onResults(result, results, projection.appliedIndex);
       settle(results);
     };

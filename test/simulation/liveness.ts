@@ -4,11 +4,11 @@
  */
 
 import type { NodeHandle } from "../../src/actors/node-handle";
-import type { KeyCommand } from "../../src/model/command";
 import { keyOfText } from "../../src/model/key";
 import { LEVEL_MAX } from "../../src/model/levels";
 import { membersOf } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
+import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 import { SLOW_SYNC_MS_MAX } from "./actions/slow-disk";
 import { demandClientProgress } from "./client-progress";
 import { coreOf, leaversOf } from "./core";
@@ -180,10 +180,12 @@ export const asking: Readonly<Record<"read" | "write", (node: SimulatedNode) => 
   read: (node) => (settle) =>
     node.ask(settle, (actor, answer) => actor.handle.whenReadable(ATTEMPT_MS, answer)),
   write: (node) => (settle) =>
-    node.ask(settle, (actor, answer) => actor.handle.submit(freshWrite(node), ATTEMPT_MS, answer)),
+    node.ask(settle, (actor, answer) =>
+      actor.handle.submit(toCommand(freshWrite(node)), ATTEMPT_MS, answer),
+    ),
 };
 
-const freshWrite = ({ id }: SimulatedNode): KeyCommand => ({
+const freshWrite = ({ id }: SimulatedNode): WriteCall => ({
   op: "set",
   key: keyOfText(`fresh-${id}`),
   value: { kind: "text", text: `fresh-${id}` },

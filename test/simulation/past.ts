@@ -64,7 +64,7 @@ export class Past {
     clients.whenReadable(node, timeoutMs, ({ appliedIndex, projection }) => {
       if (!this.isKeptOn(node)) return;
       const result = projection.read(txn);
-      const results = result.kind === "txn" ? projection.resultsOf(txn, result) : null;
+      const results = result.kind === "txn" ? projection.resultOf(txn, result).results : null;
       order.onTxnRead(txn, { result, results }, appliedIndex, floor);
       if (result.kind !== "txn" || results === null) return;
       const steps = result.path.startsWith("1") ? txn.success : txn.failure;

@@ -22,7 +22,7 @@ import type {
 import { HISTORY_LEVEL, OWNER_LEVEL } from "../../model/levels";
 import { LIST_BYTES_MAX } from "../../model/limits";
 import type { BaseCondition } from "../../model/single-key";
-import type { HistoryQuery, OperationResult, RangeQuery, Txn, TxnRefusal } from "../../model/txn";
+import type { HistoryQuery, RangeQuery, Txn, TxnRefusal } from "../../model/txn";
 import {
   type ClusterId,
   type Key,
@@ -56,7 +56,7 @@ import { StateCut } from "./state-cut";
 import { digestOf } from "./state-hash";
 import { type ScrubResult, StateScrub } from "./state-scrub";
 import { TxnFold } from "./txn-fold";
-import { needsState, resultOf, resultsOf, type TxnDecision } from "./txn-results";
+import { needsState, resultOf } from "./txn-results";
 
 /** The revision that an absent key has in answers; no key that exists has it. */
 const ABSENT = revision(0);
@@ -176,18 +176,6 @@ export class KvProjection {
   /** The revision from which on the changes begin that are left once so many bytes are freed. */
   revisionThatFrees(bytes: number, eventsMax: number): Revision {
     return this.state.revisionThatFrees(bytes, eventsMax);
-  }
-
-  /**
-   * What the operations of a transaction answer; null once its revision is compacted, and where it
-   * were more than `bytesMax`.
-   */
-  resultsOf(
-    txn: Txn,
-    decision: TxnDecision,
-    bytesMax = LIST_BYTES_MAX,
-  ): readonly OperationResult[] | null {
-    return resultsOf(this.state, txn, decision, bytesMax);
   }
 
   /** Some of the keys that end with a lease. */

@@ -67,6 +67,7 @@ function singleKeyResult(
     nested: NONE,
     changes,
     results,
+    resultsBytes: 0,
     modRevision,
     revision,
     term,
@@ -90,13 +91,17 @@ function longResult(state: KvState, txn: Txn, stored: TxnDecision, bytesMax: num
     return singleKeyResult(stored, false, 0, item?.modRevision ?? revision(0));
   }
   const { nested, succeeded } = branchOf(txn, path[Symbol.iterator]());
-  const results = isApplied ? resultsOf(state, txn, stored, bytesMax) : null;
+  const before = revision(at - (changes > 0 ? 1 : 0));
+  const reading = new TxnReading(state, stored, before, bytesMax);
+  const read = isApplied && before >= state.compactedRevision ? reading.read(txn) : null;
+  const results = read !== null && reading.isWhole ? read.results : null;
   return {
     kind: "txn",
     succeeded,
     nested,
     changes,
     results,
+    resultsBytes: results === null ? 0 : reading.bytes,
     modRevision: undefined,
     revision: at,
     term,
@@ -110,20 +115,6 @@ function branchOf({ failure, success }: Txn, path: Iterator<string>): TxnBranch 
   return { succeeded, nested: inner.map((txn) => branchOf(txn, path)) };
 }
 
-/** null once the revision before is compacted, and where it were more than `bytesMax`. */
-export function resultsOf(
-  state: KvState,
-  txn: Txn,
-  decision: TxnDecision,
-  bytesMax: number,
-): readonly OperationResult[] | null {
-  const before = revision(decision.revision - (decision.changes > 0 ? 1 : 0));
-  if (before < state.compactedRevision) return null;
-  const reading = new TxnReading(state, decision, before, bytesMax);
-  const { results } = reading.read(txn);
-  return reading.isWhole ? results : null;
-}
-
 class TxnReading {
   readonly #state: KvState;
   /** One for each transaction, the outermost first: "1" where its conditions held. */
@@ -132,7 +123,7 @@ class TxnReading {
   readonly #at: Revision;
   readonly #bytesMax: number;
   #place = 0;
-  #bytes = 0;
+  bytes = 0;
   /** False once an operation asked for a revision that is compacted, or the answer is too large. */
   isWhole = true;
   /** Keys that operations before this one have changed. */
@@ -201,8 +192,8 @@ class TxnReading {
   }
 
   #itemsOf(found: KeyRange): readonly KeyValue[] {
-    this.#bytes += found.byteLength;
-    if (this.#bytes > this.#bytesMax) this.isWhole = false;
+    this.bytes += found.byteLength;
+    if (this.bytes > this.#bytesMax) this.isWhole = false;
     return this.isWhole ? found.items() : [];
   }
 }

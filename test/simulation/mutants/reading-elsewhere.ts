@@ -1,4 +1,4 @@
-import type { OperationResult, Txn } from "../../../src/model/txn";
+import type { Txn } from "../../../src/model/txn";
 import { type Revision, revision } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import type { TxnDecision } from "../../../src/store/kv/txn-results";
@@ -10,19 +10,21 @@ export const readingAt =
   (ran) => ({
     makeProjection: (limits) =>
       new (class extends KvProjection {
-        override resultsOf(txn: Txn, decision: TxnDecision): readonly OperationResult[] | null {
+        override resultOf(txn: Txn, decision: TxnDecision, bytesMax?: number) {
+          const whole = super.resultOf(txn, decision, bytesMax);
+          if (decision.kind !== "txn" || whole.results === null) return whole;
           const at = revision(choose(decision, this.revision));
+          if (at === decision.revision) return whole;
           const elsewhere = { ...decision, path: "1", changes: 0, revision: at };
-          const steps = decision.path.startsWith("1") ? txn.success : txn.failure;
-          const results = super.resultsOf(txn, decision);
-          if (results === null || at === decision.revision) return results;
-          return results.map((result, place) => {
+          const steps = whole.succeeded ? txn.success : txn.failure;
+          const results = whole.results.map((result, place) => {
             const step = steps[place];
             if (step?.op !== "range") return result;
             ran();
             const read = { compares: [], success: [step], failure: [] };
-            return super.resultsOf(read, elsewhere)?.[0] ?? result;
+            return super.resultOf(read, elsewhere).results?.[0] ?? result;
           });
+          return { ...whole, results };
         }
       })(limits),
   });
