@@ -338,8 +338,12 @@ test.skipIf(!canRun)(`a cluster of ${WITH_LEASES} is upgraded without a failed c
       await restartAs(cluster, 1);
       await leadFor(cluster, 1);
       await leadFor(cluster, 3);
+      expect((await clientOf(cluster).status()).level).toBe(4);
       await restartAs(cluster, 3);
       await leadFor(cluster, 3);
+      await eventually("level 5", EVENT_MS_MAX, async () =>
+        (await clientOf(cluster).status()).level === 5 ? true : null,
+      );
     };
     await whileServing(cluster, () => whileCoordinating(cluster, upgrade));
     await cluster.caughtUp();
