@@ -3,7 +3,7 @@
  * accounts up at one revision. Money is neither made nor lost.
  */
 
-import type { Command, CommandResult, TxnCommand } from "../../src/model/command";
+import type { Command, CommandResult, TxnCommand, TxnResult } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
 import { keyOfText } from "../../src/model/key";
 import type { Operation } from "../../src/model/txn";
@@ -65,7 +65,8 @@ export class Bank {
     const read = { compares: [], success: [getOf(from), getOf(to)], failure: [] };
     this.#whenReadable((projection) => {
       const result = projection.read(read);
-      const results = result.kind === "txn" ? projection.resultOf(read, result).results : null;
+      const results =
+        result.kind === "txn" ? (projection.resultOf(read, result) as TxnResult).results : null;
       const [giver, taker] = (results ?? []).flatMap((one) =>
         one.op === "range" ? one.items : [],
       );

@@ -1,7 +1,7 @@
 /** Clients: they ask, remember what they were told, and hold it against the order of the log. */
 
 import { votersOf } from "../../src/machines/raft/context";
-import type { Command, CommandResult, TxnCommand } from "../../src/model/command";
+import type { Command, CommandResult, TxnCommand, TxnResult } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
 import { keyOfText } from "../../src/model/key";
 import type { OperationResult } from "../../src/model/txn";
@@ -232,7 +232,7 @@ export class Clients extends Questions {
     }: Attempt & { readonly settle: (results: readonly OperationResult[] | null) => void },
   ): void {
     const read = ({ projection }: Pick<Copy, "projection">) => {
-      const results = projection.resultOf(txn, result).results;
+      const results = (projection.resultOf(txn, result) as TxnResult).results;
       this.#order.onResults(result, results, projection.appliedIndex);
       settle(results);
     };

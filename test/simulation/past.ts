@@ -1,5 +1,6 @@
 /** Clients that read the past: a revision that is kept never changes what it answers. */
 
+import type { TxnResult } from "../../src/model/command";
 import { keyOfText } from "../../src/model/key";
 import type { OperationResult, Txn } from "../../src/model/txn";
 import {
@@ -64,7 +65,8 @@ export class Past {
     clients.whenReadable(node, timeoutMs, ({ appliedIndex, projection }) => {
       if (!this.isKeptOn(node)) return;
       const result = projection.read(txn);
-      const results = result.kind === "txn" ? projection.resultOf(txn, result).results : null;
+      const results =
+        result.kind === "txn" ? (projection.resultOf(txn, result) as TxnResult).results : null;
       order.onTxnRead(txn, { result, results }, appliedIndex, floor);
       if (result.kind !== "txn" || results === null) return;
       const steps = result.path.startsWith("1") ? txn.success : txn.failure;

@@ -1,3 +1,4 @@
+import type { TxnResult } from "../../../src/model/command";
 import type { Txn } from "../../../src/model/txn";
 import { type Revision, revision } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
@@ -11,7 +12,7 @@ export const readingAt =
     makeProjection: (limits) =>
       new (class extends KvProjection {
         override resultOf(txn: Txn, decision: TxnDecision, bytesMax?: number) {
-          const whole = super.resultOf(txn, decision, bytesMax);
+          const whole = super.resultOf(txn, decision, bytesMax) as TxnResult;
           if (decision.kind !== "txn" || whole.results === null) return whole;
           const at = revision(choose(decision, this.revision));
           if (at === decision.revision) return whole;
@@ -22,7 +23,7 @@ export const readingAt =
             if (step?.op !== "range") return result;
             ran();
             const read = { compares: [], success: [step], failure: [] };
-            return super.resultOf(read, elsewhere).results?.[0] ?? result;
+            return (super.resultOf(read, elsewhere) as TxnResult).results?.[0] ?? result;
           });
           return { ...whole, results };
         }
