@@ -34,6 +34,8 @@ export interface RequestRules<Kind extends ServiceKind> {
     request: ServiceRequestOf<Kind>,
     response?: ServiceResponseOf<Kind>,
   ) => AuditLine | null;
+  /** For a request that is audited by its steps: the line if it is refused before the first. */
+  readonly auditRefusal?: (request: ServiceRequestOf<Kind>) => AuditLine;
   /** Whether it counts towards the read and write rates of the dashboard. */
   readonly accessesKeys?: true;
   /** Whether the leader checks the right again, although the request is not a command. */
@@ -77,6 +79,14 @@ const COMMAND = {
   level: historyLevel,
   isRetryable: ({ idempotencyKey }: Command) => idempotencyKey !== null,
 };
+
+/** It starts by reading the lock's queue. The steps that write check their own rights. */
+const lockChange = (action: string) => ({
+  ...STEPS,
+  right: (rights: Rights, { name }: { name: Key }) =>
+    mayRead(rights, spanOfPrefix(`${name}/` as Key)),
+  auditRefusal: ({ name }: { name: Key }) => ({ action, of: [auditKey(name)] }),
+});
 
 const accountChange = (action: string) => ({
   ...WRITE,
@@ -157,10 +167,10 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
   leases: { ...READ, right: operates },
 
   // Locks and elections
-  lock: STEPS,
-  unlock: STEPS,
+  lock: lockChange("lock"),
+  unlock: lockChange("unlock"),
   unlockKey: STEPS,
-  proclaim: STEPS,
+  proclaim: lockChange("proclaim"),
   lockQueue: STEPS,
   observe: STEPS,
 
@@ -234,7 +244,8 @@ function auditTxn(command: TxnCommand, result?: TxnResult): AuditLine | null {
   if (isReadOnly) return null;
   const single = singleWriteOf(command);
   const revision = result?.revision;
-  if (single === null) return { action: "txn", of: writes.map(auditSpan), revision };
+  // Both branches may write the same key.
+  if (single === null) return { action: "txn", of: [...new Set(writes.map(auditSpan))], revision };
   const line = { action: single.op === "put" ? "set" : "delete", of: [auditKey(single.key)] };
   return result?.succeeded === false ? { ...line, outcome: "not_applied" } : { ...line, revision };
 }

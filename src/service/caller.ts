@@ -132,7 +132,8 @@ export class Caller {
         audit({ account, action, of, outcome, revision });
       },
       (error: unknown) => {
-        const line = rules.audit(request);
+        const refused = this.refusal(request) === null ? undefined : rules.auditRefusal;
+        const line = refused?.(request) ?? rules.audit(request);
         if (line !== null) audit({ account, ...line, ...failureOf(error) });
       },
     );
