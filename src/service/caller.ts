@@ -62,6 +62,7 @@ export interface Environment {
   readonly cryptography: Cryptography;
   readonly authenticator: Authenticator;
   readonly audit: Audit | null;
+  /** `HANDLERS` in `handlers/index.ts`, passed in because handlers call back into `Caller`. */
   readonly handlers: Handlers;
 }
 

@@ -135,7 +135,7 @@ test("a transaction that covers too many keys is refused as too large", async ()
   const { ask, node } = testApi();
   const decision = { revision: revision(0), term: term(3), index: logIndex(1) };
   const result = { kind: "refused", reason: "tooManyKeys", ...decision } as const;
-  node.on("txn", async () => ({ result, results: null }));
+  node.on("txn", async () => result);
   const refused = { status: 413, code: "too_large", outcome: "not_applied", retryable: false };
   const answer = await transact(ask, { then: [{ delete_prefix: "" }] });
   expect(answer.json()).toMatchObject(refused);
