@@ -34,8 +34,8 @@ const restTxn = (body) => ["POST", "/v1/txn", body];
 
 /**
  * `changes`: the keys that it sets (+) or deletes (-). `audit`: the action and what it names.
- * `kind`: its label in the metrics. `freesSpace`: it works on a full disk. `rest`, `etcd` and `call`
- * are its forms, where that front end has it.
+ * `kind`: its label in the metrics. `freesSpace`: it works on a full disk. `rest`, `etcd` and
+ * `call` are its forms, where that front end has it.
  */
 const WAYS = {
   "POST /set": {
