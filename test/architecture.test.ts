@@ -5,7 +5,7 @@
 import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { coreRunsInBrowsers, PAGE, pageIsOfTheBrowser } from "./architecture/browser";
+import { PAGE, pageIsOfTheBrowser } from "./architecture/browser";
 import {
   type Manifest,
   undeclaredImports,
@@ -17,7 +17,7 @@ import {
   importsGoDown,
   xstateStaysInItsFolders,
 } from "./architecture/imports";
-import { machinesArePure } from "./architecture/purity";
+import { machinesArePure, timeIsInjected } from "./architecture/purity";
 import {
   functionsAreShort,
   linesAreNarrow,
@@ -42,7 +42,7 @@ const rules: Readonly<Record<string, Rule>> = {
   "xstate stays in machines and actors": xstateStaysInItsFolders,
   "machines are pure": machinesArePure,
   "the page is of the browser": pageIsOfTheBrowser,
-  "the core runs in browsers": coreRunsInBrowsers,
+  "simulated code takes time and randomness as input": timeIsInjected,
   "functions are short": functionsAreShort,
   "lines are narrow": linesAreNarrow,
   "types are honest": typesAreHonest,
@@ -230,19 +230,13 @@ describe("the page is of the browser", () => {
   }
 });
 
-describe("the core runs in browsers", () => {
-  const cases: readonly (readonly [path: string, text: string, objections: number])[] = [
-    ["src/store/snapshots/zstd.ts", 'import { zstdCompressSync } from "node:zlib";', 1],
-    ["src/simulation/disk.ts", 'import { test } from "bun:test";', 1],
-    ["src/base/crc32.ts", "Bun.hash.crc32(a);", 1],
-    ["src/base/crc32.ts", 'typeof Bun === "undefined" ? a : Bun.hash.crc32(a);', 0],
-    ["src/codec/entries.ts", "Buffer.from(a); process.exit(1);", 2],
-    ["src/codec/entries.ts", "a.process(b);", 0],
-    ["src/platform/files.ts", 'import { readSync } from "node:fs";', 0],
-  ];
-  for (const [path, text, count] of cases) {
-    test(`${path}: ${text}`, () => expect(objections(coreRunsInBrowsers, path, text)).toBe(count));
+test("real time and randomness are rejected in simulated code only", () => {
+  for (const text of ["setTimeout(f, 1);", "performance.now();", "Date.now();", "Math.random();"]) {
+    expect(objections(timeIsInjected, "src/service/service.ts", text)).toBe(1);
+    expect(objections(timeIsInjected, "src/platform/clock.ts", text)).toBe(0);
   }
+  const injected = "clock.setTimeout(f, 1); new Date(clock.wallMs());";
+  expect(objections(timeIsInjected, "src/service/service.ts", injected)).toBe(0);
 });
 
 describe("shape", () => {

@@ -4,6 +4,7 @@
  */
 
 interface BunGlobal {
+  readonly env: Readonly<Record<string, string | undefined>>;
   readonly hash: { readonly crc32: (bytes: Uint8Array, before?: number) => number };
   readonly CryptoHasher: {
     new (algorithm: "sha256", key: Uint8Array): Hasher;

@@ -1,5 +1,5 @@
 /** Requests with certificates of one's own: Bun's `fetch` takes them, in Node `node:https` does. */
-import type { IncomingMessage } from "node:http";
+import { bun } from "../base/bun";
 import { tidyPem, trusting } from "../base/certificates";
 import { isLoopback } from "./proxy";
 import type { Fetch } from "./surroundings";
@@ -46,16 +46,41 @@ function assertForm(name: keyof typeof FORMS, text: string | undefined): void {
   throw new TypeError(`${name} must be ${what} as PEM text: what the file holds, not its name`);
 }
 
+/** The part of Node's API that is used here. This file must also compile without Node's types. */
+interface NodeProcess {
+  getBuiltinModule(name: "https"): {
+    Agent: new (options: object) => object;
+    request(url: string, options: object): OutgoingMessage;
+  };
+  getBuiltinModule(name: "stream"): { Readable: { toWeb(message: object): ReadableStream } };
+}
+interface OutgoingMessage {
+  on(event: "error", listener: (error: Error) => void): void;
+  on(event: "response", listener: (message: IncomingMessage) => void): void;
+  end(body: unknown): void;
+}
+interface IncomingMessage {
+  readonly statusCode?: number;
+  readonly rawHeaders: readonly string[];
+}
+
 /** A `fetch` with certificates of its `own`. **Errors**: `TypeError` where there is no way. */
 export function fetchWith(own: Certificates): Fetch {
   const anchors = own.ca !== undefined && trusting(own.ca);
   // Whatever the environment says.
   const certificates = { ...own, ...anchors, rejectUnauthorized: true };
-  if (typeof Bun !== "undefined") {
-    return (url, init) =>
-      fetch(url, { ...init, tls: certificates, ...(isLoopback(url) && { proxy: false }) });
+  if (bun !== undefined) {
+    return (url, init) => {
+      const options = {
+        ...init,
+        tls: certificates,
+        ...(isLoopback(url) && { proxy: false as const }),
+      };
+      return fetch(url, options);
+    };
   }
-  const builtIn = globalThis.process?.getBuiltinModule;
+  const builtIn = (globalThis as unknown as { process?: Partial<NodeProcess> }).process
+    ?.getBuiltinModule;
   if (builtIn === undefined) {
     throw new TypeError(
       "ca, cert and key need Bun, or Node 20.16 or later; browsers have certificates of their own",
@@ -75,8 +100,7 @@ export function fetchWith(own: Certificates): Fetch {
       sent.on("error", reject);
       sent.on("response", (message) => {
         const hasBody = message.statusCode !== 204 && message.statusCode !== 304;
-        // The same class; its two typings do not know each other.
-        const stream = hasBody ? (Readable.toWeb(message) as unknown as ReadableStream) : null;
+        const stream = hasBody ? Readable.toWeb(message) : null;
         resolve(
           new Response(stream, { status: message.statusCode ?? 0, headers: headersOf(message) }),
         );

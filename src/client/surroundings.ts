@@ -1,5 +1,6 @@
 /** What a client needs of the world: the network, time and chance. Tests bring their own. */
 
+import { bun } from "../base/bun";
 import { isLoopback, proxyIn } from "./proxy";
 
 /** The part of `fetch` that is used: one request, one answer, no retries of its own. */
@@ -30,14 +31,15 @@ export interface Surroundings extends Timers {
 
 const { location } = globalThis as { readonly location?: { readonly origin: string } };
 
+/** An option of Bun's `fetch`, which others ignore. */
+const NO_PROXY = { proxy: false } as const;
+
 /** Bun, Node and browsers alike. */
 export const realSurroundings: Surroundings = {
-  fetch: (url, init) => fetch(url, isLoopback(url) ? { ...init, proxy: false } : init),
+  fetch: (url, init) => fetch(url, isLoopback(url) ? { ...init, ...NO_PROXY } : init),
   // Bun's `fetch` follows the environment; Node's only if it is told to.
-  proxyOf: (endpoint) => {
-    const isUsed = typeof Bun !== "undefined" && !isLoopback(endpoint);
-    return isUsed ? proxyIn(process.env, endpoint) : null;
-  },
+  proxyOf: (endpoint) =>
+    bun === undefined || isLoopback(endpoint) ? null : proxyIn(bun.env, endpoint),
   pageOrigin: location?.origin ?? null,
   nowMs: () => performance.now(),
   wallMs: () => Date.now(),

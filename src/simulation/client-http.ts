@@ -1,4 +1,6 @@
 /** `fetch` over a simulated connection, served by the production routes. */
+import { bun } from "../base/bun";
+import { concatBytes, readUtf8 } from "../base/bytes";
 import type { Fetch } from "../client/surroundings";
 import type { ClientConnection } from "./client-connection";
 import type { FrontEnds } from "./front-ends";
@@ -24,7 +26,8 @@ export function exchange(connect: Connect, ...[url, init]: Parameters<Fetch>): P
       connection.close();
     };
     const serve = async ({ api }: FrontEnds) => {
-      const response = await api.handle(new Request(url, { ...init, signal: connection.signal }));
+      const request = new Request(url, { ...init, signal: connection.signal });
+      const response = await api.handle(readInMicrotasks(request));
       const { body, headers, status } = response;
       if (body !== null && headers.get("content-type")?.startsWith("text/event-stream")) {
         const relayed = relay(connection, body, finish);
@@ -34,10 +37,12 @@ export function exchange(connect: Connect, ...[url, init]: Parameters<Fetch>): P
         });
         return;
       }
-      const bytes = await response.arrayBuffer();
+      const bytes = await readAll(body);
       connection.toClient(() => {
         finish();
-        resolve(new Response(bytes.byteLength > 0 ? bytes : null, { headers, status }));
+        resolve(
+          readInMicrotasks(new Response(bytes.length > 0 ? bytes : null, { headers, status })),
+        );
       });
     };
     const connection = connect(
@@ -46,6 +51,25 @@ export function exchange(connect: Connect, ...[url, init]: Parameters<Fetch>): P
     );
     signal?.addEventListener("abort", abort);
   });
+}
+
+/**
+ * Browsers settle `bytes()` and `text()` in a later task, so virtual time would pass meanwhile.
+ * Reading the body's stream takes only microtasks, as those methods do on Bun and Node.
+ */
+function readInMicrotasks<Message extends Request | Response>(message: Message): Message {
+  if (bun !== undefined) return message;
+  const bytes = () => readAll(message.body);
+  return Object.assign(message, { bytes, text: () => bytes().then(readUtf8) });
+}
+
+async function readAll(body: ReadableStream<Uint8Array> | null): Promise<Uint8Array<ArrayBuffer>> {
+  const reader = body?.getReader();
+  const parts: Uint8Array[] = [];
+  for (let part = await reader?.read(); part?.done === false; part = await reader?.read()) {
+    parts.push(part.value);
+  }
+  return concatBytes(parts);
 }
 
 /** Forwards a stream one chunk at a time, so that a slow client causes backpressure on the node. */

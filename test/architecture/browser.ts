@@ -1,5 +1,5 @@
 /**
- * The dashboard's page is the one part of `src` that runs in a browser: nothing of it is imported
+ * The dashboard's page runs only in a browser: nothing of it is imported
  * by the node, and it reaches the nodes only through the client's public interface. Within it,
  * `view` is pure, `live` listens and asks, `panels` draw.
  */
@@ -27,9 +27,6 @@ const FOLDERS: Readonly<Record<string, readonly string[]>> = {
 const CLIENT = "src/client/index";
 
 const NODE_NAMES = new Set(["Bun", "process", "Buffer", "require"]);
-/** What must run in a browser, too: the core, the cluster simulated in it, and what they import. */
-const CORE = /^src\/(machines|codec|store|simulation|actors|model)\//;
-const LEAF = /^src\/base\/(assert|crc32|durations|json-parts)\.ts$/;
 /** Reads stored JSON as it is written, for the page and the command line. */
 const JSON_PARTS = "src/base/json-parts";
 const BROWSER_NAMES = new Set([
@@ -103,29 +100,4 @@ export const pageIsOfTheBrowser: Rule = (source) => {
     return reason === null ? [] : [violationAt(source, arrow.node, reason)];
   });
   return [...forbidden, ...namesAmiss(source)];
-};
-
-/** The core imports nothing that a browser lacks, and uses Bun's names only where they exist. */
-export const coreRunsInBrowsers: Rule = (source) => {
-  if (!CORE.test(source.path) && !LEAF.test(source.path)) return [];
-  const imports = importsOf(source)
-    .filter(({ specifier }) => /^(node:|bun(:|$))/.test(specifier))
-    .map(({ node, specifier }) => violationAt(source, node, `${specifier} is not in a browser`));
-  const nodes = [...walk(source.program)];
-  const asked = new Set(
-    nodes
-      .filter(
-        ({ node, parent }) =>
-          parent?.type === "UnaryExpression" &&
-          parent.operator === "typeof" &&
-          node.type === "Identifier",
-      )
-      .map(({ node }) => String(node.name)),
-  );
-  const names = nodes.flatMap(({ node, parent }) => {
-    const name = String(node.name);
-    if (!isReference(node, parent) || !NODE_NAMES.has(name) || asked.has(name)) return [];
-    return [violationAt(source, node, `${name} is not in a browser: ask for its typeof first`)];
-  });
-  return [...imports, ...names];
 };

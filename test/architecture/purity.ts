@@ -56,3 +56,22 @@ export const machinesArePure: Rule = (source) => {
   });
   return [...outside, ...inside];
 };
+
+/** The code that runs in the simulator, apart from `machines`, which has a stricter rule. */
+const SIMULATED = /^src\/(api|etcd|service|observe|actors|store|codec|model|simulation)\//;
+const REAL_TIMERS = new Set(["performance", "setInterval", "setTimeout"]);
+const REAL_SOURCES = new Set(["Date.now", "Math.random", "AbortSignal.timeout"]);
+
+/** Real time or unseeded randomness would make a simulated run depend on more than its seed. */
+export const timeIsInjected: Rule = (source) => {
+  if (!SIMULATED.test(source.path)) return [];
+  return [...walk(source.program)].flatMap(({ node, parent }) => {
+    const member = node.type === "MemberExpression" && `${node.object.name}.${node.property.name}`;
+    const isReal =
+      REAL_SOURCES.has(member) || (isReference(node, parent) && REAL_TIMERS.has(node.name));
+    const advice = "use the injected clock or randomness";
+    return isReal
+      ? [violationAt(source, node, `${member || node.name} is not simulated: ${advice}`)]
+      : [];
+  });
+};

@@ -1,8 +1,9 @@
 /** `balsa/simulation` uses nothing that only Bun has. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
+import { EXPECTED, runScenario } from "./portable-scenario";
 
-test("a simulated cluster writes, fails over and restores snapshots on Node", async () => {
+test("on Node, a cluster fails over, restores snapshots and serves clients as on Bun", async () => {
   const entry = join(import.meta.dir, "on-node-program.ts");
   const bundle = Bun.spawnSync([process.execPath, "build", "--target=node", entry]);
   expect(bundle.stderr.toString()).toBe("");
@@ -11,7 +12,8 @@ test("a simulated cluster writes, fails over and restores snapshots on Node", as
   const [output, errors] = await Promise.all([node.stdout.text(), node.stderr.text()]);
   expect({ code: await node.exited, errors }).toEqual({ code: 0, errors: "" });
   const stored = { isLogCompacted: true, texts: Array(3).fill("\uFEFFhello 🌍") };
-  const client = { texts: ["hello 🌍", "hello 🌍"], isDeterministic: true };
+  const client = await runScenario();
+  expect(client.observed).toEqual(EXPECTED);
   expect(JSON.parse(output)).toEqual({
     runtime: "node",
     client,
