@@ -53,6 +53,7 @@ describe("bundled", () => {
     expect(new Set(brought)).toEqual(
       new Set([
         "src/client",
+        "src/base/bun.ts",
         "src/base/certificates.ts",
         "src/base/crc32.ts",
         "src/model/errors.ts",
