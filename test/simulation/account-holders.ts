@@ -2,7 +2,9 @@
  * Clients with accounts, whose rights an administrator changes meanwhile. Each response is checked
  * against the rights that the account had in the log, whatever the node believed.
  */
+
 import type { Client } from "../../src/client";
+import { isClientError } from "../../src/client";
 import { GrpcError, STATUS } from "../../src/grpc/calls";
 import type { Account } from "../../src/model/account";
 import type { Command } from "../../src/model/command";
@@ -14,7 +16,15 @@ import {
   spanOfPrefix,
   type Txn,
 } from "../../src/model/txn";
-import { accountId, type Key, leaseId, logIndex, NO_LEASE, NOBODY } from "../../src/model/types";
+import {
+  accountId,
+  type Key,
+  type LeaseId,
+  leaseId,
+  logIndex,
+  NO_LEASE,
+  NOBODY,
+} from "../../src/model/types";
 import { hashOfToken } from "../../src/service/auth/secrets";
 import { type ClientHost, endpointOf } from "../../src/simulation/client-network";
 import type { Life } from "../../src/simulation/life";
@@ -29,13 +39,15 @@ export const RIGHTS = "I24 rights";
 
 export interface RightsWish {
   readonly holder: number;
+  /** Whether the account then sets a key that it may write, with a shared idempotency key. */
+  readonly retries?: boolean;
   /** Prefixes of keys; null removes the account. */
   readonly rights: { readonly read: string[]; readonly write: string[] } | null;
 }
 
 export const DEEDS = [
   ...["read", "readRange", "watch", "set", "change", "deleteRange"],
-  ...["grant", "attach", "renew", "end", "history", "lock", "operate"],
+  ...["grant", "attach", "renew", "end", "history", "lock", "operate", "retry"],
 ] as const;
 export type DeedKind = (typeof DEEDS)[number];
 
@@ -181,7 +193,7 @@ export class AccountHolders {
     this.#violate(`not answered: ${[...waiting].join(", ")}`);
   }
 
-  async #change(host: ClientHost, node: SimulatedNode, { holder, rights }: RightsWish) {
+  async #change(host: ClientHost, node: SimulatedNode, { holder, retries, rights }: RightsWish) {
     const { cluster, order, programs } = this.#run;
     const { accounts } = programs.client(host, node);
     const known = this.#holders[holder];
@@ -204,6 +216,8 @@ export class AccountHolders {
     for (const kind of ["readRange", "deleteRange"] as const) {
       this.act(node, { holder, kind, key: host.random.pick(KEYS), other: "" });
     }
+    const key = KEYS.find((one) => rights?.write.some((prefix) => one.startsWith(prefix)));
+    if (retries && key !== undefined) this.act(node, { holder, kind: "retry", key, other: "" });
     // A node that has not applied the change yet must not use the old rights.
     for (const other of cluster.nodes) {
       if (!other.running || other.running.projection.access.index >= model.lastChange) continue;
@@ -221,12 +235,21 @@ export class AccountHolders {
       await this.#performOther(visit, kind, keyOfText(key));
     } else if (kind === "renew" || kind === "end") {
       if (this.#lease === "0") return;
-      await leases[kind === "renew" ? "renew" : "revoke"](this.#lease);
+      const lease = this.#lease;
+      await leases[kind === "renew" ? "renew" : "revoke"](lease);
+      if (kind === "renew") this.#demandSharing(visit, leaseId(BigInt(lease)));
+    } else if (kind === "retry") {
+      // All accounts use the same few idempotency keys. The model of the log checks the result.
+      await visit.client
+        .set(key, "retried", { idempotencyKey: `shared ${other}` })
+        .catch((error) => {
+          if (!isClientError(error, "idempotency_mismatch")) throw error;
+        });
     } else {
       const txn = this.#txnOf(kind, keyOfText(key), keyOfText(other));
       await this.#send(visit, via, txn);
-      // A plain set needs no right to read.
-      const isPlain = kind === "set" || (kind === "attach" && this.#lease === "0");
+      // A set without a condition needs no right to read, even with a lease.
+      const isPlain = kind === "set" || kind === "attach";
       const mayWrite: Demand = ({ write }) => write.some((prefix) => key.startsWith(prefix));
       this.#demand(
         visit,
@@ -341,6 +364,13 @@ export class AccountHolders {
   #demand({ floor, id, name }: Visit, demand: Demand): void {
     if (this.#run.order.model.rights.allows(id, demand, floor, LATEST)) return;
     this.#violate(`${name} is served without the right that it needs from ${floor} on`);
+  }
+
+  /** The log cannot check a renewal, because it does not say whose it is. */
+  #demandSharing({ floor, name }: Visit, lease: LeaseId): void {
+    const { leases, rights } = this.#run.order.model;
+    if (rights.lastChange > floor || rights.sharesLease(name, leases.ownerOf(lease))) return;
+    this.#violate(`${name} renews lease ${lease} of an unrelated account`);
   }
 
   #violate(detail: string): never {

@@ -178,12 +178,6 @@ export class KvProjection {
     return this.state.revisionThatFrees(bytes, eventsMax);
   }
 
-  // TEMPORARY: until the simulator's virtual handle is gone.
-  resultsOf(txn: Txn, stored: CommandResult) {
-    const result = this.resultOf(txn, stored);
-    return result.kind === "txn" ? result.results : null;
-  }
-
   /** Some of the keys that end with a lease. */
   keysOfLease(id: LeaseId, limit: number): readonly Key[] {
     const { leases, versions } = this.state;

@@ -17,6 +17,7 @@ export const changeRights: ActionKind<Params> = {
     return {
       node: drawTarget(random, plan),
       holder: random.whole(0, HOLDERS - 1),
+      retries: true,
       rights: random.chance(0.25) ? null : { read, write },
     };
   },

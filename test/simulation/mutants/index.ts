@@ -77,6 +77,7 @@ import { learnerCampaigns } from "./m61-learner-campaigns";
 import { unawareOfPromotion } from "./m61u-unaware-of-promotion";
 import { transferAfterGivingUp } from "./m62-transfer-after-giving-up";
 import type { Mutant } from "./mutant";
+import { ownerMutants } from "./owners";
 import { readsBeforeTheTransaction } from "./t1-reads-before-the-transaction";
 import { revisionWithoutAChange } from "./t2-revision-without-a-change";
 import { refusedAfterAWrite } from "./t3-refused-after-a-write";
@@ -152,6 +153,7 @@ export const mutants: readonly Mutant[] = [
   ...leaseMutants,
   ...watchMutants,
   ...accountMutants,
+  ...ownerMutants,
   ...electionMutants,
   ...clientMutants,
   readsBeforeTheTransaction,
