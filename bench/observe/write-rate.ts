@@ -3,6 +3,7 @@
 import type { NodeActor } from "../../src/actors/node.actor";
 import { RequestError } from "../../src/model/errors";
 import { keyOfText } from "../../src/model/key";
+import { trusted } from "../../src/simulation/asked";
 import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 
 /** Writes under way at a time. */
@@ -50,7 +51,7 @@ function write(leader: NodeActor, key: string): Promise<void> {
     idempotencyKey: null,
   };
   return new Promise((resolve, reject) =>
-    leader.handle.submit(toCommand(command), TIMEOUT_MS, (end) =>
+    leader.parts.proposals.propose(toCommand(command), trusted(TIMEOUT_MS), (end) =>
       end instanceof RequestError ? reject(end) : resolve(),
     ),
   );

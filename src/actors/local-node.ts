@@ -137,11 +137,11 @@ export class LocalNode implements ExecutingNode {
     clusterStatus: (_, { timeoutMs }, done) => this.parts.view.status(timeoutMs, done),
     members: (_, { timeoutMs }, done) => this.parts.view.members(timeoutMs, done),
     changeMembers: ({ change }, { account, timeoutMs }, done) =>
-      this.requestChange(change, timeoutMs, done, account),
+      this.requestChange(change, timeoutMs, done, account || undefined),
     awaitMember: ({ id }, { timeoutMs }, done) =>
       this.parts.membership.whenSettled(id, timeoutMs, done),
     transferLeadership: ({ to }, { account, timeoutMs }, done) =>
-      this.requestTransfer(to, timeoutMs, done, account),
+      this.requestTransfer(to, timeoutMs, done, account || undefined),
   };
 
   /** Proposes the request's command and calls back when it is applied. */

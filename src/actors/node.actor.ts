@@ -18,7 +18,8 @@ import { type Situation, situationOf } from "./status/situation";
 
 export class NodeActor {
   readonly #options: NodeSettings;
-  readonly #parts: NodeParts;
+  /** Public for the simulator and tests. Front ends use `handle`. */
+  readonly parts: NodeParts;
   /** For the API, which knows it as a `NodeHandle`. */
   readonly handle: LocalNode;
   /** For observers of the statechart. */
@@ -41,22 +42,22 @@ export class NodeActor {
     };
     const { identity, limits, peerAddress, timing } = options;
     const input = raftInput({ identity, limits, peerAddress, recovered, timing });
-    this.#parts = assembleNode(this.#options, input, {
+    this.parts = assembleNode(this.#options, input, {
       onRoleChanged: (after, before, cause) => this.#onRoleChanged(after, before, cause),
       onFailure: (error) => this.#fail(error),
       onRemoved: () => this.#leave("its removal is committed"),
     });
-    this.handle = new LocalNode(this.#options, this.#parts);
-    this.raft = this.#parts.host;
+    this.handle = new LocalNode(this.#options, this.parts);
+    this.raft = this.parts.host;
   }
 
   get appliedIndex(): LogIndex {
-    return this.#parts.applier.appliedIndex;
+    return this.parts.applier.appliedIndex;
   }
 
   /** All that can be said of the node now; some microseconds' work. */
   situation(): Situation {
-    return situationOf(this.#options, this.#parts, {
+    return situationOf(this.#options, this.parts, {
       unreadiness: this.handle.unreadiness(),
       isLeaving: this.handle.leaving,
       isStopping: this.handle.stopping,
@@ -65,7 +66,7 @@ export class NodeActor {
 
   /** Takes part, listens and dials; done when it listens. Errors: `StartupError`. */
   start(): Promise<void> {
-    const { gate, inbox, membership, modules } = this.#parts;
+    const { gate, inbox, membership, modules } = this.parts;
     for (const module of modules) module.start?.();
     const started = this.#options.transport.start({
       hello: () => gate.hello(),
@@ -84,17 +85,17 @@ export class NodeActor {
 
   /** The log store reports: what `generation` wrote up to `lastIndex` is on disk. */
   onLogDurable(lastIndex: LogIndex, generation: number): void {
-    this.#parts.host.step({ type: "log.durable", lastIndex, generation });
+    this.parts.host.step({ type: "log.durable", lastIndex, generation });
   }
 
   /** The log store reports that a data sync has begun; what comes back, that it has ended. */
   onLogSyncing(): () => void {
-    return this.#parts.diskKeeper.syncs.began();
+    return this.parts.diskKeeper.syncs.began();
   }
 
   /** The log store reports that its disk is full but for the reserve. */
   onReserveSpent(): void {
-    this.#parts.diskKeeper.look();
+    this.parts.diskKeeper.look();
   }
 
   /**
@@ -103,12 +104,12 @@ export class NodeActor {
    */
   handOver(): Promise<void> {
     this.handle.leaving = true;
-    this.#parts.watches.stop();
+    this.parts.watches.stop();
     const { clock, limits } = this.#options;
-    if (this.#parts.host.role !== "Leader") return Promise.resolve();
-    this.#parts.host.step({ type: "transfer.requested", to: null });
+    if (this.parts.host.role !== "Leader") return Promise.resolve();
+    this.parts.host.step({ type: "transfer.requested", to: null });
     // There is no node to transfer it to.
-    if (this.#parts.host.isServing) return Promise.resolve();
+    if (this.parts.host.isServing) return Promise.resolve();
     return new Promise((resolve) => {
       const timer = clock.setTimeout(resolve, limits.handOverTimeoutMs);
       this.#onSuccessor = () => {
@@ -123,13 +124,13 @@ export class NodeActor {
     if (this.handle.stopping) return;
     this.handle.leaving = true;
     this.handle.stopping = true;
-    for (const module of this.#parts.modules.toReversed()) module.stop?.();
+    for (const module of this.parts.modules.toReversed()) module.stop?.();
     await this.#options.transport.stop();
     await new Promise<void>((resolve) => this.#options.log.close(resolve));
   }
 
   #onRoleChanged(after: RoleStatus, before: RoleStatus, cause: string): void {
-    for (const module of this.#parts.modules) module.onRoleChanged?.(after);
+    for (const module of this.parts.modules) module.onRoleChanged?.(after);
     const isNewLeader = after.leaderId !== before.leaderId && after.leaderId !== null;
     const isOtherTransfer = after.transferTo !== before.transferTo;
     if (after.state !== before.state || isNewLeader || isOtherTransfer) {
@@ -144,8 +145,7 @@ export class NodeActor {
     if (state === "leader") {
       return transferTo === null ? leaderSentence(id, id, term) : transferSentence(transferTo);
     }
-    if (state !== "follower")
-      return noLeaderSentence(describeNoLeader(this.raft, this.#parts.view));
+    if (state !== "follower") return noLeaderSentence(describeNoLeader(this.raft, this.parts.view));
     const now =
       leaderId === null ? "this node waits for a leader" : leaderSentence(leaderId, id, term);
     return before.state === "leader" ? `this node is no longer the leader; ${now}` : now;
@@ -153,7 +153,7 @@ export class NodeActor {
 
   #onMet(hello: Hello): void {
     const { diskId, incarnation, lastLogIndex, lastLogTerm, nodeId: peer, peerAddress } = hello;
-    const { host, modules } = this.#parts;
+    const { host, modules } = this.parts;
     for (const module of modules) module.onPeerMet?.(hello);
     if (!this.#inTouch.has(peer)) this.#options.logger("info", `node ${peer} is reachable`);
     this.#inTouch.add(peer);
@@ -163,15 +163,15 @@ export class NodeActor {
   }
 
   #onUnheard(peer: NodeId): void {
-    this.#parts.requests.onPeerLost(peer);
-    this.#parts.membership.onUnheard(peer);
+    this.parts.requests.onPeerLost(peer);
+    this.parts.membership.onUnheard(peer);
   }
 
   #onLost(peer: NodeId, reason: string): void {
     this.#options.logger("warn", `node ${peer} unreachable: ${reason}`);
     this.#inTouch.delete(peer);
-    for (const module of this.#parts.modules) module.onPeerLost?.(peer);
-    this.#parts.host.step({ type: "peer.lost", peer });
+    for (const module of this.parts.modules) module.onPeerLost?.(peer);
+    this.parts.host.step({ type: "peer.lost", peer });
   }
 
   /** A node that is refused for good stops, and says why in one line. */
@@ -218,7 +218,7 @@ export class NodeActor {
    */
   #leaveUnlessLed(peer: NodeId): void {
     const { clock, timing } = this.#options;
-    const { host } = this.#parts;
+    const { host } = this.parts;
     const isLedByAnother = () => host.isLed && host.standing.leaderId !== peer;
     const leave = () => {
       if (!isLedByAnother()) this.#leave(`node ${peer} says so`);
@@ -239,7 +239,7 @@ export class NodeActor {
   }
 
   #fail(error: FatalError | StartupError): void {
-    this.#parts.host.stop();
+    this.parts.host.stop();
     this.#options.onFailure(error);
   }
 }

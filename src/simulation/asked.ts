@@ -1,5 +1,10 @@
 /** A question whose answer takes virtual time. */
+import type { RequestContext } from "../model/request";
+import { NOBODY } from "../model/types";
 import type { SimulatedCluster } from "./cluster";
+
+/** The context of a request that bypasses the service, so that no rights are checked. */
+export const trusted = (timeoutMs: number): RequestContext => ({ account: NOBODY, timeoutMs });
 
 /** The process that was asked was dead, or died before it could answer. */
 export class NobodyAnswersError extends Error {

@@ -15,7 +15,7 @@ import {
   nodeId,
   type SnapshotInfo,
 } from "../model/types";
-import { Asked, NobodyAnswersError } from "./asked";
+import { Asked, NobodyAnswersError, trusted } from "./asked";
 import { type ClusterOptions, SimulatedCluster, simulatedCompaction } from "./cluster";
 import type { SimulatedNode } from "./node";
 import { type Condition, toCommand, type WriteCall } from "./write-call";
@@ -115,7 +115,7 @@ export class Simulation {
     const command = toCommand({ ...written, key: keyOfText(written.key) });
     return this.#ask<CommandResult>(options, (node, settle) =>
       node.ask<CommandResult | RequestError>(settle, (actor, answer) =>
-        actor.handle.submit(command, timeoutMs, answer),
+        actor.parts.proposals.propose(command, trusted(timeoutMs), answer),
       ),
     );
   }
@@ -125,7 +125,7 @@ export class Simulation {
     const { timeoutMs = REQUEST_TIMEOUT_MS } = options;
     return this.#ask<FoundItem | null>(options, (node, settle) =>
       node.ask<FoundItem | RequestError | null>(settle, (actor, answer) =>
-        actor.handle.whenReadable(timeoutMs, (error) => {
+        actor.handle.execute({ kind: "catchUp" }, trusted(timeoutMs), (error) => {
           const item = node.running?.projection.get(keyOfText(key));
           answer(error ?? (item ? { ...item, key } : null));
         }),
@@ -137,7 +137,7 @@ export class Simulation {
   takeSnapshot(on: NodeRef, timeoutMs: number = REQUEST_TIMEOUT_MS): Asked<SnapshotInfo> {
     return this.#ask<SnapshotInfo>({ on }, (node, settle) =>
       node.ask<SnapshotInfo | RequestError>(settle, (actor, answer) =>
-        actor.handle.requestSnapshot(timeoutMs, answer),
+        actor.handle.execute({ kind: "snapshot" }, trusted(timeoutMs), answer),
       ),
     );
   }
@@ -173,7 +173,7 @@ export class Simulation {
     const { timeoutMs = REQUEST_TIMEOUT_MS } = options;
     return this.#ask<ChangeAnswer>(options, (node, settle) =>
       node.ask<ChangeAnswer | RequestError>(settle, (actor, answer) =>
-        actor.handle.requestChange(change, timeoutMs, answer),
+        actor.handle.execute({ kind: "changeMembers", change }, trusted(timeoutMs), answer),
       ),
     );
   }
@@ -184,7 +184,11 @@ export class Simulation {
     const target = to === null ? null : this.node(to).id;
     return this.#ask<NodeId>(options, (node, settle) =>
       node.ask<NodeId | RequestError>(settle, (actor, answer) =>
-        actor.handle.requestTransfer(target, timeoutMs, answer),
+        actor.handle.execute(
+          { kind: "transferLeadership", to: target },
+          trusted(timeoutMs),
+          answer,
+        ),
       ),
     );
   }

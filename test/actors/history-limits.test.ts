@@ -4,6 +4,7 @@ import { expect, test } from "bun:test";
 import type { HistorySettings } from "../../src/actors/history-compactor";
 import { defaultLimits } from "../../src/actors/limits";
 import { keyOfText } from "../../src/model/key";
+import { trusted } from "../../src/simulation/asked";
 import { SimulatedCluster } from "../../src/simulation/cluster";
 import { toCommand } from "../../src/simulation/write-call";
 
@@ -21,7 +22,11 @@ function clusterWith(history: HistorySettings) {
       cluster.first.ask(
         () => {},
         (actor, answer) =>
-          actor.handle.submit(toCommand({ ...command, idempotencyKey: null }), 2_000, answer),
+          actor.parts.proposals.propose(
+            toCommand({ ...command, idempotencyKey: null }),
+            trusted(2_000),
+            answer,
+          ),
       ),
     );
     cluster.run(10);

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
 import { defaultLinkLimits, linkLimitsFor } from "../../src/actors/links/link-environment";
 import { simulate } from "../../src/simulation";
+import { executed } from "../simulation/awaited";
 
 function cluster(electionTimeoutMs: number, options = {}) {
   const timing = { electionTimeoutMs, heartbeatIntervalMs: 100 };
@@ -29,7 +30,7 @@ for (const [roundTripMs, electionTimeoutMs] of [
     const options = { on: follower, timeoutMs: 2 * roundTripMs + 100 };
     sim.set("a", "1", options).wait();
     expect(sim.get("a", options).wait()).not.toBeNull();
-    const status = leader.running.actor.handle.status(5000);
+    const status = executed(leader, { kind: "clusterStatus" });
     sim.run(roundTripMs + 100);
     expect((await status).nodes.map(({ role }) => role)).not.toContain(null);
     sim.run(20_000);
@@ -57,7 +58,7 @@ test("the status does not wait for a frozen node, however long the election time
   sim.pause(follower);
   sim.run(50);
   let isDone = false;
-  leader.running.actor.handle.status(5000).then(() => {
+  executed(leader, { kind: "clusterStatus" }).then(() => {
     isDone = true;
   });
   sim.run(1000);

@@ -4,6 +4,7 @@ import { expect, test } from "bun:test";
 import type { CommandResult } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
 import { simulate } from "../../src/simulation";
+import { trusted } from "../../src/simulation/asked";
 import { setCommand } from "../store/kv/applied-log";
 import { ledWithMuteDisks } from "./mute-disks";
 
@@ -17,7 +18,8 @@ test("a write whose answer is lost with its link is unknown at once, not at its 
   cluster.act(() =>
     follower.ask<CommandResult | RequestError>(
       (end) => ends.push(end),
-      (actor, answer) => actor.handle.submit(setCommand("key", "value"), TIMEOUT_MS, answer),
+      (actor, answer) =>
+        actor.parts.proposals.propose(setCommand("key", "value"), trusted(TIMEOUT_MS), answer),
     ),
   );
   cluster.run(50);

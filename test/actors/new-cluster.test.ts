@@ -1,9 +1,10 @@
 /** What clients ask of a cluster before all of its commands are in use. */
 import { expect, test } from "bun:test";
-import type { NodeHandle } from "../../src/actors/node-handle";
+import { promised } from "../../src/actors/requests/request-queue";
 import { keyOfText } from "../../src/model/key";
 import { leaseId, NO_LEASE } from "../../src/model/types";
 import { type Simulation, simulate } from "../../src/simulation";
+import { awaited, executed, handleOf } from "../simulation/awaited";
 import { EarlierVersion } from "../simulation/earlier-version";
 
 const key = keyOfText("a");
@@ -13,33 +14,21 @@ const txn = { compares: [], success: [put], failure: [] };
 const grant = { op: "grant", idempotencyKey: null, lease: leaseId(7), ttlMs: 60_000 } as const;
 const watched = { spans: [{ key, end: null }], from: null, wantsPrevious: false };
 
-const timeoutMs = 5_000;
-
-/** A transaction, a lease and a watch; how each ends. */
-const askAll = (sim: Simulation) =>
-  ask(sim, (handle) => [
-    handle.transact(txn, { idempotencyKey: null, timeoutMs }),
-    handle.changeLease(grant, timeoutMs),
-    handle.watch(watched, timeoutMs, () => true),
-  ]);
-
-/** How each request to a node that does not lead ends. */
-async function ask(
-  sim: Simulation,
-  begin: (handle: NodeHandle) => readonly Promise<unknown>[],
-): Promise<readonly unknown[]> {
-  const handle = sim.node(2).running?.actor.handle;
-  if (handle === undefined) throw new Error("the node does not run");
-  const ends = Promise.allSettled(begin(handle));
-  const look = () => new Promise<null>((resolve) => setTimeout(resolve, 0, null));
-  while ((await Promise.race([ends, look()])) === null) sim.run(10);
-  return (await ends).map((end) => (end.status === "fulfilled" ? end.value : end.reason));
+/** Sends a transaction, a grant and a watch to node 2. Returns the response or error of each. */
+function askAll(sim: Simulation) {
+  const node = sim.node(2);
+  const requests = [
+    executed(node, { kind: "txn", command: { op: "txn", idempotencyKey: null, ...txn } }),
+    executed(node, { kind: "grant", command: grant }),
+    promised((done) => handleOf(node).openWatch(watched, 5000, () => true, done)),
+  ];
+  return awaited(sim, Promise.all(requests.map((request) => request.catch((error) => error))));
 }
 
 test("a new cluster does them as soon as it can", async () => {
   const sim = simulate({ seed: "new", nodes: 3 });
   expect(await askAll(sim)).toMatchObject([
-    { result: { kind: "txn", changes: 1 } },
+    { kind: "txn", changes: 1 },
     { kind: "granted", lease: 7 },
     { cancel: expect.any(Function) },
   ]);

@@ -4,6 +4,7 @@ import { expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
 import type { CommandResult } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
+import { trusted } from "../../src/simulation/asked";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { setCommand } from "../store/kv/applied-log";
 import { ledWithMuteDisks } from "./mute-disks";
@@ -20,7 +21,7 @@ function crowded() {
   const write = (node: SimulatedNode, timeoutMs = 5000) =>
     cluster.act(() =>
       node.ask<CommandResult | RequestError>(tell, (actor, answer) => {
-        actor.handle.submit(setCommand("key", "value"), timeoutMs, answer);
+        actor.parts.proposals.propose(setCommand("key", "value"), trusted(timeoutMs), answer);
       }),
     );
   const slowDisks = (syncMs: number) => {

@@ -1,6 +1,7 @@
 /** What a node tells people of how it reaches the others. */
 import { expect, test } from "bun:test";
 import { simulate } from "../../src/simulation";
+import { executed } from "../simulation/awaited";
 
 for (const streams of [false, true]) {
   const kind = streams ? "streams" : "messages";
@@ -39,9 +40,9 @@ test("a node that is not heard has no role: it may have led when it was last hea
   const dead = sim.leader();
   const [asked] = sim.others(dead);
   const roleOfDead = () => {
-    const status = asked?.running?.actor.handle.status(1000);
+    const status = executed(asked, { kind: "clusterStatus" }, 1000);
     sim.run(1000);
-    return status?.then(({ nodes }) => nodes.find(({ id }) => id === dead.id)?.role);
+    return status.then(({ nodes }) => nodes.find(({ id }) => id === dead.id)?.role);
   };
   expect(await roleOfDead()).toBe("Leader");
   sim.kill(dead);

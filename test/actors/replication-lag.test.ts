@@ -22,7 +22,7 @@ function watchOn(node, from = null) {
   const messages = [];
   const request = { spans: [one("a")], from, wantsPrevious: false };
   const sink = (message) => messages.push(inWords(message)) > 0;
-  node.running.actor.handle.beginWatch(request, { timeoutMs: 1000, sink }, () => {});
+  node.running.actor.handle.openWatch(request, 1000, sink, () => {});
   return messages;
 }
 

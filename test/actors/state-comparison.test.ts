@@ -7,6 +7,7 @@ import type { Command } from "../../src/model/command";
 import { FatalError } from "../../src/model/errors";
 import { keyOfText } from "../../src/model/key";
 import { type LogEntry, logIndex, type NodeId, nodeId } from "../../src/model/types";
+import { trusted } from "../../src/simulation/asked";
 import { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { toCommand } from "../../src/simulation/write-call";
@@ -101,7 +102,7 @@ function clusterWith(nodes: number, wrongNodes: readonly number[]) {
     cluster.act(() =>
       asked.ask(
         () => {},
-        (actor, answer) => actor.handle.submit(setTo(text), 2000, answer),
+        (actor, answer) => actor.parts.proposals.propose(setTo(text), trusted(2000), answer),
       ),
     );
     cluster.run(50);

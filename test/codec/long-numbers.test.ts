@@ -17,7 +17,7 @@ import { KvProjection } from "../../src/store/kv/kv-projection";
 import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
 import { loadSnapshot } from "../../src/store/snapshots/snapshot-loader";
 import { seededRandom } from "../seeded-random";
-import { awaited, handleOf } from "../simulation/awaited";
+import { awaited, executed } from "../simulation/awaited";
 import { AppliedLog, text } from "../store/kv/applied-log";
 import { itemsOf, snapshotOf, sourceOf } from "../store/snapshots/snapshot-rig";
 
@@ -143,12 +143,12 @@ test("both APIs map every lease id to the same lease", () => {
 test("a follower grants, attaches, renews and revokes long leases", async () => {
   const sim = simulate({ seed: "long leases", nodes: 3, streams: true });
   sim.run(3000);
-  const handle = handleOf(sim.others(sim.leader())[0]);
-  const propose = (command) => awaited(sim, handle.propose(command, 5000));
+  const [follower] = sim.others(sim.leader());
+  const propose = (command) => awaited(sim, executed(follower, { kind: command.op, command }));
   for (const lease of [2n ** 53n, 2n ** 63n - 1n, 2n ** 63n, 2n ** 64n - 1n]) {
     expect(await propose(grant(lease))).toMatchObject({ kind: "granted", lease });
     expect(await propose(attach(lease))).toMatchObject({ changes: 1 });
-    expect(await awaited(sim, handle.renewLeases([lease], { timeoutMs: 5000 }))).toEqual([60_000]);
+    expect(await propose({ op: "renew", idempotencyKey: null, leases: [lease] })).toEqual([60_000]);
     expect(await propose(revoke([lease]))).toMatchObject({ kind: "revoked", changes: 1 });
   }
 });

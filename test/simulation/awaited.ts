@@ -1,11 +1,24 @@
 /** Lets a test await the promises of a node's handle while virtual time passes. */
 import type { NodeHandle } from "../../src/actors/node-handle";
+import { promised } from "../../src/actors/requests/request-queue";
+import type { RequestKind, RequestOf, ResponseOf } from "../../src/model/request";
 import type { Simulation } from "../../src/simulation";
+import { trusted } from "../../src/simulation/asked";
 import type { SimulatedNode } from "../../src/simulation/node";
 
 export function handleOf({ running }: SimulatedNode): NodeHandle {
   if (!running) throw new Error("the node is not running");
   return running.actor.handle;
+}
+
+/** Executes a request on a node without checking rights. */
+export function executed<Kind extends RequestKind>(
+  { running }: SimulatedNode,
+  request: RequestOf<Kind>,
+  timeoutMs = 5000,
+): Promise<ResponseOf<Kind>> {
+  if (!running) throw new Error("the node is not running");
+  return promised((done) => running.actor.handle.execute<Kind>(request, trusted(timeoutMs), done));
 }
 
 /** Runs the simulation until the promise settles. Returns its value, or its error. */

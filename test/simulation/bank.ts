@@ -8,6 +8,7 @@ import { RequestError } from "../../src/model/errors";
 import { keyOfText } from "../../src/model/key";
 import type { Operation } from "../../src/model/txn";
 import type { Key, KeyValue, Revision } from "../../src/model/types";
+import { trusted } from "../../src/simulation/asked";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { Seeded } from "../../src/simulation/seeded";
 import type { KvProjection } from "../../src/store/kv/kv-projection";
@@ -132,7 +133,7 @@ export class Bank {
         else if (end.kind === "txn") onDecided(end);
         else throw new Error(`a transfer ends as ${end.kind}`);
       },
-      (actor, answer) => actor.handle.submit(command, TIMEOUT_MS, answer),
+      (actor, answer) => actor.parts.proposals.propose(command, trusted(TIMEOUT_MS), answer),
     );
   }
 
@@ -144,7 +145,7 @@ export class Bank {
         if (end === null && projection) read(projection);
         else onFailed();
       },
-      (actor, answer) => actor.handle.whenReadable(TIMEOUT_MS, answer),
+      (actor, answer) => actor.handle.execute({ kind: "catchUp" }, trusted(TIMEOUT_MS), answer),
     );
   }
 

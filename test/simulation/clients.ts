@@ -7,6 +7,7 @@ import { keyOfText } from "../../src/model/key";
 import type { OperationResult } from "../../src/model/txn";
 import type { Key, KeyValue, LogIndex, Revision } from "../../src/model/types";
 import { logIndex, revision } from "../../src/model/types";
+import { trusted } from "../../src/simulation/asked";
 import { HistoryRecorder, type PendingOperation } from "../../src/simulation/history";
 import { checkLinearizability, type Verdict } from "../../src/simulation/linearizability";
 import type { SimulatedNode } from "../../src/simulation/node";
@@ -115,7 +116,7 @@ export class Clients extends Questions {
   readStale(node: SimulatedNode, name: string): void {
     if (!node.running || node.isPaused || this.#run.wrongCopies.has(node)) return;
     const { actor, projection } = node.running;
-    const ageMs = actor.handle.stalenessMs();
+    const ageMs = actor.parts.rounds.stalenessMs(actor.appliedIndex);
     const owed = ageMs === null ? logIndex(0) : this.#run.freshness.owed(node, ageMs);
     this.count(ageMs === null ? "stale, of unknown age" : "stale");
     const key = keyOfText(name);
@@ -165,7 +166,8 @@ export class Clients extends Questions {
         wish.underWay--;
         this.#onWritten(wish, { node, timeoutMs }, end);
       },
-      question: (actor, answer) => actor.handle.submit(toCommand(wish.command), timeoutMs, answer),
+      question: (actor, answer) =>
+        actor.parts.proposals.propose(toCommand(wish.command), trusted(timeoutMs), answer),
     });
   }
 

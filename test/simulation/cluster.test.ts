@@ -4,6 +4,7 @@ import { describe, expect, test } from "bun:test";
 import type { CommandResult } from "../../src/model/command";
 import { StartupError } from "../../src/model/errors";
 import { nodeId } from "../../src/model/types";
+import { trusted } from "../../src/simulation/asked";
 import { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { toCommand, type WriteCall } from "../../src/simulation/write-call";
@@ -36,7 +37,8 @@ function set(cluster: SimulatedCluster, node: SimulatedNode, key: string, text: 
   cluster.act(() =>
     node.ask<CommandResult | Error>(
       (end) => ends.push(end),
-      (actor, answer) => actor.handle.submit(toCommand(setTo(key, text)), 2000, answer),
+      (actor, answer) =>
+        actor.parts.proposals.propose(toCommand(setTo(key, text)), trusted(2000), answer),
     ),
   );
   cluster.runUntil(() => ends.length > 0, 5000);

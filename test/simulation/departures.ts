@@ -5,6 +5,7 @@
 import type { ChangeAnswer } from "../../src/actors/node-handle";
 import type { RequestError } from "../../src/model/errors";
 import { membersOf } from "../../src/model/types";
+import { trusted } from "../../src/simulation/asked";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { leaversOf } from "./core";
 import type { Run } from "./run";
@@ -75,7 +76,11 @@ export function demandChange({ cluster, configuration }: Run, core: Core): void 
         if (!isDone()) cluster.clock.schedule(ATTEMPT_MS, ask);
       },
       (actor, answer) =>
-        actor.handle.requestChange({ kind: "move", id, peerAddress }, ATTEMPT_MS, answer),
+        actor.handle.execute(
+          { kind: "changeMembers", change: { kind: "move", id, peerAddress } },
+          trusted(ATTEMPT_MS),
+          answer,
+        ),
     );
   cluster.act(ask);
   if (cluster.runUntil(isDone, CHANGED_MS_MAX)) return;

@@ -62,7 +62,8 @@ export function demandBindings({ cluster }: Run, core: Core): void {
 export function demandFreshness({ cluster, scenario }: Run, core: Core): void {
   const { electionTimeoutMs } = scenario.setup.timing;
   const isFresh = ({ running }: SimulatedNode) =>
-    (running?.actor.handle.stalenessMs() ?? Number.POSITIVE_INFINITY) <= electionTimeoutMs;
+    (running?.actor.parts.rounds.stalenessMs(running.actor.appliedIndex) ??
+      Number.POSITIVE_INFINITY) <= electionTimeoutMs;
   if (cluster.runUntil(() => core.every(isFresh), SOON_MS)) return;
   cluster.violate("L freshness", "a copy of the core does not know how old it is");
 }

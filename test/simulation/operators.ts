@@ -8,6 +8,7 @@ import {
   membersOf,
   type NodeId,
 } from "../../src/model/types";
+import { trusted } from "../../src/simulation/asked";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import { demandAnswer } from "./answered-in-time";
 import type { Run } from "./run";
@@ -63,7 +64,8 @@ export class Operators {
     this.#ask<{ readonly index: number; readonly isPending: boolean }>(
       node,
       timeoutMs,
-      (actor, answer) => actor.handle.requestChange(change, timeoutMs, answer),
+      (actor, answer) =>
+        actor.handle.execute({ kind: "changeMembers", change }, trusted(timeoutMs), answer),
       (end) => {
         if (end instanceof RequestError) this.#onFailed(change, end);
         else if (!end.isPending) this.#onDone(change, end.index);
@@ -75,7 +77,8 @@ export class Operators {
     this.#ask<NodeId>(
       node,
       timeoutMs,
-      (actor, answer) => actor.handle.requestTransfer(to, timeoutMs, answer),
+      (actor, answer) =>
+        actor.handle.execute({ kind: "transferLeadership", to }, trusted(timeoutMs), answer),
       () => {},
     );
   }

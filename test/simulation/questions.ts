@@ -4,6 +4,7 @@ import type { Command } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
 import type { LeaseId, LogIndex } from "../../src/model/types";
 import type { Watch, WatchRequest, WatchSink } from "../../src/model/watch";
+import { trusted } from "../../src/simulation/asked";
 import type { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { KvProjection } from "../../src/store/kv/kv-projection";
@@ -82,7 +83,7 @@ export class Questions {
         }
       },
       question: (actor, answer) =>
-        actor.handle.whenReadable(timeoutMs, (error) => {
+        actor.handle.execute({ kind: "catchUp" }, trusted(timeoutMs), (error) => {
           const { projection } = node.running ?? {};
           if (error !== null) answer(error);
           else if (projection) answer({ projection, appliedIndex: projection.appliedIndex });
@@ -102,7 +103,7 @@ export class Questions {
       wish: null,
       timeoutMs,
       settle,
-      question: (actor, answer) => actor.handle.beginWatch(request, { sink, timeoutMs }, answer),
+      question: (actor, answer) => actor.handle.openWatch(request, timeoutMs, sink, answer),
     });
   }
 
@@ -118,7 +119,7 @@ export class Questions {
       wish: null,
       timeoutMs,
       settle,
-      question: (actor, answer) => actor.handle.renewals.renew([lease], { timeoutMs }, answer),
+      question: (actor, answer) => actor.parts.renewals.renew([lease], { timeoutMs }, answer),
     });
   }
 

@@ -2,6 +2,7 @@
 
 import { majority } from "../../src/machines/raft/context";
 import { keyOfText } from "../../src/model/key";
+import { trusted } from "../../src/simulation/asked";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 import type { Run } from "./run";
@@ -42,7 +43,8 @@ export function demandSuccessor(run: Run, core: readonly SimulatedNode[]): void 
         told = end;
         if (isRefused(end)) cluster.clock.schedule(ATTEMPT_MS, insist);
       },
-      (actor, answer) => actor.handle.submit(toCommand(hugeWrite), ATTEMPT_MS, answer),
+      (actor, answer) =>
+        actor.parts.proposals.propose(toCommand(hugeWrite), trusted(ATTEMPT_MS), answer),
     );
   cluster.act(insist);
   let hasNoticed = false;

@@ -1,6 +1,7 @@
 /** The kit's snapshots: taken when asked and by themselves, and sent to whoever lags behind. */
 import { describe, expect, test } from "bun:test";
 import { type Simulation, simulate } from "../../src/simulation";
+import { trusted } from "../../src/simulation/asked";
 
 function write(sim: Simulation, count: number): void {
   for (let place = 0; place < count; place++) sim.set("key", `${place}`).wait();
@@ -53,8 +54,10 @@ describe("snapshots", () => {
     sim.losePower(only);
     sim.boot(only);
     expect(sim.get("key").wait()).not.toBeNull();
-    const page = only.running?.actor.handle.log(lastIndex, 3);
-    expect(page?.outcomes).toEqual([null, "key_not_found", "effective"]);
+    const pages = [];
+    const request = { kind: "log", from: lastIndex, limit: 3 } as const;
+    only.running?.actor.handle.execute(request, trusted(0), (page) => pages.push(page));
+    expect(pages[0].outcomes).toEqual([null, "key_not_found", "effective"]);
   });
 
   test("a node starts from its own again", () => {

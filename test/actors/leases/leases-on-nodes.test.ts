@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { keyOfText } from "../../../src/model/key";
 import { simulate } from "../../../src/simulation";
+import { trusted } from "../../../src/simulation/asked";
 
 const MINUTE_MS = 60_000;
 
@@ -13,12 +14,12 @@ function leasing(seed) {
   /** The answer to a request of a node, which is there within a second. */
   const ask = (node, begin) => {
     const ends = [];
-    begin(node.running.actor.handle, (end) => ends.push(end));
+    begin(node.running.actor.parts, (end) => ends.push(end));
     sim.until(() => ends.length > 0, 1000);
     return ends[0];
   };
   const submit = (command, node = sim.leader()) =>
-    ask(node, (handle, settle) => handle.submit(command, 1000, settle));
+    ask(node, (parts, settle) => parts.proposals.propose(command, trusted(1000), settle));
   return {
     sim,
     /** Grants a lease of so many ms, and sets a key with it. */
@@ -31,7 +32,7 @@ function leasing(seed) {
       return lease;
     },
     renew: (lease, node = sim.leader()) =>
-      ask(node, (handle, settle) => handle.renewals.renew([lease], { timeoutMs: 1000 }, settle))[0],
+      ask(node, (parts, settle) => parts.renewals.renew([lease], { timeoutMs: 1000 }, settle))[0],
     /** How long it takes until the key is gone. Units: ms. */
     lifeOf(key) {
       const startMs = sim.nowMs;
@@ -94,7 +95,7 @@ test("renewals share entries, and a lone one does not wait", () => {
   expect(sim.nowMs - startMs).toBeLessThan(20);
   const ends = [];
   for (const lease of leases) {
-    leader.running.actor.handle.renewals.renew([lease], { timeoutMs: 1000 }, (end) =>
+    leader.running.actor.parts.renewals.renew([lease], { timeoutMs: 1000 }, (end) =>
       ends.push(...end),
     );
     sim.run(2);

@@ -1,6 +1,8 @@
 import type { LogPage } from "../../../src/actors/node-handle";
 import { RequestError } from "../../../src/model/errors";
+import type { Done } from "../../../src/model/request";
 import { indexPlus, logIndex } from "../../../src/model/types";
+import { trusted } from "../../../src/simulation/asked";
 import { chainOf } from "../../../src/simulation/log-witness";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
@@ -32,7 +34,9 @@ export const readLog: ActionKind<Params> = {
     if (actor === undefined || asked.isPaused) return;
     const from = logIndex(1 + Math.floor(share * actor.appliedIndex));
     const isCompacted = from <= (asked.running?.log.baseIndex ?? 0);
-    const page = pageOf(() => actor.handle.log(from, limit));
+    const page = pageOf((done) =>
+      actor.handle.execute({ kind: "log", from, limit }, trusted(0), done),
+    );
     if (isCompacted !== (page === "compacted")) {
       cluster.violate(NAME, `node ${asked.id} is wrong about where its log begins`);
     }
@@ -52,11 +56,12 @@ export const readLog: ActionKind<Params> = {
   },
 };
 
-function pageOf(ask: () => LogPage): LogPage | "compacted" {
-  try {
-    return ask();
-  } catch (error) {
-    if (error instanceof RequestError && error.code === "compacted") return "compacted";
-    throw error;
-  }
+function pageOf(request: (done: Done<LogPage>) => void): LogPage | "compacted" {
+  const ends: (LogPage | RequestError)[] = [];
+  request((end) => ends.push(end));
+  const [end] = ends;
+  if (end === undefined) throw new Error("a page of the log did not come at once");
+  if (!(end instanceof RequestError)) return end;
+  if (end.code === "compacted") return "compacted";
+  throw end;
 }

@@ -1,5 +1,6 @@
 import { RequestError } from "../../../src/model/errors";
 import type { SnapshotInfo } from "../../../src/model/types";
+import { trusted } from "../../../src/simulation/asked";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { demandAnswer } from "../answered-in-time";
 import type { Run } from "../run";
@@ -37,7 +38,7 @@ export function takeSnapshot({ cluster }: Run, node: SimulatedNode, timeoutMs: n
     },
     (actor, answer) => {
       demandAnswer(cluster, { node, timeoutMs, isAnswered: () => isAnswered });
-      actor.handle.requestSnapshot(timeoutMs, answer);
+      actor.handle.execute({ kind: "snapshot" }, trusted(timeoutMs), answer);
     },
   );
 }

@@ -12,7 +12,7 @@ export const ageOfCopies: Invariant = {
         after.leaderRound !== before?.leaderRound || after.commitIndex !== before.commitIndex;
       if (!isNews || !node.running || node.life.isOver) return;
       const { actor, projection } = node.running;
-      const ageMs = actor.handle.stalenessMs();
+      const ageMs = actor.parts.rounds.stalenessMs(actor.appliedIndex);
       if (ageMs === null) return;
       const owed = freshness.owed(node, ageMs);
       if (projection.appliedIndex >= owed) return;

@@ -4,6 +4,6 @@ import type { Renewals } from "../../../src/actors/leases/renewals";
 import type { NodeActor } from "../../../src/actors/node.actor";
 import type { NodeParts } from "../../../src/actors/node-parts";
 
-export const partsOf = ({ handle }: NodeActor): NodeParts => Reflect.get(handle, "parts");
-export const renewalsOf = ({ handle }: NodeActor): Renewals => Reflect.get(handle, "renewals");
+export const partsOf = ({ parts }: NodeActor): NodeParts => parts;
+export const renewalsOf = ({ parts }: NodeActor): Renewals => parts.renewals;
 export const clockOf = ({ handle }: NodeActor): Clock => Reflect.get(handle, "options").clock;
