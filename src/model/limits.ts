@@ -28,6 +28,10 @@ export const TXN_BYTES_MAX = 1.5 * 1024 * 1024;
 
 /** Keys and prefixes of one watch. */
 export const WATCH_SPANS_MAX = 128;
+/** How often a watch receives a progress notification. */
+export const WATCH_PROGRESS_MS = 5_000;
+/** How long a client may accept nothing before its watch is closed. */
+export const WATCH_STALL_MS = 30_000;
 /** Streams of watches that a node serves at a time. */
 export const WATCH_STREAMS_MAX = 1_024;
 /** A stream's queue that is longer takes nothing more. **Units**: bytes. */
@@ -57,6 +61,14 @@ export const LIST_BYTES_MAX = 4 * 1024 * 1024;
 export const PIECE_LENGTH = 256 * 1024;
 /** A larger body waits for memory, and for a turn of the event loop. **Units**: bytes. */
 export const SMALL_BODY_BYTES_MAX = 64 * 1024;
+
+/** Writes in flight on one node. Further ones wait for admission. */
+export const WRITES_IN_FLIGHT_MAX = 8_192;
+/** Requests that may wait for admission, and how long a small one waits. */
+export const ADMISSION_WAITERS_MAX = 32_768;
+export const ADMISSION_WAIT_MS_MAX = 800;
+/** A node's memory budget for large writes, and separately for large responses. */
+export const LARGE_BYTES_MAX = 32 * 1024 * 1024;
 
 export const ACCOUNTS_MAX = 1_000;
 /** Prefixes of an account, those to read and those to write each. */

@@ -4,7 +4,12 @@
  * rejected at once retry at once, and thousands of them keep a node busy with rejections alone.
  */
 import { overloaded, type RequestError, shuttingDown } from "../../model/errors";
-import { SMALL_BODY_BYTES_MAX } from "../../model/limits";
+import {
+  ADMISSION_WAIT_MS_MAX,
+  ADMISSION_WAITERS_MAX,
+  LARGE_BYTES_MAX,
+  SMALL_BODY_BYTES_MAX,
+} from "../../model/limits";
 import type { Clock } from "../clock";
 import type { Deadline, Deadlines } from "./deadlines";
 
@@ -20,10 +25,10 @@ export interface AdmissionLimits {
 }
 
 export const defaultAdmissionLimits: AdmissionLimits = {
-  admissionWaitersMax: 32_768,
-  admissionWaitMsMax: 800,
+  admissionWaitersMax: ADMISSION_WAITERS_MAX,
+  admissionWaitMsMax: ADMISSION_WAIT_MS_MAX,
   smallBytesMax: SMALL_BODY_BYTES_MAX,
-  largeBytesMax: 32 * 1024 * 1024,
+  largeBytesMax: LARGE_BYTES_MAX,
 };
 
 /** Returns a request's bytes to the budget. A second call does nothing. */

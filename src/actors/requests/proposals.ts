@@ -4,6 +4,7 @@ import { ANONYMOUS } from "../../model/access";
 import type { Command, CommandResult } from "../../model/command";
 import { noLeader, outcomeUnknown, RequestError, timedOut } from "../../model/errors";
 import { HISTORY_LEVEL } from "../../model/levels";
+import { WRITES_IN_FLIGHT_MAX } from "../../model/limits";
 import type { PeerAnswer, PeerRequest } from "../../model/messages";
 import type { RequestContext } from "../../model/request";
 import { commandRulesOf } from "../../model/request-kinds";
@@ -18,8 +19,7 @@ import { LeaderRequests } from "./leader-requests";
 import type { Pending, QueuedRequest, QueueParts, Settle } from "./request-queue";
 
 export const defaultProposalLimits = {
-  /** Writes in flight on this node. Further ones wait for admission. */
-  proposalsMax: 8192,
+  proposalsMax: WRITES_IN_FLIGHT_MAX,
   /** Commands in one batch. */
   batchCommandsMax: 1024,
   /** The size of one batch. A single command always fits. */

@@ -4,6 +4,7 @@
  * room again; one that has kept up is found by the key of a change.
  */
 import { overloaded, type RequestError } from "../../model/errors";
+import { WATCH_PROGRESS_MS, WATCH_STALL_MS } from "../../model/limits";
 import { isWithin } from "../../model/txn";
 import { type Revision, revision } from "../../model/types";
 import type { Watch, WatchMessage, WatchRequest, WatchSink } from "../../model/watch";
@@ -24,10 +25,8 @@ export const defaultWatchLimits = {
   watchMessageBytes: 1024 * 1024,
   /** Messages sent, changes scanned and KiB read before other work gets a turn. */
   watchWorkPerTurn: 5000,
-  /** How often a watch receives a progress notification. */
-  watchProgressMs: 5000,
-  /** How long a client may accept nothing before its watch is closed. */
-  watchStallMs: 30_000,
+  watchProgressMs: WATCH_PROGRESS_MS,
+  watchStallMs: WATCH_STALL_MS,
 };
 export type WatchLimits = Readonly<typeof defaultWatchLimits>;
 
