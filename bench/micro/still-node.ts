@@ -1,6 +1,6 @@
 /** A node that has the answer at once: what is left is the cost of its front ends. */
 
-import type { ExecutingNode } from "../../src/actors/node-handle";
+import type { NodeHandle } from "../../src/actors/node-handle";
 import { NO_ACCESS } from "../../src/model/access";
 import { clusterId, logIndex, nodeId, revision, term } from "../../src/model/types";
 import { RequestMetrics } from "../../src/observe/requests";
@@ -27,67 +27,22 @@ const vitals = {
 const decision = { revision: revision(1), term: term(1), index: logIndex(1) };
 const written = { kind: "txn", succeeded: true, nested: [], changes: 1, results: [], ...decision };
 const found = { items: [item], count: 1, more: false, revision: revision(1), stalenessMs: null };
-const unasked = () => {
-  throw new Error("nobody asks that of this node");
-};
 
-export const nodeThatAnswers: ExecutingNode = {
-  vitals: () => vitals,
-  // The benchmarks send only sets and gets.
-  execute: (request, _, done) =>
-    (done as (response: object) => void)(request.kind === "txn" ? written : found),
-  openWatch: unasked,
-  admit: unasked,
+/** Has only the members that a set and a get use. */
+export const nodeThatAnswers = {
+  execute: (request: { kind: string }, _: unknown, done: (response: object) => void) =>
+    done(request.kind === "txn" ? written : found),
   access: NO_ACCESS,
-  leaderJudgesOperators: true,
-  peerSessionKeys: [],
-  electionTimeoutMs: 500,
-  isCaughtUp: true,
-  changeAccess: unasked,
-  onAccessChanged: unasked,
-  catchUp: unasked,
   admitsWrites: true,
-  hasHistory: true,
-  awaitAdmission: unasked,
-  awaitMemory: unasked,
-  propose: async () => ({
-    kind: "set",
-    revision: revision(1),
-    term: term(1),
-    index: logIndex(1),
-  }),
-  get: async (key) => ({ item: { ...item, key }, revision: revision(1), stalenessMs: null }),
-  unreadiness: () => null,
-  metrics: () => [],
-  announcedApiAddresses: () => [],
-  leaving: false,
-  stopping: false,
-  list: unasked,
-  within: async ({ key }) => ({
-    items: [{ ...item, key }],
-    count: 1,
-    revision: revision(1),
-    stalenessMs: null,
-  }),
-  holdings: unasked,
-  contentHash: unasked,
-  changesOf: unasked,
-  transact: unasked,
-  watch: unasked,
-  changeLease: unasked,
-  renewLeases: unasked,
-  lease: unasked,
-  leases: unasked,
-  compactHistory: unasked,
-  log: unasked,
-  status: unasked,
-  takeSnapshot: unasked,
-  backup: unasked,
-  members: unasked,
-  changeMembers: unasked,
-  memberSettled: unasked,
-  transferLeadership: unasked,
-};
+  status: {
+    vitals: () => vitals,
+    announcedApiAddresses: () => [],
+    hasHistory: true,
+    isCaughtUp: true,
+    leaving: false,
+    stopping: false,
+  },
+} as unknown as NodeHandle;
 
 export const stillService = new Service(nodeThatAnswers, {
   clock: bunClock,

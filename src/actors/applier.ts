@@ -2,12 +2,12 @@ import { assert } from "../base/assert";
 import { MalformedError } from "../codec/byte-reader";
 import type { CommandResult } from "../model/command";
 import { FatalError } from "../model/errors";
+import type { EntryOutcome } from "../model/request";
 import { indexPlus, type LogEntry, type LogIndex, logIndex } from "../model/types";
 import type { KvProjection } from "../store/kv/kv-projection";
 import type { LogStore } from "../store/ports";
 import type { Clock } from "./clock";
 import type { Module } from "./module";
-import type { EntryOutcome } from "./node-handle";
 
 export const defaultApplierLimits = {
   /** Entries that are applied before other work gets a turn. */

@@ -1,254 +1,240 @@
-/** All that the API may know of a node. */
-import type { AccessHandle } from "../model/access";
-import type { ChangeAnswer, ClusterStatus, Members } from "../model/cluster-status";
-import type { CommandResult, GrantCommand, KeyCommand, RevokeCommand } from "../model/command";
-import type { LeaseDetail, LeaseRange, LeaseStatus, RenewalOptions } from "../model/lease";
+/**
+ * The interface of a node, and all that the service may use of it. Writes go to the leader. Reads
+ * are served from this node's copy of the state.
+ */
+import { configurationAt } from "../machines/raft/context";
+import { type AccessTable, ANONYMOUS } from "../model/access";
+import type { CommandResult } from "../model/command";
+import { beforeWrite, compacted, RequestError, shuttingDown, timedOut } from "../model/errors";
+import { HISTORY_LEVEL } from "../model/levels";
 import type {
   Backup,
-  Consistency,
+  CommandRequest,
   Done,
   LogPage,
-  ReadContext,
   RequestContext,
   RequestKind,
   RequestOf,
   ResponseOf,
+  TxnRequest,
+  TxnResponse,
 } from "../model/request";
-import type { KeySpan, OperationResult, SpanPart, Txn } from "../model/txn";
-import type {
-  AccountId,
-  Address,
-  ClusterId,
-  Key,
-  KeyValue,
-  LeaseId,
-  LogIndex,
-  MembershipChange,
-  NodeId,
-  Revision,
-  SnapshotInfo,
-  Term,
-} from "../model/types";
+import { REQUEST_KINDS, rulesOf } from "../model/request-kinds";
+import { type LogIndex, NOBODY, revision, type SnapshotInfo } from "../model/types";
 import type { Watch, WatchRequest, WatchSink } from "../model/watch";
-import type { KeyChange } from "../store/kv/key-pages";
+import { encodeSnapshot } from "../store/snapshots/snapshot-format";
+import type { NodeSettings } from "./node-options";
+import type { NodeParts } from "./node-parts";
+import type { Release } from "./requests/admission";
+import { LocalStatus } from "./status/local-status";
+import { logPage } from "./status/node-facts";
 
-export type * from "../model/cluster-status";
-export type {
-  Backup,
-  Consistency,
-  EntryOutcome,
-  LogPage,
-  NoEffectReason,
-  ReadContext,
-} from "../model/request";
-export { NO_EFFECT_REASONS } from "../model/request";
+type Options = Pick<
+  NodeSettings,
+  "clock" | "identity" | "limits" | "log" | "projection" | "timing"
+>;
 
-export interface ReadOptions {
-  readonly consistency: Consistency;
-  readonly timeoutMs: number;
-  /** A revision that is kept; the present one where absent. */
-  readonly revision?: Revision;
-}
-export interface ListOptions extends ReadOptions {
-  readonly prefix: Key;
-  /** Only keys after this one; null from the first. */
-  readonly after: Key | null;
-  readonly limit: number;
-  /** Stop a page after this many bytes of keys and values. */
-  readonly bytesMax: number;
-}
-export interface ListAnswer extends ReadContext {
-  readonly items: readonly KeyValue[];
-  readonly more: boolean;
-}
+type Handlers = {
+  readonly [Kind in RequestKind]: (
+    request: RequestOf<Kind>,
+    context: RequestContext,
+    done: Done<ResponseOf<Kind>>,
+  ) => void;
+};
 
-/** Which changes of a key to answer, from the newest on. */
-export interface ChangesOptions extends ReadOptions {
-  /** Only changes before this revision; null from the newest. */
-  readonly before: Revision | null;
-  readonly limit: number;
-  readonly bytesMax: number;
-}
-export interface TxnOptions {
-  readonly idempotencyKey: string | null;
-  readonly timeoutMs: number;
-  /** The most keys and values in `results`; `LIST_BYTES_MAX` where absent. Units: bytes. */
-  readonly answerBytesMax?: number;
-  readonly account?: AccountId | undefined;
-}
-export interface TxnAnswer extends Pick<ReadContext, "release"> {
-  readonly result: CommandResult;
-  /** What the chosen operations answer; null where it is too large or not kept any more. */
-  readonly results: readonly OperationResult[] | null;
-}
+export class NodeHandle {
+  readonly status: LocalStatus;
+  private readonly options: Options;
+  private readonly parts: NodeParts;
 
-/** Cheap facts that every answer carries in its headers. */
-export interface NodeVitals {
-  readonly id: NodeId;
-  readonly clusterId: ClusterId;
-  readonly leaderId: NodeId | null;
-  readonly term: Term;
-  readonly revision: Revision;
-}
+  constructor(options: Options, parts: NodeParts) {
+    this.options = options;
+    this.parts = parts;
+    this.status = new LocalStatus(options, parts);
+  }
 
-/** What a node keeps of the cluster's data. Units: bytes of keys and values. */
-export interface Holdings {
-  readonly liveBytes: number;
-  readonly historyBytes: number;
-  /** False while its disk is full. */
-  readonly hasDiskRoom: boolean;
-}
+  /** The accounts and their rights, as far as this node has applied the log. */
+  get access(): AccessTable {
+    return this.options.projection.access;
+  }
 
-/** One sample for `/metrics`. */
-export interface Metric {
-  readonly name: string;
-  readonly help: string;
-  readonly type: "counter" | "gauge";
-  readonly samples: readonly {
-    readonly labels: Readonly<Record<string, string>>;
-    readonly value: number;
-  }[];
-}
+  /** Calls `listener` whenever the accounts have changed. Returns a function that unsubscribes. */
+  onAccessChanged(listener: () => void): () => void {
+    const { accessListeners } = this.parts.applier;
+    accessListeners.add(listener);
+    return () => accessListeners.delete(listener);
+  }
 
-/** A metric of one sample. */
-export const gauge = (name: string, help: string, value: number): Metric => ({
-  name,
-  help,
-  type: "gauge",
-  samples: [{ labels: {}, value }],
-});
+  /** Whether a small write may skip `admit`. */
+  get admitsWrites(): boolean {
+    return this.parts.proposals.admission.isOpen;
+  }
 
-/** A timeout for an internal read, which can take three round trips: `msMin` or more. */
-export const readTimeoutMs = (node: Pick<NodeHandle, "electionTimeoutMs">, msMin: number): number =>
-  Math.max(msMin, 3 * node.electionTimeoutMs);
+  /** Waits until there is capacity for a write, before its body is read. See `Admission`. */
+  admit(bodyBytes: number, timeoutMs: number, done: Done<Release>): void {
+    this.parts.proposals.admission.acquire(bodyBytes, this.options.clock.nowMs() + timeoutMs, done);
+  }
 
-export interface NodeHandle extends AccessHandle {
-  vitals(): NodeVitals;
-  holdings(): Holdings;
-  /** Of keys, leases and answers: equal on all nodes that have applied the same writes. */
-  contentHash(): string;
-  /** Whether revisions before the present one can be read, as far as they are kept. */
-  readonly hasHistory: boolean;
-  /**
-   * Has a command committed and applied, on whichever node leads, and answers its result. It is
-   * judged by the rights that its `account` has at that moment. Errors: `RequestError` with a true
-   * outcome.
-   */
-  propose(command: KeyCommand, timeoutMs: number, account?: AccountId): Promise<CommandResult>;
-  /** Whether there is room for a write now. `propose` finds it for itself: this asks beforehand. */
-  readonly admitsWrites: boolean;
-  /**
-   * Comes back once there is room for one, whose body need not be read until then. Errors:
-   * `overloaded`, a while later but within `timeoutMs`, and `shutting_down`.
-   */
-  awaitAdmission(timeoutMs: number): Promise<void>;
-  /**
-   * Comes back once there is memory for a write of so many bytes, with what gives it back. Errors:
-   * `overloaded`, `shutting_down`.
-   */
-  awaitMemory(bytes: number, timeoutMs: number): Promise<() => void>;
-  /** One key, or null where absent. Errors: `RequestError`. */
-  get(key: Key, options: ReadOptions): Promise<ReadContext & { readonly item: KeyValue | null }>;
-  list(options: ListOptions): Promise<ListAnswer>;
-  /** The first keys of a span, and how many it has in all. */
-  within(
-    span: KeySpan,
-    options: ReadOptions & SpanPart,
-  ): Promise<ReadContext & { readonly items: readonly KeyValue[]; readonly count: number }>;
-  /** What has become of a key, as far as it is kept. */
-  changesOf(
-    key: Key,
-    options: ChangesOptions,
-  ): Promise<ReadContext & { readonly changes: readonly KeyChange[]; readonly more: boolean }>;
-  /** Errors: `not_enabled` while a member cannot apply transactions, and those of a write. */
-  transact(txn: Txn, options: TxnOptions): Promise<TxnAnswer>;
-  /**
-   * Tells `sink` what becomes of some keys, in the order of the revisions. `from` may be a revision
-   * that has not been yet. Errors: `compacted`, `not_enabled`, `overloaded`, and those of a read.
-   */
-  watch(request: WatchRequest, timeoutMs: number, sink: WatchSink): Promise<Watch>;
-  /** Grants a lease, or ends one and deletes its keys. Errors: those of `transact`. */
-  changeLease(
-    command: GrantCommand | RevokeCommand,
-    timeoutMs: number,
-    account?: AccountId,
-  ): Promise<CommandResult>;
-  /** Answers the whole time that each lease has again, 0 where there is none. Errors: likewise. */
-  renewLeases(leases: readonly LeaseId[], options: RenewalOptions): Promise<readonly number[]>;
-  /** Errors: those of a read. */
-  lease(
-    lease: LeaseId,
-    options: ReadOptions & LeaseDetail,
-  ): Promise<ReadContext & { readonly lease: LeaseStatus | null }>;
-  leases(
-    range: LeaseRange,
-    options: ReadOptions,
-  ): Promise<ReadContext & { readonly leases: readonly LeaseStatus[]; readonly more: boolean }>;
-  /** Forgets what only reads before `revision` can see. Errors: those of `transact`. */
-  compactHistory(
-    revision: Revision,
-    timeoutMs: number,
-    account?: AccountId,
-  ): Promise<CommandResult>;
-  /**
-   * This node's committed entries `from…`, at most `limit`; null for the first there is. Errors:
-   * `compacted`.
-   */
-  log(from: LogIndex | null, limit: number): LogPage;
-  /** Within 1 s, whatever is down, and within `timeoutMs` if that is less. */
-  status(timeoutMs: number): Promise<ClusterStatus>;
-  /**
-   * Has this node take a snapshot now, and answers with the newest one: the present one where
-   * nothing was applied since. Errors: `RequestError` `timeout`, `out_of_space`, `shutting_down`.
-   */
-  takeSnapshot(timeoutMs: number): Promise<SnapshotInfo>;
-  /** Everything that was acknowledged before the request is in it. Errors: `RequestError`. */
-  backup(timeoutMs: number): Promise<Backup>;
-  /** Within 1 s, whatever is down, and within `timeoutMs` if that is less. */
-  members(timeoutMs: number): Promise<Members>;
-  /**
-   * Has who takes part changed, by whichever node leads; done when that is committed. Errors:
-   * `RequestError` `membership_conflict`, `not_found`, and those of a write. The leader checks the
-   * rights of `account`, as it does for a transfer.
-   */
-  changeMembers(
-    change: MembershipChange,
-    timeoutMs: number,
-    account?: AccountId,
-  ): Promise<ChangeAnswer>;
-  /**
-   * Waits, as far as this node's log shows, until a node that was added is what it is to become: a
-   * voter, or a learner that has been met. False when the time is up before.
-   */
-  memberSettled(id: NodeId, timeoutMs: number): Promise<boolean>;
-  /**
-   * Has leadership transferred to `to`, or to the best voter; answers who leads then. Errors:
-   * `RequestError` `membership_conflict`, `not_found`, `no_leader`, `timeout`.
-   */
-  transferLeadership(to: NodeId | null, timeoutMs: number, account?: AccountId): Promise<NodeId>;
-  /** The upper bound for a round trip between nodes; internal timeouts scale with it. */
-  readonly electionTimeoutMs: number;
-  /** Whether this node kept up with the last leader that it heard. False after a start. */
-  readonly isCaughtUp: boolean;
-  /** null when the node has caught up and has a leader, short elections aside; else the reason. */
-  unreadiness(): string | null;
-  metrics(): readonly Metric[];
-  /** `host:port` of every member's API as announced, for Origin and Host checks. */
-  announcedApiAddresses(): readonly Address[];
-  /** True once the node means to stop: it serves on, but clients had better go elsewhere. */
-  readonly leaving: boolean;
-  /** True once it takes nothing new. */
-  readonly stopping: boolean;
-}
-
-export interface ExecutingNode extends NodeHandle {
-  /** Executes any request. It never throws: `done` receives the response or the error. */
+  /** Executes a request, once the cluster has the level that it needs. Errors go to `done`. */
   execute<Kind extends RequestKind>(
     request: RequestOf<Kind>,
     context: RequestContext,
     done: Done<ResponseOf<Kind>>,
-  ): void;
-  /** Waits for capacity for a write, before its body is read. Call the result when it has ended. */
-  admit(bodyBytes: number, timeoutMs: number, done: Done<() => void>): void;
-  openWatch(request: WatchRequest, timeoutMs: number, sink: WatchSink, done: Done<Watch>): void;
+  ): void {
+    const handle: Handlers[Kind] = this.#handlers[request.kind];
+    const level = rulesOf<RequestKind>(request.kind).level(request);
+    if (this.options.projection.level >= level) {
+      handle(request, context, done);
+      return;
+    }
+    this.parts.levelWaiters.wait(level, context.timeoutMs, (end) => {
+      if (end instanceof RequestError) done(end);
+      else handle(request, { account: context.account, timeoutMs: end }, done);
+    });
+  }
+
+  /**
+   * Sends the changes of some keys to `sink`, in the order of their revisions. `from` may be in the
+   * future. Errors: `compacted`, `not_enabled`, `overloaded`, and those of a read.
+   */
+  watch(request: WatchRequest, timeoutMs: number, sink: WatchSink, done: Done<Watch>): void {
+    const { levelWaiters, reader } = this.parts;
+    const begin: Done<null> = (error) => done(error ?? this.#startWatch(request, sink));
+    levelWaiters.wait(HISTORY_LEVEL, timeoutMs, (end) => {
+      const isKnown = request.from !== null && request.from <= this.options.projection.revision + 1;
+      if (end instanceof RequestError) done(end);
+      else if (isKnown) begin(null);
+      else reader.catchUp(end, begin);
+    });
+  }
+
+  readonly #handlers: Handlers = {
+    txn: (request, context, done) => this.#txn(request, context, done),
+    compact: (request, context, done) => this.#compact(request, context, done),
+    grant: (request, context, done) => this.#commit(request, context, done),
+    revoke: (request, context, done) => this.#commit(request, context, done),
+    access: (request, context, done) => this.#commit(request, context, done),
+    renew: ({ command, isUrgent }, { account, timeoutMs }, done) => {
+      const isAnonymous = account === ANONYMOUS;
+      this.parts.renewals.renew(command.leases, { isAnonymous, isUrgent, timeoutMs }, done);
+    },
+    range: (request, { timeoutMs }, done) => this.parts.reader.range(request, timeoutMs, done),
+    history: (request, { timeoutMs }, done) => this.parts.reader.history(request, timeoutMs, done),
+    lease: (request, { timeoutMs }, done) => this.parts.reader.lease(request, timeoutMs, done),
+    leases: (request, { timeoutMs }, done) => this.parts.reader.leases(request, timeoutMs, done),
+    catchUp: (_, { timeoutMs }, done) => this.parts.reader.catchUp(timeoutMs, done),
+    accounts: (_, { timeoutMs }, done) =>
+      this.parts.reader.catchUp(timeoutMs, (error) =>
+        done(error ?? { ...this.access.access, basis: this.access.index }),
+      ),
+    backup: (_, { timeoutMs }, done) =>
+      this.parts.reader.catchUp(timeoutMs, (error) => done(error ?? this.#backup())),
+    hash: (_, __, done) => done(this.options.projection.contentHash),
+    log: ({ from, limit }, _, done) => done(this.#logPage(from, limit)),
+    snapshot: (_, { timeoutMs }, done) => this.#snapshot(timeoutMs, done),
+    clusterStatus: (_, { timeoutMs }, done) => this.parts.view.status(timeoutMs, done),
+    members: (_, { timeoutMs }, done) => this.parts.view.members(timeoutMs, done),
+    changeMembers: ({ change }, context, done) =>
+      this.parts.changes.submit({ change, ...operatorRequest(context), settle: done }),
+    awaitMember: ({ id }, { timeoutMs }, done) =>
+      this.parts.membership.whenSettled(id, timeoutMs, done),
+    transferLeadership: ({ to }, context, done) =>
+      this.parts.transfers.submit({ to, ...operatorRequest(context), settle: done }),
+  };
+
+  /** Proposes the request's command and calls back when it is applied. */
+  #commit(request: CommandRequest, context: RequestContext, done: Done<CommandResult>): void {
+    this.parts.proposals.propose(request.command, context, done);
+  }
+
+  #txn(request: TxnRequest, context: RequestContext, done: Done<TxnResponse>): void {
+    const { projection } = this.options;
+    const { command, resultsBytesMax } = request;
+    if (REQUEST_KINDS.txn.isRead(request)) {
+      this.parts.reader.txn(request, context.timeoutMs, done);
+      return;
+    }
+    this.#commit(request, context, (end) => {
+      if (end instanceof RequestError) done(end);
+      else if (projection.mustApplyFirst(command, end)) {
+        const respond = () => done(projection.resultOf(command, end, resultsBytesMax));
+        this.#whenApplied(end, context, respond);
+      } else done(projection.resultOf(command, end, resultsBytesMax));
+    });
+  }
+
+  /** Reports a refused revision with the error that a read at that revision would get. */
+  #compact(
+    request: RequestOf<"compact">,
+    context: RequestContext,
+    done: Done<CommandResult>,
+  ): void {
+    this.#commit(request, context, (end) => {
+      if (end instanceof RequestError || end.kind !== "refused" || end.reason === "forbidden") {
+        done(end);
+        return;
+      }
+      this.#whenApplied(end, context, () => {
+        const error = this.parts.reader.checkRevision(revision(request.command.revision));
+        done(error === null ? end : beforeWrite(error));
+      });
+    });
+  }
+
+  /** Calls back when this node has applied the entry of a result, or has failed to catch up. */
+  #whenApplied({ index }: CommandResult, { timeoutMs }: RequestContext, then: () => void): void {
+    if (this.options.projection.appliedIndex >= index) then();
+    else this.parts.reads.awaitApplied(index, timeoutMs, then);
+  }
+
+  #logPage(from: LogIndex | null, limit: number): LogPage | RequestError {
+    const { log, limits } = this.options;
+    const { baseIndex } = this.parts.host.context.log;
+    const { appliedIndex: lastIndex, outcomes } = this.parts.applier;
+    const pageBytes = limits.readPageBytes;
+    return logPage({ log, outcomes, baseIndex, from, limit, lastIndex, pageBytes });
+  }
+
+  #backup(): Backup {
+    const { identity, projection } = this.options;
+    const cut = projection.cut();
+    const configuration = configurationAt(this.parts.host.context, projection.appliedIndex);
+    return {
+      revision: projection.revision,
+      lastIndex: projection.appliedIndex,
+      pieces: encodeSnapshot(cut, { clusterId: identity.clusterId, configuration }),
+      release: () => cut.release(),
+    };
+  }
+
+  #startWatch(request: WatchRequest, sink: WatchSink): Watch | RequestError {
+    const { projection } = this.options;
+    const { oldestRevision } = projection.changes;
+    const from = request.from ?? revision(projection.revision + 1);
+    if (this.status.leaving) return shuttingDown(null);
+    if (from >= oldestRevision) return this.parts.watches.add(request, from, sink);
+    return compacted(`changes are kept from revision ${oldestRevision} on`, oldestRevision);
+  }
+
+  #snapshot(timeoutMs: number, done: Done<SnapshotInfo>): void {
+    const { clock } = this.options;
+    const { deadlines, snapshotter } = this.parts;
+    if (this.status.stopping) {
+      done(shuttingDown());
+      return;
+    }
+    const deadline = deadlines.add(clock.nowMs() + timeoutMs, () =>
+      done(timedOut("the snapshot is still being taken; it goes on", "unknown")),
+    );
+    snapshotter.request((end) => {
+      if (deadlines.cancel(deadline)) done(end);
+    });
+  }
 }
+
+/** The leader checks the rights of every account but `NOBODY`. */
+const operatorRequest = ({ account, timeoutMs }: RequestContext) => ({
+  account: account === NOBODY ? undefined : account,
+  isForwarded: false,
+  timeoutMs,
+});

@@ -1,6 +1,6 @@
 /**
  * Builds the modules of a node and lists them. Each module is built after those that it calls, and
- * gets them as direct references. Only the events of the Raft host and the applier go the other way.
+ * references them directly. Only the events of the Raft host and the applier go the other way.
  */
 import { configurationAt } from "../machines/raft/context";
 import { raftMachine } from "../machines/raft/raft.machine";

@@ -7,7 +7,7 @@ import type { Hello, Refusal } from "../model/messages";
 import type { LogIndex, NodeId } from "../model/types";
 import { defaultHistory } from "./history-compactor";
 import { scaleLimits } from "./limits";
-import { LocalNode } from "./local-node";
+import { NodeHandle } from "./node-handle";
 import type { NodeOptions, NodeSettings } from "./node-options";
 import { assembleNode, type NodeParts } from "./node-parts";
 import type { RaftHost, RoleStatus } from "./raft-host";
@@ -20,8 +20,8 @@ export class NodeActor {
   readonly #options: NodeSettings;
   /** Public for the simulator and tests. Front ends use `handle`. */
   readonly parts: NodeParts;
-  /** For the API, which knows it as a `NodeHandle`. */
-  readonly handle: LocalNode;
+  /** What the service uses. */
+  readonly handle: NodeHandle;
   /** For observers of the statechart. */
   readonly raft: RaftHost;
   /** Peers found and not lost since, for the log. */
@@ -47,7 +47,7 @@ export class NodeActor {
       onFailure: (error) => this.#fail(error),
       onRemoved: () => this.#leave("its removal is committed"),
     });
-    this.handle = new LocalNode(this.#options, this.parts);
+    this.handle = new NodeHandle(this.#options, this.parts);
     this.raft = this.parts.host;
   }
 
@@ -58,9 +58,9 @@ export class NodeActor {
   /** All that can be said of the node now; some microseconds' work. */
   situation(): Situation {
     return situationOf(this.#options, this.parts, {
-      unreadiness: this.handle.unreadiness(),
-      isLeaving: this.handle.leaving,
-      isStopping: this.handle.stopping,
+      unreadiness: this.handle.status.unreadiness(),
+      isLeaving: this.handle.status.leaving,
+      isStopping: this.handle.status.stopping,
     });
   }
 
@@ -103,7 +103,7 @@ export class NodeActor {
    * or when time is up.
    */
   handOver(): Promise<void> {
-    this.handle.leaving = true;
+    this.handle.status.leaving = true;
     this.parts.watches.stop();
     const { clock, limits } = this.#options;
     if (this.parts.host.role !== "Leader") return Promise.resolve();
@@ -121,9 +121,9 @@ export class NodeActor {
 
   /** Settles every caller, then closes links and store. */
   async stop(): Promise<void> {
-    if (this.handle.stopping) return;
-    this.handle.leaving = true;
-    this.handle.stopping = true;
+    if (this.handle.status.stopping) return;
+    this.handle.status.leaving = true;
+    this.handle.status.stopping = true;
     for (const module of this.parts.modules.toReversed()) module.stop?.();
     await this.#options.transport.stop();
     await new Promise<void>((resolve) => this.#options.log.close(resolve));

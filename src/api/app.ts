@@ -68,7 +68,7 @@ export function createApi(service: Service, options: ApiOptions) {
   const metrics = new HttpMetrics(observatory.certificates);
   const keys = new KeyAnswers(service, replies);
   const streams = new WatchStreams();
-  const addresses = () => [...options.apiAddresses, ...node.announcedApiAddresses()];
+  const addresses = () => [...options.apiAddresses, ...node.status.announcedApiAddresses()];
   const origins = new OriginRule(addresses, options.allowed);
 
   /** Only the request that came by a connection leads to that: to its certificate and its timer. */
@@ -105,7 +105,7 @@ export function createApi(service: Service, options: ApiOptions) {
       const { request } = context;
       context.startedAtMs = clock.nowMs();
       context.origin = origins.admit(request);
-      if (node.stopping && pathOf(request.url) !== "/livez") throw shuttingDown();
+      if (node.status.stopping && pathOf(request.url) !== "/livez") throw shuttingDown();
       assertCluster(request.headers, node);
       // Only Bun's server replaces bytes; requests made in this process keep their URL.
       if (served.server !== null) assertUtf8Url(request.url);

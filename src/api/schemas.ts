@@ -10,8 +10,8 @@ import {
   type TSchema,
   Type,
 } from "@sinclair/typebox";
-import { NO_EFFECT_REASONS } from "../actors/node-handle";
 import { OUTCOMES } from "../model/errors";
+import { NO_EFFECT_REASONS } from "../model/request";
 import { ROLES } from "../model/types";
 
 export const closed = { additionalProperties: false } as const;

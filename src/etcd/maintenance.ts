@@ -17,7 +17,7 @@ export const ETCD_VERSION = { server: "3.5.36", cluster: "3.5.0" } as const;
 
 /** What etcd calls the size of its database, which includes the history. */
 export function databaseBytesOf(node: NodeFacts): number {
-  const { historyBytes, liveBytes } = node.holdings();
+  const { historyBytes, liveBytes } = node.status.holdings();
   return liveBytes + historyBytes;
 }
 
@@ -31,8 +31,8 @@ export const maintenanceHandlers = {
   "/etcdserverpb.Maintenance/Alarm": async ({ action }, call) => {
     await call.send(AUTHENTICATE);
     const { node } = call.service;
-    const isRaised = action === "GET" && !node.holdings().hasDiskRoom;
-    const alarm = { memberID: BigInt(node.vitals().id), alarm: "NOSPACE" } as const;
+    const isRaised = action === "GET" && !node.status.holdings().hasDiskRoom;
+    const alarm = { memberID: BigInt(node.status.vitals().id), alarm: "NOSPACE" } as const;
     return { header: call.headers.at(), alarms: isRaised ? [alarm] : [] };
   },
 
@@ -67,7 +67,7 @@ export const maintenanceHandlers = {
 async function status(call: Call): Promise<Draft<"StatusResponse">> {
   await call.send({ kind: "inspect" });
   const { node } = call.service;
-  const { id, leaderId, term } = node.vitals();
+  const { id, leaderId, term } = node.status.vitals();
   const { nodes } = await call.send({ kind: "clusterStatus" }, LOCAL_VIEW);
   const own = nodes.find((one) => one.id === id);
   const dbSize = databaseBytesOf(node);

@@ -68,12 +68,12 @@ export class Headers {
 
   constructor(node: NodeFacts) {
     this.#node = node;
-    this.#memberId = BigInt(node.vitals().id);
+    this.#memberId = BigInt(node.status.vitals().id);
   }
 
   /** The present one of this node. */
   get revision(): Revision {
-    return this.#node.vitals().revision;
+    return this.#node.status.vitals().revision;
   }
 
   /** Of answers that are about members: they are no part of what has revisions. */
@@ -83,7 +83,7 @@ export class Headers {
 
   /** `at` is what was read or written, or the present revision. */
   at(at?: Revision): Draft<"ResponseHeader"> {
-    const { clusterId: id, revision: current, term } = this.#node.vitals();
+    const { clusterId: id, revision: current, term } = this.#node.status.vitals();
     if (id !== this.#cluster.id) {
       // Go's clients print it, and some others keep it as a signed number.
       this.#cluster = { id, number: BigInt.asUintN(63, BigInt(`0x${id.slice(0, 16)}`)) };

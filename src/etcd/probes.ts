@@ -1,6 +1,7 @@
 /** What load balancers, probes and Prometheus ask a member of etcd. */
-import { gauge, type Metric } from "../actors/node-handle";
+
 import { GrpcError, STATUS } from "../grpc/calls";
+import { gauge, type Metric } from "../model/metric";
 import { renderMetric } from "../observe/metric-text";
 import type { NodeFacts, Service } from "../service/service";
 import { sleep } from "../service/sleep";
@@ -36,7 +37,7 @@ export const healthHandlers = {
 } satisfies Handlers;
 
 function healthOf(node: NodeFacts, name: string): "SERVING" | "NOT_SERVING" | "SERVICE_UNKNOWN" {
-  if (name === "") return node.isCaughtUp ? "SERVING" : "NOT_SERVING";
+  if (name === "") return node.status.isCaughtUp ? "SERVING" : "NOT_SERVING";
   return name === "liveness" ? "SERVING" : "SERVICE_UNKNOWN";
 }
 
@@ -56,7 +57,7 @@ export function answerProbe(
     case "/livez":
       return new Response("ok\n");
     case "/readyz": {
-      const reason = node.unreadiness();
+      const reason = node.status.unreadiness();
       return reason === null ? new Response("ok\n") : new Response(`${reason}\n`, UNAVAILABLE);
     }
     default:
@@ -68,9 +69,10 @@ const UNAVAILABLE = { status: 503 } as const;
 
 /** `serializable=true` asks of this node alone, `exclude=NOSPACE` not of its disk. */
 function health(node: NodeFacts, asked: URLSearchParams): Response {
-  const isFull = !node.holdings().hasDiskRoom && !asked.getAll("exclude").includes("NOSPACE");
-  const unreadiness = asked.get("serializable") === "true" ? null : node.unreadiness();
-  const isAlone = unreadiness !== null && node.vitals().leaderId === null;
+  const isFull =
+    !node.status.holdings().hasDiskRoom && !asked.getAll("exclude").includes("NOSPACE");
+  const unreadiness = asked.get("serializable") === "true" ? null : node.status.unreadiness();
+  const isAlone = unreadiness !== null && node.status.vitals().leaderId === null;
   const reason = isFull ? "ALARM NOSPACE" : isAlone ? "RAFT NO LEADER" : (unreadiness ?? "");
   const body = { health: String(reason === ""), reason };
   return Response.json(body, reason === "" ? {} : UNAVAILABLE);
@@ -100,7 +102,7 @@ export function metricsResponse({ node, requests }: Service, residentBytes: numb
 
 /** The node's own metrics, and those that dashboards and alerts for etcd look for. */
 function metricsOf(node: NodeFacts): readonly Metric[] {
-  const own = node.metrics();
+  const own = node.status.metrics();
   const renamed = own.flatMap((metric) => {
     const name = ETCD_NAMES[metric.name];
     return name === undefined ? [] : [{ ...metric, name }];
@@ -109,7 +111,11 @@ function metricsOf(node: NodeFacts): readonly Metric[] {
   return [
     ...own,
     ...renamed,
-    gauge("etcd_server_has_leader", "1 while a leader is known", node.vitals().leaderId ? 1 : 0),
+    gauge(
+      "etcd_server_has_leader",
+      "1 while a leader is known",
+      node.status.vitals().leaderId ? 1 : 0,
+    ),
     gauge("etcd_mvcc_db_total_size_in_bytes", "Keys and values with their history", bytes),
     gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "The same: none of it is free", bytes),
   ];

@@ -106,7 +106,7 @@ export function statusOf(service: Service, error: unknown, headers?: CallHeaders
 
 const requiresLeader = ({ metadata }: CallHeaders): boolean => metadata.get("hasleader") === "true";
 const lacksLeader = ({ node }: Service, headers: CallHeaders): boolean =>
-  requiresLeader(headers) && node.vitals().leaderId === null;
+  requiresLeader(headers) && node.status.vitals().leaderId === null;
 
 /**
  * Sends a client that requires a leader to another node if this one has none for three election
@@ -115,7 +115,7 @@ const lacksLeader = ({ node }: Service, headers: CallHeaders): boolean =>
 function abortWithoutLeader(service: Service, context: CallContext): () => void {
   if (!requiresLeader(context)) return () => {};
   const { clock, node } = service;
-  const intervalMs = Math.max(LEADER_CHECK_MS, node.electionTimeoutMs);
+  const intervalMs = Math.max(LEADER_CHECK_MS, node.status.electionTimeoutMs);
   let checks = 0;
   const check = () => {
     checks = lacksLeader(service, context) ? checks + 1 : 0;

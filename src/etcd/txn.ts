@@ -3,6 +3,7 @@
 import { UNRECOGNIZED } from "../grpc/schema";
 import { RequestError } from "../model/errors";
 import { keyOfBytes } from "../model/key";
+import { TXN_OPERATIONS_MAX } from "../model/limits";
 import type {
   Compare,
   Operation,
@@ -19,12 +20,9 @@ import { fromEtcd, keyValueOf, leaseOf, NO_KEYS, spanOf, toEtcd, valueFrom } fro
 import type { Draft, Message } from "./protocol/messages";
 import { assertRange, readingOf, selected } from "./range";
 
-/** Of the compares, and of the operations of a branch with those of transactions within. */
-const OPERATIONS_MAX = 128;
-
 /** **Errors**: those of a request that etcd refuses by its form. */
 export function txnOf(request: Message<"TxnRequest">): Txn {
-  const txn = translated(request, OPERATIONS_MAX);
+  const txn = translated(request, TXN_OPERATIONS_MAX);
   try {
     assertWrittenOnce(txn);
   } catch (error) {

@@ -3,7 +3,6 @@
  * for a client that reads slowly, because each watch goes on from the history once there is room.
  */
 
-import { readTimeoutMs } from "../actors/node-handle";
 import { type Deferred, deferred } from "../base/deferred";
 import { forbidden, RequestError } from "../model/errors";
 import { isNowhere, type KeySpan } from "../model/txn";
@@ -169,7 +168,7 @@ export class WatchStream {
   }
 
   get #beginOptions(): { readonly timeoutMs: number } {
-    return { timeoutMs: readTimeoutMs(this.#call.service.node, BEGIN_MS) };
+    return { timeoutMs: this.#call.service.node.status.readTimeoutMs(BEGIN_MS) };
   }
 
   #freeId(): number {
@@ -204,7 +203,7 @@ export class WatchStream {
     const { clock, node } = this.#call.service;
     if (error.code === "compacted") {
       this.#endCompacted(watched, error.facts.compactedRevision);
-    } else if (error.code === "timeout" && !node.isCaughtUp) {
+    } else if (error.code === "timeout" && !node.status.isCaughtUp) {
       this.#fail(etcdError("lagging"));
     } else if (error.code === "no_leader" || error.code === "timeout") {
       // Only a revision that this node has not heard of needs a leader.

@@ -11,31 +11,11 @@ import {
   type Owner,
   type Rights,
 } from "./account";
-import type { AccessCommand, Command, CommandResult, SetCommand } from "./command";
+import type { Command, SetCommand } from "./command";
 import { endOfPrefix } from "./key";
 import { isNowhere, type KeySpan } from "./txn";
 import { summarize, type TxnSummary } from "./txn-summary";
 import { type AccountId, accountId, type Key, type LogIndex, logIndex, NOBODY } from "./types";
-
-/** What the services know of a node's accounts. */
-export interface AccessHandle {
-  /** Who may do what, as far as this node has applied the log. */
-  readonly access: AccessTable;
-  /** Whether a leader is known that checks who changes members or leader, as older ones do not. */
-  readonly leaderJudgesOperators: boolean;
-  /** The keys that verify other members' session tokens; null for a version without them. */
-  readonly peerSessionKeys: readonly (string | null)[];
-  /** Replaces the accounts. Errors: those of `transact`. */
-  changeAccess(
-    command: AccessCommand,
-    timeoutMs: number,
-    account?: AccountId,
-  ): Promise<CommandResult>;
-  /** Calls back whenever the accounts have changed; returns how to stop that. */
-  onAccessChanged(listener: () => void): () => void;
-  /** Comes back once this node's copy is as new as the call. Errors: those of a read. */
-  catchUp(timeoutMs: number): Promise<void>;
-}
 
 /** The accounts as of one entry in the log. Never changed in place. */
 export class AccessTable {

@@ -1,6 +1,6 @@
 /** Who takes part and where each stands, as one node knows it. */
 import type { SnapshotProgress } from "./messages";
-import type { Address, ClusterId, LogIndex, NodeId, Role, Term } from "./types";
+import type { Address, ClusterId, LogIndex, NodeId, Revision, Role, Term } from "./types";
 
 /** One node as some node knows it; null is "never heard". Matches `GET /cluster/status`. */
 export interface NodeStatus {
@@ -66,4 +66,21 @@ export interface ChangeAnswer {
   readonly index: LogIndex;
   /** Too few of the members that will be left are connected now, so the change is not committed. */
   readonly isPending: boolean;
+}
+
+/** Cheap facts that every response carries in its headers. */
+export interface NodeVitals {
+  readonly id: NodeId;
+  readonly clusterId: ClusterId;
+  readonly leaderId: NodeId | null;
+  readonly term: Term;
+  readonly revision: Revision;
+}
+
+/** How much data a node stores, in bytes of keys and values. */
+export interface Holdings {
+  readonly liveBytes: number;
+  readonly historyBytes: number;
+  /** False while its disk is full. */
+  readonly hasDiskRoom: boolean;
 }

@@ -14,12 +14,6 @@ export interface LeaseStatus {
   readonly keys: readonly Key[];
 }
 
-/** How much to tell of a lease. */
-export interface LeaseDetail {
-  /** At most so many of its keys; `LEASE_KEYS_SHOWN` where absent. */
-  readonly keysMax?: number;
-}
-
 export interface RenewalOptions {
   readonly timeoutMs: number;
   /** Others wait for the caller meanwhile: it is not to wait for renewals that share its entry. */

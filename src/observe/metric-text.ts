@@ -1,5 +1,5 @@
 /** Metrics as Prometheus reads them. Source: prometheus.io, "Exposition formats". */
-import type { Metric } from "../actors/node-handle";
+import type { Metric } from "../model/metric";
 
 /** What stands before the samples of a metric. */
 export const headOf = (metric: { name: string; help: string; type: string }): readonly string[] => [

@@ -1,7 +1,7 @@
 /** What a node serves to clients: its API and, where it is asked for, etcd's. */
 
 import type { Logger } from "../actors/logger";
-import type { ExecutingNode } from "../actors/node-handle";
+import type { NodeHandle } from "../actors/node-handle";
 import { createApi } from "../api/app";
 import {
   formatAddress,
@@ -64,7 +64,7 @@ interface Surroundings {
 /** **Errors**: `StartupError`. */
 export function serveClients(
   config: Config,
-  node: ExecutingNode,
+  node: NodeHandle,
   { certificate, cryptography, logger, observatory }: Surroundings,
 ): FrontEnds {
   const onInternalError = (error: unknown) =>
@@ -106,7 +106,7 @@ export function serveClients(
 /** Once this node knows the accounts, turns them off if it is told to, and warns if it is open. */
 async function prepareAccess(
   config: Config,
-  node: ExecutingNode,
+  node: NodeHandle,
   { audit, logger }: { readonly audit: Audit | null; readonly logger: Logger },
 ): Promise<void> {
   await catchUp(node, EXPOSURE_MS);

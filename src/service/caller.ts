@@ -6,7 +6,7 @@
  * A right that was revoked before the request therefore allows nothing.
  */
 import type { Clock } from "../actors/clock";
-import type { ExecutingNode } from "../actors/node-handle";
+import type { NodeHandle } from "../actors/node-handle";
 import { toBase64Url } from "../base/bytes";
 import type { Cryptography } from "../base/cryptography";
 import { ANONYMOUS, isExpired } from "../model/access";
@@ -57,7 +57,7 @@ export type Handlers<Kinds extends ServiceKind = ServiceKind> = {
 
 /** What all callers of one service share. */
 export interface Environment {
-  readonly node: ExecutingNode;
+  readonly node: NodeHandle;
   readonly clock: Clock;
   readonly cryptography: Cryptography;
   readonly authenticator: Authenticator;
@@ -97,7 +97,7 @@ export class Caller {
     const rules = rulesOf<Kind>(request.kind);
     const handler: Handler<Kind> = handlers[request.kind as Kind];
     // Leaders of earlier versions do not check the right, so this node must be up to date.
-    const isLastCheck = rules.isCheckedByLeader && !node.leaderJudgesOperators;
+    const isLastCheck = rules.isCheckedByLeader && !node.status.leaderJudgesOperators;
     let done =
       isLastCheck || this.refusal(request) !== null
         ? this.confirm(request, timeoutMs).then(() => handler(this, request, timeoutMs))

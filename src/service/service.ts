@@ -1,6 +1,6 @@
 /** The one entrance for all front ends. They only translate requests and responses. */
 import type { Clock } from "../actors/clock";
-import type { ExecutingNode } from "../actors/node-handle";
+import type { NodeHandle } from "../actors/node-handle";
 import { endIfAssertionFailed } from "../base/assert";
 import { invalidRequest, RequestError, type RequestErrorCode, timedOut } from "../model/errors";
 import { SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../model/limits";
@@ -41,7 +41,7 @@ export interface ServiceOptions extends AuthenticatorOptions {
 }
 
 /** What a front end may know about the node without any right. */
-export type NodeFacts = Omit<ExecutingNode, "execute" | "watch" | "openWatch">;
+export type NodeFacts = Pick<NodeHandle, "access" | "status">;
 
 export class Service {
   readonly node: NodeFacts;
@@ -50,7 +50,7 @@ export class Service {
   readonly #environment: Environment;
   readonly #onInternalError: ServiceOptions["onInternalError"];
 
-  constructor(node: ExecutingNode, options: ServiceOptions) {
+  constructor(node: NodeHandle, options: ServiceOptions) {
     const { audit = null, clock, cryptography } = options;
     const authenticator = new Authenticator(node, options);
     this.node = node;
@@ -165,7 +165,7 @@ export class Service {
   }
 
   #mustWait({ bodyBytes = 0 }: CallOptions): boolean {
-    return bodyBytes > SMALL_BODY_BYTES_MAX || !this.node.admitsWrites;
+    return bodyBytes > SMALL_BODY_BYTES_MAX || !this.#environment.node.admitsWrites;
   }
 
   /** Waits until the node has capacity for the write. Returns how to give it back. */

@@ -3,8 +3,12 @@ import type { RequestContext } from "../model/request";
 import { NOBODY } from "../model/types";
 import type { SimulatedCluster } from "./cluster";
 
-/** The context of a request that bypasses the service, so that no rights are checked. */
-export const trusted = (timeoutMs: number): RequestContext => ({ account: NOBODY, timeoutMs });
+/** The context of a request that bypasses the service. `isTrusted` lets a test recognize it. */
+export const trusted = (timeoutMs: number): RequestContext & { readonly isTrusted: true } => ({
+  account: NOBODY,
+  timeoutMs,
+  isTrusted: true,
+});
 
 /** The process that was asked was dead, or died before it could answer. */
 export class NobodyAnswersError extends Error {

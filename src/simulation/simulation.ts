@@ -3,7 +3,7 @@
  * every call either does something at once or lets time pass.
  */
 
-import type { ChangeAnswer } from "../actors/node-handle";
+import type { ChangeAnswer } from "../model/cluster-status";
 import type { CommandResult } from "../model/command";
 import type { RequestError } from "../model/errors";
 import { keyOfText } from "../model/key";

@@ -7,11 +7,10 @@ import { keyOfText } from "../../src/model/key";
 import { spanOfPrefix } from "../../src/model/txn";
 import { simulate } from "../../src/simulation";
 import { tinyStore } from "../../src/simulation/cluster";
-import { awaited, handleOf } from "../simulation/awaited";
+import { awaited, proposed } from "../simulation/awaited";
 import { StillClock } from "../still-clock";
 import { deleteCommand, revisionIs, setCommand, text } from "../store/kv/applied-log";
 
-const TIMEOUT_MS = 5000;
 const one = (key) => ({ key: keyOfText(key), end: null });
 const remove = (span) => ({ op: "delete", ...span, wantsPrevious: true });
 const put = (key, lease = 0) => ({ op: "put", key, value: text("x"), lease, wantsPrevious: false });
@@ -35,7 +34,7 @@ test.each(["leader", "follower"])("whatever frees space works through the %s", a
   const sim = simulate({ seed: role, nodes: 3, storeLimits });
   sim.run(3000);
   const node = role === "leader" ? sim.leader() : sim.others(sim.leader())[0];
-  const propose = (command) => awaited(sim, handleOf(node).propose(command, TIMEOUT_MS));
+  const propose = (command) => awaited(sim, proposed(node, command));
   await propose(grant(1, 600_000));
   await propose(grant(2, 20_000));
   const keys = ["a", "b", "c", "d", "p/1", "p/2"].map((key) => put(key));

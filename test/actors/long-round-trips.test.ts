@@ -34,7 +34,7 @@ for (const [roundTripMs, electionTimeoutMs] of [
     sim.run(roundTripMs + 100);
     expect((await status).nodes.map(({ role }) => role)).not.toContain(null);
     sim.run(20_000);
-    expect(sim.nodes.map((node) => node.running.actor.handle.unreadiness())).toEqual([
+    expect(sim.nodes.map((node) => node.running.actor.handle.status.unreadiness())).toEqual([
       null,
       null,
       null,

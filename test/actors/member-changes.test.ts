@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import { MemberChanges } from "../../src/actors/members/member-changes";
 import { OperatorRights } from "../../src/actors/members/operator-rights";
-import type { ChangeAnswer } from "../../src/actors/node-handle";
 import type { ChangeRefusal } from "../../src/machines/raft/types";
+import type { ChangeAnswer } from "../../src/model/cluster-status";
 import { logIndex, type MembershipChange, nodeId } from "../../src/model/types";
 import { adding, moving, removing } from "../machines/member-words";
 import { LEADER, OTHER, told, waitingWorld } from "./waiting-world";

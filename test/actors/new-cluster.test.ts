@@ -20,7 +20,7 @@ function askAll(sim: Simulation) {
   const requests = [
     executed(node, { kind: "txn", command: { op: "txn", idempotencyKey: null, ...txn } }),
     executed(node, { kind: "grant", command: grant }),
-    promised((done) => handleOf(node).openWatch(watched, 5000, () => true, done)),
+    promised((done) => handleOf(node).watch(watched, 5000, () => true, done)),
   ];
   return awaited(sim, Promise.all(requests.map((request) => request.catch((error) => error))));
 }

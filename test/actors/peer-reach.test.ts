@@ -30,7 +30,7 @@ test("names a peer that does not answer, and for how long it was asked", () => {
   sim.pause(frozen);
   sim.pause(leader);
   sim.run(1_000);
-  const told = asking.running?.actor.handle.unreadiness();
+  const told = asking.running?.actor.handle.status.unreadiness();
   expect(told).toContain("2 voters needed, 1 reachable");
   expect(told).toMatch(new RegExp(`node ${frozen.id} silent for \\d+ ms: its connection is open`));
 });
@@ -54,7 +54,7 @@ test("metrics tell that a voter is missing, in a cluster of any size", () => {
   const sim = simulate({ seed: "missing voter", nodes: 4 });
   const leader = sim.leader();
   const voters = () => {
-    const metrics = leader.running?.actor.handle.metrics() ?? [];
+    const metrics = leader.running?.actor.handle.status.metrics() ?? [];
     const gaugeOf = (name: string) => metrics.find((one) => one.name === name)?.samples[0]?.value;
     return [gaugeOf("balsa_voters_reachable"), gaugeOf("balsa_voters")];
   };

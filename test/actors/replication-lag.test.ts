@@ -7,7 +7,7 @@ import { StillClock } from "../still-clock";
 import { inWords, one } from "./watches/watching";
 
 const { lagMsMax, watchProgressMs } = defaultLimits;
-const unreadiness = (node) => node.running.actor.handle.unreadiness();
+const unreadiness = (node) => node.running.actor.handle.status.unreadiness();
 
 function readyCluster(seed: string, options = {}) {
   const sim = simulate({ seed, nodes: 3, ...options });
@@ -22,7 +22,7 @@ function watchOn(node, from = null) {
   const messages = [];
   const request = { spans: [one("a")], from, wantsPrevious: false };
   const sink = (message) => messages.push(inWords(message)) > 0;
-  node.running.actor.handle.openWatch(request, 1000, sink, () => {});
+  node.running.actor.handle.watch(request, 1000, sink, () => {});
   return messages;
 }
 
@@ -62,7 +62,7 @@ describe("readiness", () => {
     const endMs = sim.nowMs + 2000;
     let wasLeaderless = false;
     sim.until(() => {
-      wasLeaderless ||= follower.running.actor.handle.vitals().leaderId === null;
+      wasLeaderless ||= follower.running.actor.handle.status.vitals().leaderId === null;
       expect([follower, other].map(unreadiness)).toEqual([null, null]);
       return sim.nowMs >= endMs;
     });

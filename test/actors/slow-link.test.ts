@@ -69,7 +69,7 @@ for (const [source, snapshotEntries] of [
     network.faults = { ...network.faults, chunkBytesMax: CHUNK_BYTES, sendBufferBytesMax: 2 ** 22 };
     using link = throttle(follower);
     sim.boot(follower);
-    sim.until(() => follower.running.actor.handle.unreadiness() === null, 30_000);
+    sim.until(() => follower.running.actor.handle.status.unreadiness() === null, 30_000);
     expect(sim.get("key-0", { on: follower, timeoutMs: 2000 }).wait()).not.toBeNull();
     expect(link.sentBytes).toBeLessThan(1.25 * VALUES * VALUE_BYTES);
   });

@@ -115,7 +115,7 @@ describe("adding a node", () => {
 
   test("is told truly by a node that has not heard of it yet", async () => {
     const { ask, node } = clusterApi();
-    const stale = await node.handle.members(1000);
+    const stale = await node.execute({ kind: "members" });
     node.on("members", async () => stale);
     expect((await addNewcomer(ask)).json()).toEqual(joining);
   });
@@ -157,7 +157,7 @@ describe("changing a member", () => {
     startNewcomer();
     await addNewcomer(ask, "?learner=true&wait=true");
     node.run(3000);
-    const stale = await node.handle.members(1000);
+    const stale = await node.execute({ kind: "members" });
     node.on("members", async () => stale);
     expect((await put(ask, 4, { learner: false })).json()).toMatchObject({ state: "voter" });
     expect((await put(ask, 3, { peer_address: "127.0.0.1:7" })).json()).toEqual({

@@ -7,10 +7,14 @@ import { defaultLimits, type NodeLimits } from "../../src/actors/limits";
 import type { NodeHandle } from "../../src/actors/node-handle";
 import { OPERATOR } from "../../src/model/access";
 import type { CommandResult } from "../../src/model/command";
+import type { NodeRequest } from "../../src/model/request";
 import { clusterId, type KeyValue, type LogEntry, nodeId } from "../../src/model/types";
+import { trusted } from "../../src/simulation/asked";
 import { SimulatedCluster, tinyStore } from "../../src/simulation/cluster";
 import type { Scheduled } from "../../src/simulation/life";
 import type { SimulatedNode } from "../../src/simulation/node";
+import { overriding } from "../../src/simulation/overriding";
+import { executed, proposed } from "../simulation/awaited";
 
 /** Events with a longer delay are timers. Shorter ones are work in progress, which runs at once. */
 const WORK_DELAY_MS_MAX = 5;
@@ -52,7 +56,7 @@ export function testNode(options: TestNodeOptions = {}): TestNode {
     if (cluster.leader()?.id !== leaderId) continue;
     // Simulated nodes announce the current version, so the follower has to be told otherwise.
     if (options.isOld && leaderId !== 1) {
-      cluster.first.running.actor.handle.parts.levels.heldBackBy = () => [leaderId];
+      cluster.first.running.actor.parts.levels.heldBackBy = () => [leaderId];
     }
     const hasLevel = ({ running }: SimulatedNode) => running.projection.level > 0;
     if (!options.isOld) cluster.runUntil(() => cluster.nodes.every(hasLevel), 10_000);
@@ -123,27 +127,6 @@ export interface SeenRequest {
 /** Runs in place of a request. `proceed` passes the request on to the node. */
 export type Interceptor = (request: SeenRequest, proceed: () => Promise<unknown>) => unknown;
 
-/** The node's promise methods, by the kind of request that each stands for. */
-const REQUESTS: Record<string, (...args) => SeenRequest> = {
-  propose: (command, timeoutMs) => ({ kind: "txn", command, timeoutMs }),
-  transact: (command, options) => ({ kind: "txn", command, ...options }),
-  get: (_, options) => ({ kind: "range", ...options }),
-  list: (options) => ({ kind: "range", ...options }),
-  within: (_, options) => ({ kind: "range", ...options }),
-  changesOf: (_, options) => ({ kind: "history", ...options }),
-  renewLeases: (_, options) => ({ kind: "renew", ...options }),
-  changeLease: (command, timeoutMs) => ({ kind: command.op, timeoutMs }),
-  compactHistory: (_, timeoutMs, account) => ({ kind: "compact", timeoutMs, account }),
-  catchUp: (timeoutMs) => ({ kind: "catchUp", timeoutMs }),
-  changeMembers: (change, timeoutMs) => ({ kind: "changeMembers", change, timeoutMs }),
-  memberSettled: (_, timeoutMs) => ({ kind: "awaitMember", timeoutMs }),
-  transferLeadership: (_, timeoutMs) => ({ kind: "transferLeadership", timeoutMs }),
-  status: (timeoutMs) => ({ kind: "clusterStatus", timeoutMs }),
-  members: (timeoutMs) => ({ kind: "members", timeoutMs }),
-  backup: (timeoutMs) => ({ kind: "backup", timeoutMs }),
-  takeSnapshot: (timeoutMs) => ({ kind: "snapshot", timeoutMs }),
-};
-
 export class TestNode {
   /** What the service is built on. */
   readonly handle: NodeHandle;
@@ -151,8 +134,8 @@ export class TestNode {
   readonly requests: SeenRequest[] = [];
   /** The hook for conditions that a test cannot cause for real. */
   intercept: Interceptor | null = null;
-  /** Replaces members of `handle` that are not requests, such as `metrics`. */
-  readonly overrides: Partial<NodeHandle> = {};
+  /** Replaces members of `handle` or of its `status`, such as `metrics`. */
+  readonly overrides: Partial<NodeHandle & NodeHandle["status"]> = {};
   /** The last index of the log when the test began. */
   readonly startIndex: number;
   /** How many pinned copies of the state, such as backups, have not been released. */
@@ -166,12 +149,14 @@ export class TestNode {
     this.#driver = driver;
     this.startIndex = this.projection.appliedIndex;
     this.#countPinnedCopies();
+    const status = overriding(simulated.running.actor.handle.status, this.overrides);
     this.handle = new Proxy(simulated.running.actor.handle, {
       get: (real, name: string) => {
         if (name in this.overrides) return this.overrides[name];
+        if (name === "status") return status;
         const member = real[name];
         if (typeof member !== "function") return member;
-        if (name === "execute" || name === "openWatch" || name === "admit") {
+        if (name === "execute" || name === "watch" || name === "admit") {
           return (request, context, ...rest) => {
             const done = rest.pop();
             const seen = name === "execute" ? { ...request, ...context } : undefined;
@@ -183,7 +168,7 @@ export class TestNode {
             Promise.resolve(this.#call(seen, execute)).then(done, done);
           };
         }
-        return (...args) => this.#call(REQUESTS[name]?.(...args), () => member.apply(real, args));
+        return member.bind(real);
       },
     });
   }
@@ -198,7 +183,7 @@ export class TestNode {
     return this.simulated.running.actor.raft.context.currentTerm;
   }
   get watchCount(): number {
-    return this.simulated.running.actor.handle.parts.watches.count;
+    return this.simulated.running.actor.parts.watches.count;
   }
   get reads(): readonly SeenRequest[] {
     return this.seen("range", "history");
@@ -239,9 +224,13 @@ export class TestNode {
 
   /** Commits a command directly, without a front end and without checking rights. */
   commit(command: object, account?: number): Promise<CommandResult> {
-    const { handle } = this.simulated.running.actor;
     const whole = { idempotencyKey: null, ...command };
-    return this.#call(undefined, () => handle.propose(whole, 5000, account));
+    return this.#call(undefined, () => proposed(this.simulated, whole, account));
+  }
+
+  /** Executes a request directly, without a front end. It is not recorded or intercepted. */
+  execute(request: NodeRequest) {
+    return this.#call(undefined, () => executed(this.simulated, request));
   }
 
   async grant(ttlMs = 5000, lease: number | bigint = 0) {
@@ -311,7 +300,7 @@ export class TestNode {
 
   /** Makes this follower stop applying commits. Returns a function to resume it. */
   stopApplying(): () => void {
-    const { applier } = this.simulated.running.actor.handle.parts;
+    const { applier } = this.simulated.running.actor.parts;
     applier.applyThrough = () => {};
     return () => Reflect.deleteProperty(applier, "applyThrough");
   }
@@ -334,7 +323,7 @@ export class TestNode {
     const { disk, running } = this.simulated;
     disk.syncDelayMs = () => ms;
     const grant = { op: "grant", idempotencyKey: null, lease: 0, ttlMs: HOUR_MS } as const;
-    running.actor.handle.submit(grant, 60_000, () => {});
+    running.actor.parts.proposals.propose(grant, trusted(60_000), () => {});
     this.run(0);
     disk.syncDelayMs = () => 0;
   }
@@ -357,7 +346,7 @@ export class TestNode {
     const { actor } = this.simulated.running;
     while (actor.raft.context.log.baseIndex === 0) {
       await this.put([["filler", "v".repeat(2 ** 17)]]);
-      await this.handle.takeSnapshot(5000);
+      await this.execute({ kind: "snapshot" });
       this.run(1000);
     }
   }

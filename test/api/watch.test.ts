@@ -19,7 +19,7 @@ const item = (key, text, modRevision) => ({
 function watched() {
   const made = testApi();
   const watches = [];
-  made.node.overrides.openWatch = (request, _timeoutMs, sink, done) => {
+  made.node.overrides.watch = (request, _timeoutMs, sink, done) => {
     const watch = { request, tell: sink, resumed: 0, isOver: false };
     watches.push(watch);
     done({ resume: () => watch.resumed++, cancel: () => (watch.isOver = true) });
@@ -115,10 +115,10 @@ test("says why it ends, and frees its place however it ends", async () => {
   expect(refused.json()).toMatchObject({ status: 429, code: "overloaded" });
   await streams[0].cancel();
   expect(watches[1].isOver).toBe(true);
-  const { openWatch: begin } = node.overrides;
-  node.overrides.openWatch = (_request, _timeoutMs, _sink, done) => done(invalidRequest("no"));
+  const { watch: begin } = node.overrides;
+  node.overrides.watch = (_request, _timeoutMs, _sink, done) => done(invalidRequest("no"));
   expect((await ask("GET", "/v1/watch?key=a")).status).toBe(400);
-  node.overrides.openWatch = begin;
+  node.overrides.watch = begin;
   expect((await open("key=a")).response.status).toBe(200);
 
   const head = new Request("http://localhost/v1/watch?key=a", { method: "HEAD" });

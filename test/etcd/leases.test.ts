@@ -40,7 +40,7 @@ test("a lease tells its keys, and ends with all of them at one revision", async 
   expect(lease.TTL).toBeWithin(59, 61);
   expect(lease.keys?.map(textOf)).toEqual(names);
   // The node that answers may not have applied the end of the lease yet.
-  const vitals = node.handle.vitals();
+  const vitals = node.handle.status.vitals();
   node.overrides.vitals = () => vitals;
   expect(await call(REVOKE, { ID })).toMatchObject({ header: { revision: 152 } });
   delete node.overrides.vitals;

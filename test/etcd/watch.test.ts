@@ -161,7 +161,7 @@ describe("progress", () => {
     const world = testEtcd();
     const sinks: WatchSink[] = [];
     const watch = { resume() {}, tellProgress() {}, cancel() {} };
-    world.node.overrides.openWatch = (_request, _timeoutMs, sink, done) => {
+    world.node.overrides.watch = (_request, _timeoutMs, sink, done) => {
       sinks.push(sink);
       done(watch);
     };

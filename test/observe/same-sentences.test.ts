@@ -41,7 +41,7 @@ test("the log, the diagnosis, readiness and a refused write explain alike why no
   const why = withoutTimes(cluster.why(one).summary);
   expect(why).toStartWith("no leader: 2 voters needed, 1 reachable; node ");
   expect(withoutTimes(lastLine.get(one.id))).toBe(why);
-  expect(withoutTimes(one.running?.actor.handle.unreadiness() ?? "")).toBe(why);
+  expect(withoutTimes(one.running?.actor.handle.status.unreadiness() ?? "")).toBe(why);
   expect(withoutTimes(`no leader: ${write.error?.message}`)).toBe(why);
 });
 

@@ -31,7 +31,7 @@ function withHolder() {
     locksOn(node).acquire({ lease: { ttlMs: 600_000 }, waitMs: 600_000 }, { idempotencyKey });
   const { token } = settled(acquire(leader, null));
   const releaseUnseen = () => {
-    follower.running.actor.handle.parts.applier.stop();
+    follower.running.actor.parts.applier.stop();
     settled(locksOn(leader).release("job", token));
   };
   return { acquire, follower, leader, locksOn, releaseUnseen, run, settled, token };

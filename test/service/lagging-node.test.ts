@@ -4,6 +4,7 @@ import { expect, test } from "bun:test";
 import { configurationOf } from "../../src/machines/raft/context";
 import { simulate } from "../../src/simulation";
 import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
+import { executed, proposed } from "../simulation/awaited";
 import { command, serviceOn } from "./test-service";
 
 const TIMEOUT_MS = 3_000;
@@ -31,8 +32,7 @@ function withLaggard({ isEnabled }) {
     for (drainMicrotasks(); ends.length === 0; drainMicrotasks()) sim.run(10);
     return ends[0];
   };
-  const propose = (command) =>
-    settled(leader.running.actor.handle.propose({ ...command, idempotencyKey: null }, TIMEOUT_MS));
+  const propose = (command) => settled(proposed(leader, { ...command, idempotencyKey: null }));
   sim.until(() => follower.running.projection.level >= HISTORY_LEVEL);
   const { lease } = propose({ op: "grant", lease: 0, ttlMs: 60_000 });
   for (const value of ["old", "new"]) sim.set("a", value).wait();
@@ -61,7 +61,7 @@ const LEARNER = { kind: "add", id: 4, peerAddress: "127.0.0.1:9084", stays: true
 const FORBIDDEN = { code: "forbidden", facts: { outcome: "not_applied" } };
 /** After the leader has refused a caller without an account, the node tries to catch up. */
 const REFUSED = { code: "timeout", facts: { outcome: "not_applied" } };
-const learnersAt = (node) => configurationOf(node.running.actor.handle.parts.host.context).learners;
+const learnersAt = (node) => configurationOf(node.running.actor.parts.host.context).learners;
 
 test("the leader refuses changes of members and leader that a lagging node passes on", () => {
   const { guarded, leader, settled, sim } = withLaggard({ isEnabled: true });
@@ -74,7 +74,7 @@ test("the leader refuses changes of members and leader that a lagging node passe
 
 test("a lagging node passes on no change to a leader of an earlier version", () => {
   const { follower, guarded, leader, settled } = withLaggard({ isEnabled: true });
-  follower.running.actor.handle.parts.view.judgesOperators = () => false;
+  follower.running.actor.parts.view.judgesOperators = () => false;
   const refusal = { code: "timeout", facts: { outcome: "not_applied", retryable: true } };
   expect(settled(guarded.changeMembers(LEARNER))).toMatchObject(refusal);
   expect(settled(guarded.transferLeadership(null))).toMatchObject(refusal);
@@ -96,7 +96,7 @@ test.each([
   const { handle } = leader.running.actor;
   const access = { isEnabled: true, lastId: 1, accounts: [{ ...administrator, cluster: "none" }] };
   const revocation = { op: "access", idempotencyKey: null, basis: handle.access.index, access };
-  handle.submit(revocation, TIMEOUT_MS, () => {}, 1);
+  void proposed(leader, revocation, 1);
   sim.until(() => handle.parts.proposals.isChangingAccess);
   expect(settled(ask(requestsOn(leader, { account: 1 })))).toMatchObject(FORBIDDEN);
   expect(sim.leader().id).toBe(leader.id);
@@ -105,8 +105,8 @@ test.each([
 
 test("a new leader changes no members before it has applied what earlier leaders wrote", () => {
   const { follower, guarded, settled, sim } = withLaggard({ isEnabled: true });
-  const { handle } = sim.leader().running.actor;
-  expect(settled(handle.transferLeadership(follower.id, TIMEOUT_MS, 1))).toBe(follower.id);
+  const transfer = { kind: "transferLeadership", to: follower.id } as const;
+  expect(settled(executed(sim.leader(), transfer))).toBe(follower.id);
   const notYet = { facts: { outcome: "not_applied", retryable: true } };
   expect(settled(guarded.changeMembers(LEARNER))).toMatchObject(notYet);
   expect(settled(guarded.transferLeadership(null))).toMatchObject(notYet);

@@ -92,8 +92,8 @@ describe("a lock", () => {
     ]) {
       const { acquire, node } = service();
       await acquire();
-      node.overrides.openWatch = (_request, _timeoutMs, _sink, done) => {
-        delete node.overrides.openWatch;
+      node.overrides.watch = (_request, _timeoutMs, _sink, done) => {
+        delete node.overrides.watch;
         if (!isBack) node.failWith(noLeader("nobody leads"));
         done(noLeader("nobody leads"));
       };

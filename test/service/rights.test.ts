@@ -77,7 +77,7 @@ test("takes no new secret or right for a wrong one while the node cannot catch u
 
 test("tells a watch nothing whose right ends as its node catches up", async () => {
   const node = oldNode();
-  node.overrides.openWatch = (_request, _timeoutMs, sink, done) => {
+  node.overrides.watch = (_request, _timeoutMs, sink, done) => {
     node.overrides.access = tableOf();
     sink({ kind: "progress", revision: revision(7) });
     done({ resume() {}, tellProgress() {}, cancel() {} });

@@ -118,7 +118,7 @@ describe("a session token", () => {
     handle.parts.view.onPeerMet({ nodeId: older.id, sessionKey: null });
     handle.parts.view.onPeerMet({ nodeId: newer.id, sessionKey: "member" });
     handle.parts.view.onPeerMet({ nodeId: 9, sessionKey: "not a member" });
-    expect(new Set(handle.peerSessionKeys)).toEqual(new Set([null, "member"]));
+    expect(new Set(handle.status.peerSessionKeys)).toEqual(new Set([null, "member"]));
   });
 
   test("cannot be altered, or made without the key of a member", async () => {

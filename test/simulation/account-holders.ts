@@ -7,7 +7,6 @@ import type { Client } from "../../src/client";
 import { isClientError } from "../../src/client";
 import { GrpcError, STATUS } from "../../src/grpc/calls";
 import type { Account } from "../../src/model/account";
-import type { Command } from "../../src/model/command";
 import { keyOfText } from "../../src/model/key";
 import {
   type Compare,
@@ -85,12 +84,12 @@ const administrator: Account = {
 export const withAccounts = (recipe: Partial<NodeRecipe>): Partial<NodeRecipe> => ({
   ...recipe,
   changeActor(actor, projection) {
-    const { handle } = actor;
-    const submit = handle.submit.bind(handle);
-    // Nodes gather renewals, and ask for them themselves.
-    const isSigned = ({ op }: Command) => op !== "renew" && projection.access.index > 0;
-    handle.submit = (command, timeoutMs, settle, id) =>
-      submit(command, timeoutMs, settle, id ?? (isSigned(command) ? ADMINISTRATOR : NOBODY));
+    const { proposals } = actor.parts;
+    const propose = proposals.propose.bind(proposals);
+    proposals.propose = (command, context, done) => {
+      const isSigned = "isTrusted" in context && projection.access.index > 0;
+      propose(command, isSigned ? { ...context, account: ADMINISTRATOR } : context, done);
+    };
     recipe.changeActor?.(actor, projection);
   },
 });

@@ -1,7 +1,9 @@
 /** Lets a test await the promises of a node's handle while virtual time passes. */
 import type { NodeHandle } from "../../src/actors/node-handle";
 import { promised } from "../../src/actors/requests/request-queue";
+import type { Command, CommandResult } from "../../src/model/command";
 import type { RequestKind, RequestOf, ResponseOf } from "../../src/model/request";
+import { NOBODY } from "../../src/model/types";
 import type { Simulation } from "../../src/simulation";
 import { trusted } from "../../src/simulation/asked";
 import type { SimulatedNode } from "../../src/simulation/node";
@@ -19,6 +21,17 @@ export function executed<Kind extends RequestKind>(
 ): Promise<ResponseOf<Kind>> {
   if (!running) throw new Error("the node is not running");
   return promised((done) => running.actor.handle.execute<Kind>(request, trusted(timeoutMs), done));
+}
+
+/** Proposes a command without waiting for its level, and returns the result as it is stored. */
+export function proposed(
+  { running }: SimulatedNode,
+  command: Command,
+  account = NOBODY,
+): Promise<CommandResult> {
+  if (!running) throw new Error("the node is not running");
+  const { proposals } = running.actor.parts;
+  return promised((done) => proposals.propose(command, { account, timeoutMs: 5000 }, done));
 }
 
 /** Runs the simulation until the promise settles. Returns its value, or its error. */

@@ -2,7 +2,7 @@
  * What the liveness phase demands of those who come and go: whoever has come becomes what it was to
  * be, and whoever has gone is told, and stops.
  */
-import type { ChangeAnswer } from "../../src/actors/node-handle";
+import type { ChangeAnswer } from "../../src/model/cluster-status";
 import type { RequestError } from "../../src/model/errors";
 import { membersOf } from "../../src/model/types";
 import { trusted } from "../../src/simulation/asked";

@@ -7,6 +7,7 @@ import type { NodeHandle } from "../../src/actors/node-handle";
 import { keyOfText } from "../../src/model/key";
 import { LEVEL_MAX } from "../../src/model/levels";
 import { membersOf } from "../../src/model/types";
+import { trusted } from "../../src/simulation/asked";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 import { SLOW_SYNC_MS_MAX } from "./actions/slow-disk";
@@ -178,10 +179,12 @@ export type Question = (settle: (end: unknown) => void) => void;
 
 export const asking: Readonly<Record<"read" | "write", (node: SimulatedNode) => Question>> = {
   read: (node) => (settle) =>
-    node.ask(settle, (actor, answer) => actor.handle.whenReadable(ATTEMPT_MS, answer)),
+    node.ask(settle, (actor, answer) =>
+      actor.handle.execute({ kind: "catchUp" }, trusted(ATTEMPT_MS), answer),
+    ),
   write: (node) => (settle) =>
     node.ask(settle, (actor, answer) =>
-      actor.handle.submit(toCommand(freshWrite(node)), ATTEMPT_MS, answer),
+      actor.parts.proposals.propose(toCommand(freshWrite(node)), trusted(ATTEMPT_MS), answer),
     ),
 };
 
@@ -200,7 +203,8 @@ function demandHealth(run: Run, core: Core): void {
     core.flatMap(({ id, running }) => {
       if (!running) return [`${id} is down`];
       const { handle } = running.actor;
-      const complaint = handle.unreadiness() ?? (hasRoom(handle) ? null : "there is no room");
+      const complaint =
+        handle.status.unreadiness() ?? (hasRoom(handle) ? null : "there is no room");
       return complaint === null ? [] : [`${id}: ${complaint}`];
     });
   if (cluster.runUntil(() => complaints().length === 0, PROGRESS_MS_MAX)) return;
@@ -208,7 +212,7 @@ function demandHealth(run: Run, core: Core): void {
 }
 
 function hasRoom(handle: NodeHandle): boolean {
-  const metric = handle.metrics().find(({ name }) => name === "balsa_disk_has_room");
+  const metric = handle.status.metrics().find(({ name }) => name === "balsa_disk_has_room");
   return metric?.samples[0]?.value === 1;
 }
 

@@ -5,8 +5,8 @@
  * seed.
  */
 
-import type { EntryOutcome } from "../../src/actors/node-handle";
 import type { Command, CommandResult } from "../../src/model/command";
+import type { EntryOutcome } from "../../src/model/request";
 import type { OperationResult, Txn } from "../../src/model/txn";
 import type { KeyValue, LogEntry, LogIndex } from "../../src/model/types";
 import { logIndex } from "../../src/model/types";

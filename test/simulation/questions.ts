@@ -103,7 +103,7 @@ export class Questions {
       wish: null,
       timeoutMs,
       settle,
-      question: (actor, answer) => actor.handle.openWatch(request, timeoutMs, sink, answer),
+      question: (actor, answer) => actor.handle.watch(request, timeoutMs, sink, answer),
     });
   }
 

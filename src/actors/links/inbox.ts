@@ -3,6 +3,7 @@ import { decodeCommand } from "../../codec/commands";
 import { decodePeerMessage, encodePeerMessage } from "../../codec/messages";
 import { isFromMember, isUntrusted, type Sender } from "../../machines/raft/context";
 import type { RaftContext } from "../../machines/raft/types";
+import type { ChangeAnswer } from "../../model/cluster-status";
 import type { CommandResult } from "../../model/command";
 import { RequestError } from "../../model/errors";
 import type {
@@ -23,7 +24,6 @@ import type { ClusterTime } from "../leases/cluster-time";
 import type { ClusterView } from "../members/cluster-view";
 import type { MemberChanges } from "../members/member-changes";
 import type { Transfers } from "../members/transfers";
-import type { ChangeAnswer } from "../node-handle";
 import type { RaftHost } from "../raft-host";
 import type { CommitNotifier } from "../requests/commit-notifier";
 import type { PeerRequests } from "../requests/peer-requests";

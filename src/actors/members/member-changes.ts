@@ -1,6 +1,7 @@
 /** Changes of who takes part: each waits here until it is committed, or refused. */
 
 import type { ChangeRefusal } from "../../machines/raft/types";
+import type { ChangeAnswer } from "../../model/cluster-status";
 import {
   membershipConflict,
   notFound,
@@ -10,7 +11,6 @@ import {
 } from "../../model/errors";
 import type { OperatorRequest, PeerAnswer, PeerRequest } from "../../model/messages";
 import type { LogIndex, MembershipChange, NodeId } from "../../model/types";
-import type { ChangeAnswer } from "../node-handle";
 import type { RaftHost } from "../raft-host";
 import { LeaderRequests } from "../requests/leader-requests";
 import type { Pending, QueuedRequest, QueueParts } from "../requests/request-queue";

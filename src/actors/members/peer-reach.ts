@@ -1,9 +1,9 @@
 /** How the other members are reached from here, and the sentences that say so. */
 import { configurationOf, isVoter, majority, peersOf } from "../../machines/raft/context";
 import type { RaftContext } from "../../machines/raft/types";
+import type { ClusterStatus } from "../../model/cluster-status";
 import type { NodeId } from "../../model/types";
 import type { LinkStatus } from "../links/transport";
-import type { ClusterStatus } from "../node-handle";
 import type { RaftHost } from "../raft-host";
 import { duration } from "../status/phrases";
 import type { ClusterView } from "./cluster-view";

@@ -1,13 +1,16 @@
 /** Facts of a node that people and programs look at. */
+
+import type { ClusterStatus } from "../../model/cluster-status";
 import { compacted, type RequestError } from "../../model/errors";
 import type { NodeReport } from "../../model/messages";
+import { gauge, type Metric } from "../../model/metric";
+import type { LogPage } from "../../model/request";
 import type { LogEntry, LogIndex, Revision } from "../../model/types";
 import { indexPlus, logIndex } from "../../model/types";
 import type { LogStore } from "../../store/ports";
 import type { EntryOutcomes } from "../applier";
 import type { Comparison } from "../health/state-comparison";
 import type { LinkStatus } from "../links/transport";
-import { type ClusterStatus, gauge, type LogPage, type Metric } from "../node-handle";
 import type { RaftHost } from "../raft-host";
 
 export interface LogPageOptions {

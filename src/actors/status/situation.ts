@@ -1,10 +1,10 @@
 /** All that can be said of a node at one moment, for those who explain it. */
 import { quorumHasRoom } from "../../machines/raft/context";
 import type { RaftContext, RaftTiming } from "../../machines/raft/types";
+import type { ClusterStatus } from "../../model/cluster-status";
 import type { LogIndex, NodeId, Revision, Role } from "../../model/types";
 import type { Comparison } from "../health/state-comparison";
 import { quorumAmong, type Reach, reachOf } from "../members/peer-reach";
-import type { ClusterStatus } from "../node-handle";
 import type { NodeSettings } from "../node-options";
 import type { NodeParts } from "../node-parts";
 

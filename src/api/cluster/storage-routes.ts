@@ -45,7 +45,7 @@ export const storageRoutes = (service: Service, replies: Replies) =>
       async ({ credentials, query }) => {
         const snapshot = await service.call(credentials, { kind: "snapshot" }, callOptions(query));
         const { byteLength: bytes, lastIndex: index, lastTerm: term } = snapshot;
-        const node = service.node.vitals().id;
+        const node = service.node.status.vitals().id;
         return replies.json(answerJson(SnapshotAnswer, { node, index, term, bytes }));
       },
       {

@@ -1,7 +1,7 @@
 /** Builds all answers, so that they carry the same headers. */
 
-import type { NodeVitals } from "../../actors/node-handle";
 import { isProvisional } from "../../model/cluster-id";
+import type { NodeVitals } from "../../model/cluster-status";
 import type { RequestError } from "../../model/errors";
 import type { Revision } from "../../model/types";
 import { challengeFor } from "../../service/auth/challenge";
@@ -59,11 +59,11 @@ export class Replies {
     { type, status }: ReplyParts,
     { revision, headers }: ReplyFacts,
   ): Response {
-    const vitals = this.node.vitals();
+    const vitals = this.node.status.vitals();
     const { shown } = this;
     const isSameLeader = vitals.term === shown?.term && vitals.leaderId === shown.leaderId;
     if (!isSameLeader || vitals.clusterId !== shown.clusterId) this.showLeadership(vitals);
-    if (this.node.leaving) this.common.set("Connection", "close");
+    if (this.node.status.leaving) this.common.set("Connection", "close");
     this.common.set("Content-Type", type);
     this.common.set("X-Balsa-Revision", `${revision ?? vitals.revision}`);
     const response = new Response(body, { status: status ?? 200, headers: this.common });

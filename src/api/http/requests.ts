@@ -163,7 +163,7 @@ export const readRevision = (query: ReadQueryValues): Revision | null =>
 export function assertCluster(headers: Headers, node: NodeFacts): void {
   const wanted = headers.get("x-balsa-cluster");
   if (wanted === null) return;
-  const { clusterId } = node.vitals();
+  const { clusterId } = node.status.vitals();
   if (isProvisional(clusterId)) {
     throw noLeader("this node has not finished its restore yet");
   }

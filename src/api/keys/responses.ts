@@ -111,7 +111,7 @@ export class KeyAnswers {
             isUnreadableRevision(error) ? readAt(null) : Promise.reject(error),
           );
     const keysOnly = query.keys_only ?? false;
-    const pieces = listJson(page, { keysOnly, hasHistory: this.service.node.hasHistory });
+    const pieces = listJson(page, { keysOnly, hasHistory: this.service.node.status.hasHistory });
     return this.json(pieces, factsOf(page, consistency), page.release);
   }
 

@@ -20,7 +20,7 @@ export const healthRoutes = (service: Service, metrics: HttpMetrics, replies: Re
     .get(
       "/readyz",
       () => {
-        const reason = service.node.unreadiness();
+        const reason = service.node.status.unreadiness();
         if (reason !== null) throw noLeader(reason, null);
         return replies.json(answerJson(ReadyAnswer, { ready: true }));
       },
@@ -40,7 +40,7 @@ export const healthRoutes = (service: Service, metrics: HttpMetrics, replies: Re
         await service.call(credentials, { kind: "inspect" }, callOptions({}));
         const type = "text/plain; version=0.0.4; charset=utf-8";
         const lines = [
-          ...service.node.metrics().flatMap(renderMetric),
+          ...service.node.status.metrics().flatMap(renderMetric),
           ...service.requests.render(),
           ...metrics.render(),
         ];

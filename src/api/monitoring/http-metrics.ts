@@ -1,6 +1,7 @@
 /** The metrics of the REST API itself: responses by route and status, and its certificates. */
-import type { Metric } from "../../actors/node-handle";
+
 import type { CertificateTerm } from "../../base/certificates";
+import type { Metric } from "../../model/metric";
 import { renderMetric } from "../../observe/metric-text";
 import { RequestSeries, renderSeries } from "../../observe/request-series";
 

@@ -1,6 +1,6 @@
 /** Finds the account that a request's credentials belong to. */
 import type { Clock } from "../../actors/clock";
-import type { ExecutingNode } from "../../actors/node-handle";
+import type { NodeHandle } from "../../actors/node-handle";
 import type { Cryptography } from "../../base/cryptography";
 import { isExpired } from "../../model/access";
 import type { Account } from "../../model/account";
@@ -49,7 +49,7 @@ const UNREADABLE = "Authorization must be Bearer with a token, or Basic with nam
 const NOT_VALID = "this token or password is not valid, or no more: sign in with another";
 
 export class Authenticator {
-  readonly #node: ExecutingNode;
+  readonly #node: NodeHandle;
   readonly #clock: Clock;
   readonly #cryptography: Cryptography;
   /**
@@ -62,7 +62,7 @@ export class Authenticator {
   readonly #failures: SignInLog;
   readonly #signingIn = new Map<string, Promise<void>>();
 
-  constructor(node: ExecutingNode, options: AuthenticatorOptions) {
+  constructor(node: NodeHandle, options: AuthenticatorOptions) {
     const { clock, cryptography, onFailedSignIns = () => {} } = options;
     this.#node = node;
     this.#clock = clock;
@@ -126,7 +126,7 @@ export class Authenticator {
       throw unauthenticated(NOT_VALID);
     }
     // During a rolling upgrade the client may take its token to a node that reads only logins.
-    if (this.#node.peerSessionKeys.includes(null)) return loginOf(login);
+    if (this.#node.status.peerSessionKeys.includes(null)) return loginOf(login);
     const expiresMs = this.#clock.wallMs() + SESSION_TTL_MS;
     return issueSession(this.#cryptography, { id, expiresMs });
   }
@@ -142,7 +142,7 @@ export class Authenticator {
   }
 
   #readSession(token: string): Session | null {
-    return readSession(this.#cryptography, token, this.#node.peerSessionKeys);
+    return readSession(this.#cryptography, token, this.#node.status.peerSessionKeys);
   }
 
   /** The account of an unexpired session token. Its signature is checked on first use only. */

@@ -1,18 +1,19 @@
-import { type ExecutingNode, readTimeoutMs } from "../../actors/node-handle";
+import type { NodeHandle } from "../../actors/node-handle";
 import { beforeWrite, RequestError } from "../../model/errors";
 import { NOBODY } from "../../model/types";
 
 /** How long a request that would otherwise be refused waits for newer accounts. */
 const CATCH_UP_MS = 1000;
 
-export const catchUpTimeoutMs = (node: ExecutingNode): number => readTimeoutMs(node, CATCH_UP_MS);
+export const catchUpTimeoutMs = (node: NodeHandle): number =>
+  node.status.readTimeoutMs(CATCH_UP_MS);
 
 /**
  * Waits until this node knows every account and right that was committed before the call. Resolves
  * to null, or to the reason why it could not catch up.
  */
 export const catchUp = (
-  node: ExecutingNode,
+  node: NodeHandle,
   timeoutMs = catchUpTimeoutMs(node),
 ): Promise<RequestError | null> =>
   new Promise((resolve) =>

@@ -32,11 +32,11 @@ export const keyHandlers: Handlers<"txn" | "compact" | "watch"> = {
       return sink(message);
     };
     const watch = await new Promise<Watch>((resolve, reject) =>
-      node.openWatch({ spans, from, wantsPrevious }, timeoutMs, checkedSink, (end) =>
+      node.watch({ spans, from, wantsPrevious }, timeoutMs, checkedSink, (end) =>
         end instanceof RequestError ? reject(end) : resolve(end),
       ),
     );
-    const { revision } = node.vitals();
+    const { revision } = node.status.vitals();
     // A revision that the cluster has not reached must come from another cluster.
     const isForeign = !allowsFuture && from !== null && from > revision + 1;
     // Opening the watch may have caught up with a change of the accounts.

@@ -9,7 +9,7 @@ function watchOn(node, spans, from = null) {
   const began = [];
   const request = { spans, from, wantsPrevious: false };
   const sink = (message) => told.push(inWords(message)) > 0;
-  node.running.actor.handle.openWatch(request, 1000, sink, (end) =>
+  node.running.actor.handle.watch(request, 1000, sink, (end) =>
     began.push(end instanceof Error ? end.code : "began"),
   );
   return { began, told };

@@ -1,6 +1,5 @@
-import type { LogPage } from "../../../src/actors/node-handle";
 import { RequestError } from "../../../src/model/errors";
-import type { Done } from "../../../src/model/request";
+import type { Done, LogPage } from "../../../src/model/request";
 import { indexPlus, logIndex } from "../../../src/model/types";
 import { trusted } from "../../../src/simulation/asked";
 import { chainOf } from "../../../src/simulation/log-witness";

@@ -1,0 +1,110 @@
+/** What a node knows about itself at this moment. Nothing here waits, or reveals keys or values. */
+import type { Holdings, NodeVitals } from "../../model/cluster-status";
+import { HISTORY_LEVEL } from "../../model/levels";
+import type { Metric } from "../../model/metric";
+import { type Address, membersOf } from "../../model/types";
+import { quorumAmong, reachOf } from "../members/peer-reach";
+import type { NodeSettings } from "../node-options";
+import type { NodeParts } from "../node-parts";
+import { describeNoLeader } from "./no-leader";
+import { nodeMetrics } from "./node-facts";
+import { noLeaderSentence } from "./phrases";
+
+type Options = Pick<NodeSettings, "identity" | "log" | "projection" | "timing">;
+type Parts = Pick<NodeParts, "comparison" | "host" | "lag" | "proposals" | "view">;
+
+export class LocalStatus {
+  /** True once the node intends to stop. It keeps serving, but clients should move elsewhere. */
+  leaving = false;
+  /** True once it accepts no more requests. */
+  stopping = false;
+  /** The upper bound for a round trip between nodes. Internal timeouts scale with it. */
+  readonly electionTimeoutMs: number;
+  readonly #options: Options;
+  readonly #parts: Parts;
+
+  constructor(options: Options, parts: Parts) {
+    this.#options = options;
+    this.#parts = parts;
+    this.electionTimeoutMs = options.timing.electionTimeoutMs;
+  }
+
+  /** Whether retained revisions before the current one can be read. */
+  get hasHistory(): boolean {
+    return this.#options.projection.level >= HISTORY_LEVEL;
+  }
+
+  /** Whether this node kept up with the last leader that it heard. False after a start. */
+  get isCaughtUp(): boolean {
+    return this.#parts.lag.isCaughtUp;
+  }
+
+  /** The keys that verify other members' session tokens; null for a version without them. */
+  get peerSessionKeys(): readonly (string | null)[] {
+    return this.#parts.view.sessionKeys();
+  }
+
+  /** Whether a leader is known that checks the rights of operators. Earlier versions do not. */
+  get leaderJudgesOperators(): boolean {
+    const { id, leaderId } = this.vitals();
+    return leaderId === id || (leaderId !== null && this.#parts.view.judgesOperators(leaderId));
+  }
+
+  /** A timeout for an internal read, which can take three round trips: `msMin` or more. */
+  readTimeoutMs(msMin: number): number {
+    return Math.max(msMin, 3 * this.electionTimeoutMs);
+  }
+
+  vitals(): NodeVitals {
+    const { identity, projection } = this.#options;
+    const { host, view } = this.#parts;
+    const { leaderId, term } = host.standing;
+    const { revision } = projection;
+    return { id: identity.nodeId, clusterId: view.clusterId, leaderId, term, revision };
+  }
+
+  holdings(): Holdings {
+    const { log, projection } = this.#options;
+    const { byteLength: liveBytes, historyBytes } = projection;
+    return { liveBytes, historyBytes, hasDiskRoom: log.hasRoom };
+  }
+
+  /** null when the node has caught up and has a leader, short elections aside; else the reason. */
+  unreadiness(): string | null {
+    const { host, lag, view } = this.#parts;
+    const { appliedIndex, isRestoring } = this.#options.projection;
+    if (this.stopping) return "this node is shutting down";
+    if (host.standing.leaderId === null && !(lag.isCaughtUp && lag.hasRecentLeader)) {
+      return noLeaderSentence(describeNoLeader(host, view));
+    }
+    if (isRestoring) return "this node has not finished its restore yet";
+    if (lag.isCaughtUp) return null;
+    return appliedIndex < lag.leaderCommit
+      ? `this node has applied ${appliedIndex} of the ${lag.leaderCommit} committed entries`
+      : "this node has not applied an entry of the current leader yet";
+  }
+
+  metrics(): readonly Metric[] {
+    const { log, projection } = this.#options;
+    const { comparison, host, proposals, view } = this.#parts;
+    return nodeMetrics({
+      report: view.ownReport(),
+      revision: projection.revision,
+      keys: projection.size,
+      log,
+      baseIndex: host.context.log.baseIndex,
+      links: view.links(),
+      comparison: comparison.latest,
+      writesUnderWay: proposals.underWay,
+      writesWaiting: proposals.admission.waiting,
+      quorum: quorumAmong(reachOf(host, view), host.context),
+      leaderChanges: view.leaderChanges,
+    });
+  }
+
+  /** The `host:port` that each member announces for its API, for Origin and Host checks. */
+  announcedApiAddresses(): readonly Address[] {
+    const { host, view } = this.#parts;
+    return membersOf(host.configuration).flatMap(({ id }) => view.apiAddressOf(id) ?? []);
+  }
+}
