@@ -1,0 +1,54 @@
+import { expect, test } from "bun:test";
+import { LevelWaiters } from "../../src/actors/level-waiters";
+import { Deadlines } from "../../src/actors/requests/deadlines";
+import { StillClock } from "../still-clock";
+import { told } from "./waiting-world";
+
+/** A node at level 0 that has caught up, with one request that waits a second for level 4. */
+function waiting() {
+  const clock = new StillClock();
+  const projection = { level: 0 };
+  const oldMembers = [];
+  const waiters = new LevelWaiters({
+    clock,
+    deadlines: new Deadlines(clock),
+    projection,
+    reader: { catchUp: (_, done) => done(null) },
+    levels: { heldBackBy: () => oldMembers },
+  });
+  const ends = [];
+  waiters.wait(4, 1000, (end) => ends.push(told(end)));
+  return { clock, ends, oldMembers, projection, waiters };
+}
+
+test("a request continues with its remaining time as soon as the level is applied", () => {
+  const { clock, ends, projection, waiters } = waiting();
+  clock.advance(300);
+  waiters.onApplied();
+  expect(ends).toEqual([]);
+  projection.level = 4;
+  waiters.onApplied();
+  expect(ends).toEqual([700]);
+  clock.advance(2000);
+  expect(ends).toEqual([700]);
+});
+
+test("a request is rejected as soon as a member turns out to be too old", () => {
+  const { ends, oldMembers, waiters } = waiting();
+  oldMembers.push(2);
+  waiters.onPeerMet();
+  expect(ends).toEqual(["not_enabled, not_applied"]);
+});
+
+test("a request is rejected at its timeout", () => {
+  const { clock, ends } = waiting();
+  clock.advance(1020);
+  expect(ends).toEqual(["not_enabled, not_applied"]);
+});
+
+test("a request is rejected once when the node stops", () => {
+  const { clock, ends, waiters } = waiting();
+  waiters.stop();
+  clock.advance(2000);
+  expect(ends).toEqual(["shutting_down, not_applied"]);
+});
