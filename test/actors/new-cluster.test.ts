@@ -1,10 +1,9 @@
 /** What clients ask of a cluster before all of its commands are in use. */
 import { expect, test } from "bun:test";
-import { promised } from "../../src/actors/requests/request-queue";
 import { keyOfText } from "../../src/model/key";
 import { leaseId, NO_LEASE } from "../../src/model/types";
 import { type Simulation, simulate } from "../../src/simulation";
-import { awaited, executed, handleOf } from "../simulation/awaited";
+import { awaited, executed, handleOf, promised } from "../simulation/awaited";
 import { EarlierVersion } from "../simulation/earlier-version";
 
 const key = keyOfText("a");

@@ -1,8 +1,8 @@
 /** Lets a test await the promises of a node's handle while virtual time passes. */
 import type { NodeHandle } from "../../src/actors/node-handle";
-import { promised } from "../../src/actors/requests/request-queue";
 import type { Command, CommandResult } from "../../src/model/command";
-import type { RequestKind, RequestOf, ResponseOf } from "../../src/model/request";
+import { RequestError } from "../../src/model/errors";
+import type { Done, RequestKind, RequestOf, ResponseOf } from "../../src/model/request";
 import { NOBODY } from "../../src/model/types";
 import type { Simulation } from "../../src/simulation";
 import { trusted } from "../../src/simulation/asked";
@@ -11,6 +11,13 @@ import type { SimulatedNode } from "../../src/simulation/node";
 export function handleOf({ running }: SimulatedNode): NodeHandle {
   if (!running) throw new Error("the node is not running");
   return running.actor.handle;
+}
+
+/** Turns a call with a callback into a promise. */
+export function promised<Response>(start: (done: Done<Response>) => void): Promise<Response> {
+  return new Promise((resolve, reject) => {
+    start((end) => (end instanceof RequestError ? reject(end) : resolve(end)));
+  });
 }
 
 /** Executes a request on a node without checking rights. */

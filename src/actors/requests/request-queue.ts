@@ -251,10 +251,3 @@ function withoutClaim<Result>(end: Result | RequestError): Result | RequestError
   const isClaim = end instanceof RequestError && end.facts.outcome === "not_applied";
   return isClaim ? outcomeUnknown(end.facts.detail) : end;
 }
-
-/** The promise of an answer that `start` hands to a callback. */
-export function promised<Result>(start: (settle: Settle<Result>) => void): Promise<Result> {
-  return new Promise((resolve, reject) => {
-    start((end) => (end instanceof RequestError ? reject(end) : resolve(end)));
-  });
-}
