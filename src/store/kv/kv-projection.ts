@@ -181,8 +181,12 @@ export class KvProjection {
   /** Some of the keys that end with a lease. */
   keysOfLease(id: LeaseId, limit: number): readonly Key[] {
     const { leases, versions } = this.state;
-    const ids = leases.keysOf(id).values().take(limit);
-    return [...ids.map((keyId) => versions.open(versions.newest(keyId)).key())];
+    const keys: Key[] = [];
+    for (const keyId of leases.keysOf(id)) {
+      if (keys.length >= limit) break;
+      keys.push(versions.open(versions.newest(keyId)).key());
+    }
+    return keys;
   }
 
   /** Keeps the present state readable until it is released, while entries are applied. */
