@@ -1,7 +1,9 @@
 /** Carries out what the Raft machine asks for, in the order it asked. */
+
 import { encodeEntry } from "../codec/entries";
 import { encodePeerMessage } from "../codec/messages";
 import type { RaftEffect } from "../machines/raft/types";
+import { HISTORY_LEVEL } from "../model/levels";
 import type { OutgoingRaftMessage, RaftMessage } from "../model/messages";
 import {
   type HardState,
@@ -11,7 +13,6 @@ import {
   type NodeId,
 } from "../model/types";
 import type { KvProjection } from "../store/kv/kv-projection";
-import { HISTORY_LEVEL } from "../store/kv/kv-state";
 import type { LogStore } from "../store/ports";
 import type { SnapshotStore } from "../store/snapshots/snapshot-files";
 import type { Applier } from "./applier";

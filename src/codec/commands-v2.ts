@@ -23,7 +23,7 @@
  */
 
 import { readLatin1 } from "../base/bytes";
-import type { Command, KeyCommand } from "../model/command";
+import type { Command } from "../model/command";
 import { bytesOfKey } from "../model/key";
 import { HISTORY_LEVEL, LEVEL_MAX } from "../model/levels";
 import {
@@ -72,14 +72,12 @@ const OPERATION_FIELDS = [7, 6, 4, 4];
 /** No txn is nested deeper; the limit that clients are told is lower. */
 const DEPTH_MAX = 16;
 
-type CommandV2 = Exclude<Command, KeyCommand>;
-
 const writer = new ByteWriter();
 
-export const encodeCommandV2 = (command: CommandV2): Uint8Array =>
+export const encodeCommandV2 = (command: Command): Uint8Array =>
   writer.value(fieldsOf(command)).take();
 
-function fieldsOf(command: CommandV2): Field {
+function fieldsOf(command: Command): Field {
   switch (command.op) {
     case "raiseLevel":
       return [
@@ -148,13 +146,13 @@ function payloadOf(value: Value | null): string | Uint8Array | null {
 }
 
 /** Reads what follows the version, to the end, of `fields` in all. Errors: `MalformedError`. */
-export function decodeCommandV2(reader: ByteReader, fields: number): CommandV2 {
+export function decodeCommandV2(reader: ByteReader, fields: number): Command {
   const command = readCommand(reader, fields);
   reader.end();
   return command;
 }
 
-function readCommand(reader: ByteReader, fields: number): CommandV2 {
+function readCommand(reader: ByteReader, fields: number): Command {
   const op = reader.integer();
   if (fields !== COMMAND_FIELDS[op]) reader.fail(`${fields} fields of command ${op}`);
   switch (op) {

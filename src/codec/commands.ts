@@ -17,7 +17,7 @@
  */
 
 import { readUtf8 } from "../base/bytes";
-import type { Command, KeyCommand } from "../model/command";
+import type { Command } from "../model/command";
 import {
   ALWAYS,
   type BaseCondition,
@@ -77,7 +77,7 @@ interface ShortFields {
 export type ShortSet = ShortFields & { readonly op: "set"; readonly value: ValueInPlace };
 export type ShortCommand = ShortSet | (ShortFields & { readonly op: "delete" });
 /** A command in its stored form, which only the store sees. It applies a short one directly. */
-export type StoredCommand = ShortCommand | Exclude<Command, KeyCommand>;
+export type StoredCommand = ShortCommand | Command;
 
 /** Used again for each command, because nothing else runs meanwhile. */
 const writer = new ByteWriter();
@@ -85,11 +85,6 @@ const reader = new ByteReader("command");
 
 /** A command's bytes, in an array of their own, signed with the account that wants it. */
 export function encodeCommandOf(account: AccountId, command: Command): Uint8Array {
-  if (command.op === "set" || command.op === "delete") {
-    const { condition } = command;
-    const base = condition && (condition.kind === "keyIsAbsent" ? "absent" : condition.revision);
-    return encodeShort(account, command, base, command.idempotencyKey);
-  }
   if (command.op !== "txn") return encodeLong(account, command);
   const write = singleWriteOf(command);
   if (write === null) return encodeLong(account, command);
@@ -99,7 +94,7 @@ export function encodeCommandOf(account: AccountId, command: Command): Uint8Arra
   return encodeLong(account, { op: "txn", idempotencyKey, ...toLongForm(command) });
 }
 
-function encodeLong(account: AccountId, command: Exclude<Command, KeyCommand>): Uint8Array {
+function encodeLong(account: AccountId, command: Command): Uint8Array {
   const bytes = encodeCommandV2(command);
   return account === NOBODY ? bytes : writeAccount(account).append(bytes).take();
 }
@@ -140,7 +135,7 @@ export function accountIn(bytes: Uint8Array, start = 0): AccountId {
  *
  * Errors: `MalformedError` for anything that `encodeCommand` could not have written.
  */
-export function decodeCommand(bytes: Uint8Array, start = 0): Exclude<Command, KeyCommand> {
+export function decodeCommand(bytes: Uint8Array, start = 0): Command {
   const stored = decodeStored(bytes, start);
   if (stored.op === "txn") {
     return { op: "txn", idempotencyKey: stored.idempotencyKey, ...fromLongForm(stored) };

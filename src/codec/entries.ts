@@ -7,6 +7,7 @@
  * begins at the same place in each record.
  */
 
+import type { Command } from "../model/command";
 import {
   type AccountId,
   type Configuration,
@@ -62,7 +63,7 @@ export function encodeEntry(draft: EntryDraft, { index, term, timeMs }: EntryPla
 }
 
 /** The command of an entry of that kind. Errors: `MalformedError`. */
-export const decodeCommandIn = ({ record }: LogEntry): ReturnType<typeof decodeCommand> =>
+export const decodeCommandIn = ({ record }: LogEntry): Command =>
   decodeCommand(record, COMMAND_OVERHEAD_BYTES);
 
 /** Its stored form, for the store alone. Errors: `MalformedError`. */

@@ -11,10 +11,9 @@ import {
   type Owner,
   type Rights,
 } from "./account";
-import type { Command, SetCommand } from "./command";
 import { endOfPrefix } from "./key";
 import { isNowhere, type KeySpan } from "./txn";
-import { summarize, type TxnSummary } from "./txn-summary";
+import type { TxnSummary } from "./txn-summary";
 import { type AccountId, accountId, type Key, type LogIndex, logIndex, NOBODY } from "./types";
 
 /** The accounts as of one entry in the log. Never changed in place. */
@@ -113,37 +112,6 @@ export function mayUseLease(
     isEmpty = false;
   }
   return isEmpty;
-}
-
-/** A command whose value does not matter. */
-export type JudgedCommand = Omit<SetCommand, "value"> | Exclude<Command, SetCommand>;
-
-/**
- * Whether the rights are enough for a command, as far as it names its keys: which keys end with a
- * lease, the state knows.
- */
-export function mayPropose(rights: Rights, command: JudgedCommand): boolean {
-  switch (command.op) {
-    case "set": {
-      const span = { key: command.key, end: null };
-      return command.condition === null ? covers(rights.write, span) : mayChange(rights, span);
-    }
-    case "delete":
-      return mayChange(rights, { key: command.key, end: null });
-    case "txn":
-      return mayTransact(rights, summarize(command));
-    case "grant":
-    case "renew":
-    case "revoke":
-      return true;
-    case "compact":
-    case "raiseLevel":
-      return hasClusterRight(rights, "operate");
-    case "access":
-      return hasClusterRight(rights, "administer");
-    case "finishRestore":
-      return false;
-  }
 }
 
 /** Checks the keys of all branches, because the choice of a branch reveals something too. */

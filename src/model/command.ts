@@ -1,7 +1,7 @@
 /** The commands that change the replicated state, and their results. */
 import type { Access } from "./account";
 import type { OperationResult, Txn, TxnRefusal } from "./txn";
-import type { ClusterId, Key, LeaseId, LogIndex, Revision, Term, Value } from "./types";
+import type { ClusterId, LeaseId, LogIndex, Revision, Term } from "./types";
 
 /** Replaces all accounts, unless another change came between. */
 export interface AccessCommand {
@@ -12,27 +12,10 @@ export interface AccessCommand {
   readonly access: Access;
 }
 
-/** A write's precondition on the key's `mod_revision`. */
-export type Condition =
-  | { readonly kind: "revisionIs"; readonly revision: Revision }
-  | { readonly kind: "keyIsAbsent" };
-
-interface WriteCommand {
-  readonly key: Key;
-  readonly condition: Condition | null;
-  /** 1 to 128 bytes; a retry with the same one gets the first answer. */
-  readonly idempotencyKey: string | null;
-}
-export interface SetCommand extends WriteCommand {
-  readonly op: "set";
-  readonly value: Value;
-}
-export interface DeleteCommand extends WriteCommand {
-  readonly op: "delete";
-}
-/** Many keys at one revision, or nothing. */
+/** Every write of keys. All of its changes have one revision. */
 export interface TxnCommand extends Txn {
   readonly op: "txn";
+  /** 1 to 128 bytes. A retry with the same key gets the first result. */
   readonly idempotencyKey: string | null;
 }
 /** Forgets what only reads before `revision` can see. */
@@ -76,11 +59,8 @@ export interface FinishRestoreCommand {
   readonly clusterId: ClusterId;
   readonly revision: Revision;
 }
-/** A write of one key: the commands that every node can apply. */
-export type KeyCommand = SetCommand | DeleteCommand;
 /** What changes the state, as it is carried opaque through log and wire. */
 export type Command =
-  | KeyCommand
   | TxnCommand
   | CompactCommand
   | LevelCommand
@@ -118,7 +98,10 @@ export interface TxnResult extends Decision, TxnBranch {
 /** The result of a command that was not carried out. */
 export type Rejection = Extract<CommandResult, { kind: "refused" | "idempotencyMismatch" }>;
 
-/** What applying a command answered. Deterministic: the same on every node. */
+/**
+ * The result of applying a command, as it is cached and sent between nodes. It is the same on every
+ * node. `set`, `deleted`, `preconditionFailed` and `txn` reach callers as a `TxnResult`.
+ */
 export type CommandResult =
   | ({ readonly kind: "set" } & Decision)
   | ({ readonly kind: "deleted"; readonly deleted: boolean } & Decision)

@@ -228,8 +228,6 @@ const COMMANDS: { readonly [Op in Command["op"]]: CommandRules<Op> } = {
   ...REQUEST_KINDS,
   raiseLevel: LEADER_COMMAND,
   finishRestore: LEADER_COMMAND,
-  set: { ...COMMAND, isAllowedOnFullDisk: never },
-  delete: { ...COMMAND, isAllowedOnFullDisk: always },
 };
 const REQUESTS: { readonly [Kind in ServiceKind]: RequestRules<Kind> } = REQUEST_KINDS;
 

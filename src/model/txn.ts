@@ -11,13 +11,6 @@ export interface KeySpan {
   readonly end: Key | null;
 }
 
-/** How much of a span is read. */
-export interface SpanPart {
-  /** At most so many items; the others are only counted. */
-  readonly limit: number;
-  readonly keysOnly: boolean;
-}
-
 /** The one read of keys: a single key, a page of a prefix, or a range of etcd. */
 export interface RangeQuery extends KeySpan {
   /** The default is the current revision. */
@@ -157,9 +150,3 @@ export const isWithin = (key: Key, { end, key: start }: KeySpan): boolean =>
 /** Whether no key can lie in a span. */
 export const isNowhere = ({ end, key }: KeySpan): boolean =>
   end !== null && end !== "" && end <= key;
-
-/** Whether it may change anything; one that does not is a read. */
-export const isWriting = ({ failure, success }: Txn): boolean =>
-  [...success, ...failure].some((operation) =>
-    operation.op === "txn" ? isWriting(operation) : operation.op !== "range",
-  );

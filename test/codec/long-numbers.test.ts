@@ -1,4 +1,5 @@
 /** Round trips of 64-bit fields through every codec, with seeded numbers of every bit length. */
+
 import { describe, expect, test } from "bun:test";
 import { pack, unpack } from "msgpackr";
 import { readLease } from "../../src/api/http/requests";
@@ -11,10 +12,10 @@ import { decode, encode } from "../../src/etcd/protocol/binary";
 import { fromJson, toJson } from "../../src/etcd/protocol/json";
 import { MESSAGES } from "../../src/etcd/protocol/tables";
 import { fieldsOf } from "../../src/grpc/schema";
+import { HISTORY_LEVEL } from "../../src/model/levels";
 import { leaseId } from "../../src/model/types";
 import { simulate } from "../../src/simulation";
 import { KvProjection } from "../../src/store/kv/kv-projection";
-import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
 import { loadSnapshot } from "../../src/store/snapshots/snapshot-loader";
 import { seededRandom } from "../seeded-random";
 import { awaited, executed } from "../simulation/awaited";

@@ -1,9 +1,10 @@
 /** Callers without the right, at a node whose copy is too old to know that. */
+
 import { drainMicrotasks } from "bun:jsc";
 import { expect, test } from "bun:test";
 import { configurationOf } from "../../src/machines/raft/context";
+import { HISTORY_LEVEL } from "../../src/model/levels";
 import { simulate } from "../../src/simulation";
-import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
 import { executed, proposed } from "../simulation/awaited";
 import { command, serviceOn } from "./test-service";
 

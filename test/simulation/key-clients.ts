@@ -1,8 +1,10 @@
 /** Clients that read and write keys through an API. Every response is checked against the model. */
+
 import { isClientError } from "../../src/client";
 import { GrpcError, STATUS } from "../../src/grpc/calls";
 import { keyOfText } from "../../src/model/key";
-import { isWriting, type KeySpan, type Operation, type Txn } from "../../src/model/txn";
+import type { KeySpan, Operation, Txn } from "../../src/model/txn";
+import { summarize } from "../../src/model/txn-summary";
 import { type Key, logIndex } from "../../src/model/types";
 import type { ClientHost } from "../../src/simulation/client-network";
 import type { Answer, Call, PendingOperation } from "../../src/simulation/history";
@@ -91,7 +93,7 @@ export class KeyClients {
       write.operation.succeed(answer, cluster.clock.nowMs);
     }
     for (const write of pending) this.#deny(write);
-    if (!isWriting(txn)) this.#recordReads(txn, revision, { client, invokedAt });
+    if (summarize(txn).isReadOnly) this.#recordReads(txn, revision, { client, invokedAt });
   }
 
   /** However often a write was retried, it was applied at most once, and never if it was denied. */
@@ -201,7 +203,8 @@ const matches = (observed: unknown[], expected: unknown[]): boolean =>
 function withIdentity(txn: Txn, id: number): Txn {
   const [step] = txn.success;
   const isSingle = txn.compares.length + txn.success.length + txn.failure.length === 1;
-  if (!isWriting(txn) || (isSingle && step?.op === "put" && step.value !== null)) return txn;
+  if (summarize(txn).isReadOnly || (isSingle && step?.op === "put" && step.value !== null))
+    return txn;
   if (isSingle && step?.op === "delete" && step.end === null) {
     return { ...txn, success: [{ ...step, end: `${step.key}\0${id}` as Key }] };
   }

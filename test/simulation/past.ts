@@ -2,6 +2,7 @@
 
 import type { TxnResult } from "../../src/model/command";
 import { keyOfText } from "../../src/model/key";
+import { HISTORY_LEVEL } from "../../src/model/levels";
 import type { OperationResult, Txn } from "../../src/model/txn";
 import {
   type Key,
@@ -12,7 +13,6 @@ import {
 } from "../../src/model/types";
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { KvProjection } from "../../src/store/kv/kv-projection";
-import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
 import { type KeyRange, pageOf } from "../store/kv/pages";
 import type { Run } from "./run";
 import { changeText, textOf } from "./txn-model";

@@ -7,6 +7,7 @@ import type { Watch, WatchRequest, WatchSink } from "../../src/model/watch";
 import { trusted } from "../../src/simulation/asked";
 import type { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
+import type { WriteCall } from "../../src/simulation/write-call";
 import type { KvProjection } from "../../src/store/kv/kv-projection";
 import { ANSWERED, demandAnswer } from "./answered-in-time";
 import { wishOf } from "./log-order";
@@ -58,7 +59,7 @@ export class Questions {
    * Of a write that the node had in its log, and that was asked for only once: a leader that loses
    * its leadership tells that nobody knows what comes of it, at once.
    */
-  awaits(node: SimulatedNode, command: Command): boolean {
+  awaits(node: SimulatedNode, command: Command | WriteCall): boolean {
     const wanted = wishOf(command);
     // Nobody can tell whose it is: the leader compacts, too.
     if (wanted === null) return false;

@@ -1,8 +1,10 @@
 /** Who may do what, from the words of `docs/security.md`: it shares no rule with the product. */
+
 import { fromLongForm } from "../../src/codec/single-key";
 import type { AccessCommand, Command } from "../../src/model/command";
 import type { KeySpan, Operation, Txn } from "../../src/model/txn";
 import type { LeaseId } from "../../src/model/types";
+import type { WriteCall } from "../../src/simulation/write-call";
 
 interface Rights {
   readonly name: string;
@@ -84,7 +86,7 @@ export class RightsModel {
   }
 
   /** Whether the entry at `index` may hold a command of an account; 0 stands for none. */
-  admits(account: number, command: Command, index: number, leases: Leases): boolean {
+  admits(account: number, command: Command | WriteCall, index: number, leases: Leases): boolean {
     const isUpkeep =
       ["compact", "raiseLevel", "renew"].includes(command.op) ||
       (command.op === "revoke" && command.isExpiry);
@@ -119,7 +121,7 @@ const changing =
 const one = (key: string) => ({ key, end: null }) as KeySpan;
 
 /** What the log's own judgement demands; who may use a lease depends on its keys. */
-export function demandOf(command: Command, leases = NO_LEASES): Demand {
+export function demandOf(command: Command | WriteCall, leases = NO_LEASES): Demand {
   switch (command.op) {
     case "set": {
       const { condition, key } = command;
@@ -186,7 +188,7 @@ const using =
   };
 
 /** The leases that a command revokes or attaches keys to. */
-function leasesIn(part: Command | Operation): readonly LeaseId[] {
+function leasesIn(part: Command | WriteCall | Operation): readonly LeaseId[] {
   if (part.op === "revoke") return part.leases;
   if (part.op === "txn") return [...part.success, ...part.failure].flatMap(leasesIn);
   return part.op === "put" && part.lease ? [part.lease] : [];

@@ -2,13 +2,14 @@
  * Clients that watch, and continue at another node when a stream breaks. Most use an API. Slow ones
  * call the node directly, because the buffers of a connection would hide their backpressure.
  */
+
 import { RequestError } from "../../src/model/errors";
+import { HISTORY_LEVEL } from "../../src/model/levels";
 import type { Revision } from "../../src/model/types";
 import type { Watch, WatchMessage } from "../../src/model/watch";
 import type { Life } from "../../src/simulation/life";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import type { Seeded } from "../../src/simulation/seeded";
-import { HISTORY_LEVEL } from "../../src/store/kv/kv-state";
 import { installs } from "./marks";
 import type { Run } from "./run";
 import { changeText } from "./txn-model";

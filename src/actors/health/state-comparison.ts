@@ -9,10 +9,10 @@
 
 import { majority } from "../../machines/raft/context";
 import { FatalError } from "../../model/errors";
+import { HISTORY_LEVEL } from "../../model/levels";
 import type { StateMark } from "../../model/messages";
 import { type LogIndex, membersOf, type NodeId } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
-import { HISTORY_LEVEL } from "../../store/kv/kv-state";
 import type { LogStore } from "../../store/ports";
 import type { SnapshotStore } from "../../store/snapshots/snapshot-files";
 import type { Clock } from "../clock";

@@ -2,6 +2,7 @@
 
 import { Elysia } from "elysia";
 import { decodeCommandIn } from "../../codec/entries";
+import type { Command } from "../../model/command";
 import { LOG_BYTES_MAX, LOG_ITEMS_DEFAULT } from "../../model/limits";
 import type { EntryOutcome, LogPage } from "../../model/request";
 import { singleWriteOf } from "../../model/single-key";
@@ -131,7 +132,7 @@ function outcomeMembers(outcome: EntryOutcome | null): string {
   return `"took_effect":false,"reason":"${outcome}"`;
 }
 
-function commandMembers(command: ReturnType<typeof decodeCommandIn>): string {
+function commandMembers(command: Command): string {
   const write = command.op === "txn" ? singleWriteOf(command) : null;
   if (write === null) return `"command":"${COMMAND_NAMES[command.op]}","key":null,"value":null`;
   const value = write.op === "put" ? write.value : null;

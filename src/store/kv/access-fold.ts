@@ -6,8 +6,8 @@
 import type { StoredCommand } from "../../codec/commands";
 import { fromLongForm } from "../../codec/single-key";
 import {
+  hasClusterRight,
   mayChange,
-  mayPropose,
   mayShareLease,
   mayTransact,
   mayUseLease,
@@ -43,8 +43,16 @@ export function isAllowed(state: KvState, id: AccountId, command: StoredCommand)
     }
     case "revoke":
       return command.leases.every((lease) => mayRevoke(state, account, lease));
-    default:
-      return mayPropose(account, command);
+    case "grant":
+    case "renew":
+      return true;
+    case "compact":
+    case "raiseLevel":
+      return hasClusterRight(account, "operate");
+    case "access":
+      return hasClusterRight(account, "administer");
+    case "finishRestore":
+      return false;
   }
 }
 

@@ -24,8 +24,6 @@ import { type Lease, LeaseTable } from "./leases";
 import type { RememberedAnswer } from "./remembered-answer";
 import { digestOf, StateHash, type StateMarks } from "./state-hash";
 
-export { HISTORY_LEVEL };
-
 /** What a version takes in memory beside its key and value, for the bound of the history. */
 const VERSION_BYTES = 40;
 /** Bounds of what one entry frees. */

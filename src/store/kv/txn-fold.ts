@@ -159,7 +159,7 @@ export class TxnFold {
 }
 
 /** The keys of a span in their order, deleted ones too while a version is kept. */
-export function* keysWithin(
+function* keysWithin(
   { versions }: KvState,
   span: KeySpan,
 ): Generator<readonly [key: Key, id: KeyId], void> {

@@ -2,12 +2,12 @@ import { endOfPrefix, keyOfText } from "../../../src/model/key";
 import {
   COMPARE_TARGETS,
   type Compare,
-  isWriting,
   type KeySpan,
   type Operation,
   RELATIONS,
   type Txn,
 } from "../../../src/model/txn";
+import { summarize } from "../../../src/model/txn-summary";
 import { NO_LEASE } from "../../../src/model/types";
 import type { Seeded } from "../../../src/simulation/seeded";
 import type { Run } from "../run";
@@ -61,7 +61,7 @@ export const transact: ActionKind<Params> = {
   perform(run, { isKeyed, node, timeoutMs, txn: draft }, id) {
     const target = run.target(node);
     const txn = new Translation(run, id).txn(draft);
-    if (!isWriting(txn)) {
+    if (summarize(txn).isReadOnly) {
       run.past.readTxn(id, target, txn, timeoutMs);
       return;
     }

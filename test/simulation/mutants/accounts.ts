@@ -1,15 +1,16 @@
 /** Bugs of accounts: a right that has ended goes on somewhere. */
 
 import { accountOf, decodeCommandIn } from "../../../src/codec/entries";
-import { AccessTable, mayPropose, NO_ACCESS } from "../../../src/model/access";
+import { AccessTable, mayTransact, NO_ACCESS } from "../../../src/model/access";
 import type { Account, Rights } from "../../../src/model/account";
 import type { Command, CommandResult } from "../../../src/model/command";
+import { HISTORY_LEVEL } from "../../../src/model/levels";
 import type { RangeRequest, TxnRequest } from "../../../src/model/request";
 import { REQUEST_KINDS } from "../../../src/model/request-kinds";
+import { summarize } from "../../../src/model/txn-summary";
 import { accountId, type LogEntry } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { HISTORY_LEVEL } from "../../../src/store/kv/kv-state";
 import { type DeedKind, RIGHTS, type RightsWish } from "../account-holders";
 import { leaveBehind } from "./lagging";
 import { type Mutant, replace } from "./mutant";
@@ -149,7 +150,7 @@ export const accountMutants: readonly Mutant[] = [
     caughtBy: [RIGHTS, ORDER],
     ports: sparing(
       (command, account) =>
-        command.op === "txn" && mayPropose(account, { ...command, compares: [] }),
+        command.op === "txn" && mayTransact(account, summarize({ ...command, compares: [] })),
     ),
     script: askingSleeper("change", { read: ["acl/a"], write: ["acl/"] }),
   },
@@ -206,7 +207,7 @@ export const accountMutants: readonly Mutant[] = [
     ports: sparing(
       (command, account) =>
         command.op === "txn" &&
-        mayPropose(account, { ...command, success: command.success.map(firstKeyOnly) }),
+        mayTransact(account, summarize({ ...command, success: command.success.map(firstKeyOnly) })),
     ),
     patches: (ran) => [
       replace<Right<TxnRequest>>(REQUEST_KINDS.txn, "right", (right) => (rights, request) => {

@@ -1,10 +1,11 @@
 /** Bugs of leases: they end too early, or long after whoever held them has died. */
+
 import { encodeCommand } from "../../../src/codec/commands";
 import { decodeCommandIn, encodeEntry } from "../../../src/codec/entries";
 import type { CommandResult } from "../../../src/model/command";
+import { HISTORY_LEVEL } from "../../../src/model/levels";
 import type { LogEntry } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { HISTORY_LEVEL } from "../../../src/store/kv/kv-state";
 import { LEASES, type LeaseWish, NOT_ENDED } from "../lease-holders";
 import type { Mutant } from "./mutant";
 import { clockOf, partsOf, renewalsOf } from "./parts";

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "bun:test";
 import { provisionalId } from "../../../src/model/cluster-id";
 import { StartupError } from "../../../src/model/errors";
+import { HISTORY_LEVEL } from "../../../src/model/levels";
 import { accountId, clusterId, diskId, logIndex, revision } from "../../../src/model/types";
 import type { StoreOptions } from "../../../src/store/directory/open-store";
 import { RESTORE_STEP } from "../../../src/store/directory/restore";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { HISTORY_LEVEL } from "../../../src/store/kv/kv-state";
 import { randomFrom } from "../../seeded-random";
 import { AppliedLog } from "../kv/applied-log";
 import { foldOf, itemsOf, SnapshotRig, snapshotOf, sourceOf } from "../snapshots/snapshot-rig";

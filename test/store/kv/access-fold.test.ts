@@ -1,12 +1,13 @@
 /** What the log's own judgement of commands refuses, whatever the nodes before it have let pass. */
+
 import { expect, test } from "bun:test";
 import { OPERATOR } from "../../../src/model/access";
 import type { Account, Rights } from "../../../src/model/account";
 import { keyOfText } from "../../../src/model/key";
+import { HISTORY_LEVEL } from "../../../src/model/levels";
 import type { Operation } from "../../../src/model/txn";
 import { accountId, type LeaseId, logIndex, revision, term } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { HISTORY_LEVEL } from "../../../src/store/kv/kv-state";
 import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
 import { snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
 import { AppliedLog, deleteCommand, keyIsAbsent, setCommand, text } from "./applied-log";
