@@ -57,7 +57,7 @@ const RENEW = 4;
 const COMPACT = 5;
 const ACCESS = 6;
 const FINISH_RESTORE = 7;
-/** A release with level 4 accepts any level in `RAISE_LEVEL`. It stops here instead of diverging. */
+/** A level 4 release accepts any level in `RAISE_LEVEL`. Here it stops instead of diverging. */
 const RAISE_FURTHER = 8;
 /** How many fields each of them has, with version and operation. */
 const COMMAND_FIELDS = [3, 4, 5, 4, 3, 4, 5, 4, 3];

@@ -96,8 +96,8 @@ export function mayShareLease(access: AccessTable, account: Account, owner: Owne
 }
 
 /**
- * Whether the account may renew a lease or attach keys to it. Once the lease has keys, it also needs
- * the rights to one of them, so that a lock ends when its holder loses those rights.
+ * Whether the account may renew a lease or attach keys to it. Once the lease has keys, it also
+ * needs the rights to one of them, so that a lock ends when its holder loses those rights.
  */
 export function mayUseLease(
   access: AccessTable,

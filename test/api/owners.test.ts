@@ -30,7 +30,7 @@ test("only related accounts and administrators can use a lease without keys", as
   expect((await ask("DELETE", path, related)).status).toBe(200);
 });
 
-test("an unrelated account cannot use up an idempotency key, and a successor shares it", async () => {
+test("an idempotency key is shared with a successor, but not with other accounts", async () => {
   const { admin, ask, owner, related, unrelated } = await threeAccounts();
   const set = ({ headers }, key) =>
     ask("PUT", `/v1/kv/${key}`, { headers: { ...headers, "Idempotency-Key": "one" }, body: "1" });

@@ -130,8 +130,8 @@ function hashWrite(hash: Hash128, command: ShortCommand): void {
  * or null if the command is new. `account` is undefined where answers have no owner.
  *
  * An identical command is a retry whichever account sends it, so it is never applied twice. That
- * reveals nothing to an unrelated account, because it must have the rights to the same keys. A grant
- * names no keys, so it is a retry only for an account that is related to the lease's owner.
+ * reveals nothing to an unrelated account, because it must have the rights to the same keys. A
+ * grant names no keys, so it is a retry only for an account that is related to the lease's owner.
  *
  * A different command is a mismatch only if the key was used without an owner or by a related
  * account. An administrator is related to most accounts, but none of them can use up its keys.
