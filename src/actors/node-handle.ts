@@ -6,7 +6,6 @@ import { configurationAt } from "../machines/raft/context";
 import { type AccessTable, ANONYMOUS } from "../model/access";
 import type { CommandResult } from "../model/command";
 import { beforeWrite, compacted, RequestError, shuttingDown, timedOut } from "../model/errors";
-import { HISTORY_LEVEL } from "../model/levels";
 import type {
   Backup,
   CommandRequest,
@@ -100,7 +99,8 @@ export class NodeHandle {
   watch(request: WatchRequest, timeoutMs: number, sink: WatchSink, done: Done<Watch>): void {
     const { levelWaiters, reader } = this.parts;
     const begin: Done<null> = (error) => done(error ?? this.#startWatch(request, sink));
-    levelWaiters.wait(HISTORY_LEVEL, timeoutMs, (end) => {
+    const level = REQUEST_KINDS.watch.level({ kind: "watch", ...request, sink });
+    levelWaiters.wait(level, timeoutMs, (end) => {
       const isKnown = request.from !== null && request.from <= this.options.projection.revision + 1;
       if (end instanceof RequestError) done(end);
       else if (isKnown) begin(null);

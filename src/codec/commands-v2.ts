@@ -239,9 +239,11 @@ function readOperation(reader: ByteReader, depth: number): Operation {
     }
     case DELETE:
       return { op: "delete", ...readSpan(reader), wantsPrevious: reader.boolean() };
-    default:
+    case WITHIN:
       if (depth === DEPTH_MAX) reader.fail("transactions within transactions without end");
       return { op: "txn", ...readTxn(reader, depth + 1) };
+    default:
+      return reader.fail(`unknown operation ${kind}`);
   }
 }
 

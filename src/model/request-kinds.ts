@@ -42,7 +42,10 @@ export interface RequestRules<Kind extends ServiceKind> {
   readonly isCheckedByLeader?: true;
 }
 
-/** Further rules for a request that becomes an entry of the log, which checks its right again. */
+/**
+ * Further rules for a request that becomes an entry of the log. Its right is checked again when the
+ * entry is applied, by `isAllowed` in `store/kv/access-fold.ts`.
+ */
 export interface CommandRules<Op extends Command["op"]> {
   /** Whether the node may send it again when it cannot tell if the old leader applied it. */
   readonly isRetryable: (command: CommandOf<Op>) => boolean;
@@ -74,9 +77,9 @@ const READ = { level: anyLevel, isRead: always, audit: unaudited };
 const WRITE = { level: anyLevel, isRead: never };
 /** The service runs it as a series of other requests, each under the rules of its own row. */
 const STEPS = { ...WRITE, right: anyAccount, audit: unaudited };
+/** It has no default level, because a new command must not reach nodes of earlier releases. */
 const COMMAND = {
-  ...WRITE,
-  level: historyLevel,
+  isRead: never,
   isRetryable: ({ idempotencyKey }: Command) => idempotencyKey !== null,
 };
 
@@ -108,8 +111,10 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
     isRead: ({ command }) => !command.isSingleKey && summarize(command).isReadOnly,
     audit: ({ command }, response) => auditTxn(command, response),
     accessesKeys: true,
-    level: ({ command, needsHistory }) =>
-      needsHistory || baseConditionOf(command) === undefined ? HISTORY_LEVEL : BASE_LEVEL,
+    level: ({ command, needsHistory }) => {
+      if (baseConditionOf(command) === undefined) return summarize(command).level;
+      return needsHistory ? HISTORY_LEVEL : BASE_LEVEL;
+    },
     isAllowedOnFullDisk: (command) => summarize(command).onlyDeletes,
   },
   range: { ...READ, right: (rights, request) => mayRead(rights, request), accessesKeys: true },
@@ -120,12 +125,14 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
   },
   // Its right is checked again for every message.
   watch: {
-    ...STEPS,
     level: historyLevel,
+    isRead: never,
+    audit: unaudited,
     right: (rights, { spans }) => spans.every((span) => mayRead(rights, span)),
   },
   compact: {
     ...COMMAND,
+    level: historyLevel,
     right: operates,
     audit: ({ command }, response) => ({
       action: "compact",
@@ -138,6 +145,7 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
   // Leases. The right to use one depends on the state, so it is checked where that is read.
   grant: {
     ...COMMAND,
+    level: historyLevel,
     right: anyAccount,
     audit: (_, lease) => ({
       action: "grant lease",
@@ -148,6 +156,7 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
   },
   revoke: {
     ...COMMAND,
+    level: historyLevel,
     right: anyAccount,
     audit: ({ command }, response) => ({
       action: "revoke lease",
@@ -158,6 +167,7 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
   },
   renew: {
     ...COMMAND,
+    level: historyLevel,
     right: anyAccount,
     audit: unaudited,
     isRetryable: always,
@@ -204,7 +214,12 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
   signIn: { ...READ, right: null },
   ownAccount: { ...READ, right: anyAccount },
   accounts: { ...READ, right: administers },
-  access: { ...accountChange("replace accounts"), ...COMMAND, isAllowedOnFullDisk: never },
+  access: {
+    ...accountChange("replace accounts"),
+    ...COMMAND,
+    level: historyLevel,
+    isAllowedOnFullDisk: never,
+  },
   enableAuth: {
     ...WRITE,
     right: administers,

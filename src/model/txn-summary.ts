@@ -25,7 +25,7 @@ export interface TxnSummary {
   readonly onlyDeletes: boolean;
   /** Whether it reads at an explicit revision. */
   readonly readsHistory: boolean;
-  /** The command level that the cluster needs for it. */
+  /** The command level that the cluster needs for it. A new operation must raise it. */
   readonly level: number;
 }
 
@@ -48,7 +48,7 @@ class Summary implements TxnSummary {
   depth = 1;
   onlyDeletes = true;
   readsHistory = false;
-  readonly level: number;
+  level: number;
 
   constructor(txn: Txn) {
     this.level = baseConditionOf(txn) === undefined ? HISTORY_LEVEL : BASE_LEVEL;
@@ -102,7 +102,11 @@ class Summary implements TxnSummary {
           this.bytes += key.length + bytes;
           this.largestValueBytes = Math.max(this.largestValueBytes, bytes);
           this.onlyDeletes = false;
+          break;
         }
+        default:
+          // An operation that is missing here would need no right and would bypass the log.
+          operation satisfies never;
       }
     }
     return count;

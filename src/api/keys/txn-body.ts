@@ -38,7 +38,7 @@ const operationChecks = {
   delete_prefix: TypeCompiler.Compile(OPERATION_BODIES.delete_prefix),
   get: TypeCompiler.Compile(OPERATION_BODIES.get),
   list: TypeCompiler.Compile(OPERATION_BODIES.list),
-};
+} satisfies Record<keyof typeof OPERATION_BODIES, unknown>;
 
 /** **Errors**: `invalid_request`, which names the part at fault. */
 export const readTxn = ({ parsed, text }: StrictJson): Txn =>

@@ -1,6 +1,9 @@
 /**
  * Authorizes each command with the accounts as of its entry. A right therefore ends at one position
  * in the log: every node refuses the commands after it, whichever node received them.
+ *
+ * These rules are separate from those in `model/request-kinds.ts` on purpose. They decide what an
+ * entry does, so they may only change with a new level, whereas the table may change at any time.
  */
 
 import type { StoredCommand } from "../../codec/commands";

@@ -123,6 +123,7 @@ export class TxnFold {
   #execute(step: Step): void {
     if (step.op === "put") this.#put(step);
     else if (step.op === "delete") this.#delete(step);
+    else step.op satisfies "range";
   }
 
   #put({ key, lease, value }: PutOperation): void {
