@@ -235,6 +235,6 @@ export class NodeHandle {
 /** The leader checks the rights of every account but `NOBODY`. */
 const operatorRequest = ({ account, timeoutMs }: RequestContext) => ({
   account: account === NOBODY ? undefined : account,
-  isForwarded: false,
+  origin: "client" as const,
   timeoutMs,
 });

@@ -63,7 +63,7 @@ export class StateReader implements Module {
   catchUp(timeoutMs: number, done: Done<null>): void {
     this.#options.reads.submit({
       timeoutMs,
-      isForwarded: false,
+      origin: "client",
       settle: (end) => done(end instanceof RequestError ? end : null),
     });
   }

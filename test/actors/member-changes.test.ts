@@ -32,7 +32,7 @@ function changing() {
       changes.submit({
         account,
         change,
-        isForwarded: false,
+        origin: "client",
         timeoutMs: TIMEOUT_MS,
         settle: (end) => ends.push(told(end)),
       });

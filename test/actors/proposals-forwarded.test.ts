@@ -23,7 +23,7 @@ describe("writes on a follower", () => {
     for (const route of [null, LEADER]) {
       const { ends, submit, world } = writing();
       world.route = route;
-      submit({ isForwarded: true });
+      submit({ origin: "peer" });
       world.clock.settle();
       expect(ends).toEqual(["no_leader, not_applied"]);
       expect(world.asked).toEqual([]);

@@ -82,7 +82,7 @@ describe("writes on a leader", () => {
     const { ends, proposals, submit, world } = writing();
     world.route = "here";
     submit();
-    submit({ isForwarded: true });
+    submit({ origin: "peer" });
     world.clock.settle();
     world.route = LEADER;
     proposals.onEntryApplied(logIndex(1), term(2), resultAt(1, term(2)));
@@ -133,7 +133,7 @@ describe("writes on a leader", () => {
     world.route = "here";
     refuseOffers();
     submit();
-    submit({ isForwarded: true });
+    submit({ origin: "peer" });
     // Whoever declines leads no more: the machine has told so by the next turn.
     world.clock.defer(() => {
       world.route = LEADER;
@@ -155,7 +155,7 @@ describe("writes that nobody has settled", () => {
     world.clock.settle();
     submit();
     expect(proposals.admission.isOpen).toBe(false);
-    submit({ isForwarded: true });
+    submit({ origin: "peer" });
     expect([proposals.underWay, proposals.admission.waiting]).toEqual([3, 1]);
     world.clock.advance(defaultLimits.admissionWaitMsMax);
     expect(ends).toEqual(["overloaded, not_applied"]);
@@ -210,7 +210,7 @@ describe("writes that nobody has settled", () => {
     submit();
     world.clock.settle();
     proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));
-    submit({ isForwarded: true });
+    submit({ origin: "peer" });
     world.clock.settle();
     expect(offered).toEqual([[1], [2]]);
   });
@@ -219,7 +219,7 @@ describe("writes that nobody has settled", () => {
     const { ends, submit, world } = writing({ proposalsMax: 1 });
     world.route = "here";
     submit();
-    submit({ isForwarded: true, timeoutMs: 400 });
+    submit({ origin: "peer", timeoutMs: 400 });
     world.clock.advance(200);
     expect(ends).toEqual(["overloaded, not_applied"]);
   });
@@ -283,7 +283,7 @@ describe("stopping", () => {
     const { ends, proposals, submit, world } = writing();
     proposals.stop();
     submit();
-    submit({ isForwarded: true });
+    submit({ origin: "peer" });
     expect(ends).toEqual(Array(2).fill("shutting_down, not_applied"));
     const calls: unknown[] = [];
     proposals.admission.acquire(0, 5000, (end) => calls.push(end.code ?? null));

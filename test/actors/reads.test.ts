@@ -17,8 +17,8 @@ function reading(limits: Partial<NodeLimits> = {}) {
     projection: copy,
     host: { step: ({ read }) => rounds.push(read) },
   });
-  const ask = (timeoutMs = 5000, isForwarded = false) =>
-    reads.submit({ timeoutMs, isForwarded, settle: (end) => ends.push(told(end)) });
+  const ask = (timeoutMs = 5000, origin = "client") =>
+    reads.submit({ timeoutMs, origin, settle: (end) => ends.push(told(end)) });
   const apply = (index: number) => {
     copy.appliedIndex = logIndex(index);
     reads.onApplied();
@@ -105,7 +105,7 @@ describe("reads on a follower", () => {
     for (const route of [null, LEADER]) {
       const { ask, ends, world } = reading();
       world.route = route;
-      ask(5000, true);
+      ask(5000, "peer");
       world.clock.settle();
       expect(ends).toEqual(["no_leader, null"]);
       expect(world.asked).toEqual([]);
@@ -254,7 +254,7 @@ describe("stopping", () => {
     const { ask, ends, reads, world } = reading();
     reads.stop();
     ask();
-    ask(5000, true);
+    ask(5000, "peer");
     expect(ends).toEqual(Array(2).fill("shutting_down, null"));
     world.clock.settle();
     expect(world.clock.pending).toBe(0);

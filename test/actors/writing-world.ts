@@ -50,7 +50,7 @@ export function writing(limits: Partial<NodeLimits> = {}) {
       proposals.submit({
         command: new Uint8Array([++lastNumber]),
         isRepeatable: false,
-        isForwarded: false,
+        origin: "client",
         timeoutMs: 5000,
         settle: (end) => ends.push(told(end)),
         ...how,

@@ -116,7 +116,7 @@ export class Inbox {
     const forwarded = <Result>(
       toAnswer: (result: Result) => PeerAnswer,
     ): QueuedRequest<Result> => ({
-      isForwarded: true,
+      origin: "peer",
       timeoutMs,
       settle: (end) => answer(end instanceof RequestError ? failed(end) : toAnswer(end)),
     });

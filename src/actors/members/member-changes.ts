@@ -144,7 +144,7 @@ export class MemberChanges extends LeaderRequests<ChangeRequest, ChangeAnswer> {
       return;
     }
     this.tryAgain(pending);
-    if (refusal.code === "not_leader") this.returnForwarded("this node does not lead now");
+    if (refusal.code === "not_leader") this.rejectLeaderOnly("this node does not lead now");
   }
 
   #take(request: number): Pending<ChangeRequest> | undefined {

@@ -83,9 +83,9 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     );
   }
 
-  /** A local write has passed admission before its body was read. A forwarded one does so here. */
+  /** A client's write has passed admission before its body was read. Any other does so here. */
   override submit(proposal: Proposal): void {
-    const isNext = proposal.isForwarded ? this.admission.isOpen : this.free > 0;
+    const isNext = proposal.origin === "client" ? this.free > 0 : this.admission.isOpen;
     if (isNext) super.submit(proposal);
     else this.#submitWhenAdmitted(proposal);
   }
@@ -97,13 +97,13 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     // At level 0 there are no accounts, and members may not read an account's number.
     const isUnsigned = account === ANONYMOUS && this.#options.projection.level < HISTORY_LEVEL;
     const bytes = encodeCommandOf(isUnsigned ? NOBODY : account, command);
-    this.submit({ command: bytes, isRepeatable, isForwarded: false, timeoutMs, settle });
+    this.submit({ command: bytes, isRepeatable, origin: "client", timeoutMs, settle });
   }
 
   /** Proposes a command of the leader's own. It is never forwarded: it fails on other nodes. */
   proposeAsLeader(command: Command, timeoutMs: number, settle: Settle<CommandResult>): void {
     const bytes = encodeCommand(command);
-    this.submit({ command: bytes, isRepeatable: false, isForwarded: true, timeoutMs, settle });
+    this.submit({ command: bytes, isRepeatable: false, origin: "leader", timeoutMs, settle });
   }
 
   /** The batch under way is committed, so the next one may go. */
@@ -124,7 +124,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   onDeclined(): void {
     for (const write of this.#offered) this.putBack(write);
     this.#offered = [];
-    this.returnForwarded("this node does not lead now");
+    this.rejectLeaderOnly("this node does not lead now");
   }
 
   onEntryApplied(index: LogIndex, term: Term, result: CommandResult): void {
@@ -192,7 +192,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   #submitWhenAdmitted(proposal: Proposal): void {
     const { clock } = this.parts;
     const dueMs = clock.nowMs() + proposal.timeoutMs;
-    const byMs = proposal.isForwarded ? dueMs - proposal.timeoutMs / 2 : dueMs;
+    const byMs = proposal.origin === "client" ? dueMs : dueMs - proposal.timeoutMs / 2;
     // The command is in memory already, so it only needs a slot.
     this.admission.acquire(0, byMs, (end) => {
       const timeoutMs = Math.max(1, dueMs - clock.nowMs());
@@ -235,7 +235,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
    * is certainly not applied, so the next leader may be asked.
    */
   #onReplaced(write: Pending<Proposal>): void {
-    if (!write.request.isForwarded) this.tryAgain(write);
+    if (write.request.origin === "client") this.tryAgain(write);
     else this.settle(write, noLeader("another leader's entry took the place of this"));
   }
 

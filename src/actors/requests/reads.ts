@@ -82,7 +82,7 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
       settle(index);
       return;
     }
-    const pending = this.enqueue({ isForwarded: false, timeoutMs, settle });
+    const pending = this.enqueue({ origin: "client", timeoutMs, settle });
     if (pending !== null) this.#confirmed.set(pending, index);
   }
 

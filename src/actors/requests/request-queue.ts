@@ -32,8 +32,11 @@ export type QueueLimits = Readonly<typeof defaultQueueLimits>;
 export type Settle<Result> = (end: Result | RequestError) => void;
 
 export interface QueuedRequest<Result> {
-  /** Came over a link. The node that forwarded it waits for a leader, so this one does not. */
-  readonly isForwarded: boolean;
+  /**
+   * `client`: from a client of this node. `peer`: forwarded by another node. `leader`: this node's
+   * own, as the leader. Only a client's request waits for a leader and is forwarded to it.
+   */
+  readonly origin: "client" | "peer" | "leader";
   readonly timeoutMs: number;
   readonly settle: Settle<Result>;
 }
@@ -198,10 +201,10 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
     }, limits.retryDelayMs);
   }
 
-  /** Lets the nodes that forwarded requests ask another leader. */
-  protected returnForwarded(why: string): void {
+  /** Rejects the waiting requests that this node must not forward. Their senders may retry. */
+  protected rejectLeaderOnly(why: string): void {
     for (const pending of this.waiting) {
-      if (pending.request.isForwarded) this.settle(pending, noLeader(why, this.#untouched));
+      if (pending.request.origin !== "client") this.settle(pending, noLeader(why, this.#untouched));
     }
   }
 
@@ -240,7 +243,7 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
 
   #sendOn(leader: NodeId | null): void {
     const why = leader === null ? "this node knows no leader" : `node ${leader} leads now`;
-    this.returnForwarded(why);
+    this.rejectLeaderOnly(why);
     if (leader === null) this.retryLater();
     else if (this.waiting.size > 0) this.forward(leader);
   }
