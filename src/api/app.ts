@@ -24,9 +24,10 @@ import {
 } from "./http/requests";
 import { Unrouted } from "./http/unrouted";
 import { basicRoutes } from "./keys/basic-routes";
+import { KeyController } from "./keys/controller";
 import { historyRoutes } from "./keys/history-routes";
-import { KeyAnswers } from "./keys/responses";
 import { kvRoutes } from "./keys/routes";
+import { txnRoutes } from "./keys/txn-routes";
 import { healthRoutes } from "./monitoring/health-routes";
 import { HttpMetrics } from "./monitoring/http-metrics";
 import { inspectionRoutes } from "./monitoring/inspection-routes";
@@ -66,7 +67,7 @@ export function createApi(service: Service, options: ApiOptions) {
   const unrouted = new Unrouted(replies);
   const { observatory } = options;
   const metrics = new HttpMetrics(observatory.certificates);
-  const keys = new KeyAnswers(service, replies);
+  const keys = new KeyController(service, replies);
   const streams = new WatchStreams();
   const addresses = () => [...options.apiAddresses, ...node.status.announcedApiAddresses()];
   const origins = new OriginRule(addresses, options.allowed);
@@ -141,6 +142,7 @@ export function createApi(service: Service, options: ApiOptions) {
     })
     .use(basicRoutes(service, keys, replies))
     .use(kvRoutes(keys))
+    .use(txnRoutes(keys))
     .use(historyRoutes(keys))
     .use(leaseRoutes(service, replies))
     .use(lockRoutes({ service, keepOpen, replies, streams }))

@@ -97,7 +97,7 @@ const END_BYTES = 17;
 const END_KIND = 4;
 
 /**
- * Follows the bytes of a backup, which are those of a snapshot's file (`store/snapshot-format.ts`).
+ * Follows the bytes of a backup, which are those of a snapshot's file (`snapshot-format.ts`).
  * A connection may end in good order within a file, such as when a proxy gives up.
  */
 class BackupCheck {

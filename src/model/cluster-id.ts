@@ -1,7 +1,7 @@
 /**
  * Ids of restored clusters. The founders of a restore derive the same provisional id from their
  * flags and the backup, without talking to each other, so every restore of that backup has it. The
- * first leader then replaces the zeros at its start with random digits: see `store/restore.ts`.
+ * first leader then replaces the zeros at its start with random digits: see `restore.ts`.
  */
 import { type ClusterId, clusterId } from "./types";
 

@@ -1,6 +1,6 @@
 /**
  * Operating errors: things that happen to a correct program. Each is typed, carries its facts and
- * says whether a retry is safe. Only `api/problem.ts` knows what HTTP makes of them.
+ * says whether a retry is safe. Only `api/http/problem.ts` knows what HTTP makes of them.
  */
 import type { Key, Revision } from "./types";
 

@@ -149,7 +149,10 @@ export interface AppendOptions {
   readonly commitIndex: LogIndex;
 }
 
-/** The event-sourced log. All indexes inclusive. */
+/**
+ * The event-sourced log. All indexes inclusive. `SegmentedLog` stores it. A node uses it through
+ * `BufferingLog`, whose `append` keeps entries in memory instead of throwing on a full disk.
+ */
 export interface LogStore {
   /** The entry before the first that can be read; 0 for a whole log. */
   readonly baseIndex: LogIndex;

@@ -225,6 +225,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     }
     this.#offered = batch;
     const commands = batch.map(({ request }) => request.command);
+    // The chart runs `appendProposals` or `declineProposals` in `machines/raft/leader.ts`.
     // The effects of this step call `onAppended` or `onDeclined`: see `EffectRunner`.
     if (batch.length > 0) this.#options.host.step({ type: "client.proposed", commands });
     this.flushSoon();

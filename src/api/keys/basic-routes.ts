@@ -16,9 +16,9 @@ import {
   StatusAnswer,
   writeProblems,
 } from "../schemas";
-import type { KeyAnswers } from "./responses";
+import type { KeyController } from "./controller";
 
-export const basicRoutes = (service: Service, keys: KeyAnswers, replies: Replies) => {
+export const basicRoutes = (service: Service, keys: KeyController, replies: Replies) => {
   const status = async (credentials: Credentials, options: CallOptions) =>
     replies.json(
       answerJson(

@@ -1,4 +1,4 @@
-/** Keys under `/v1`. `POST /set` and `GET /get/{key}` are in `basic.ts`. */
+/** Keys under `/v1`. `POST /set` and `GET /get/{key}` are in `basic-routes.ts`. */
 import { Elysia } from "elysia";
 import { keyFromText } from "../../service/validation";
 import { readValueBody } from "../http/bodies";
@@ -14,9 +14,9 @@ import {
   SetAnswer,
   writeProblems,
 } from "../schemas";
-import type { KeyAnswers } from "./responses";
+import type { KeyController } from "./controller";
 
-export const kvRoutes = (keys: KeyAnswers) =>
+export const kvRoutes = (keys: KeyController) =>
   new Elysia({ normalize: false })
     .decorate(requestState)
     .get(

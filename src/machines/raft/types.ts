@@ -201,8 +201,9 @@ export type RaftEvent =
   | { readonly type: "disk.filled"; readonly node: NodeId }
   | { readonly type: "disk.freed"; readonly node: NodeId }
   | { readonly type: "hardState.durable"; readonly hardState: HardState }
+  /** From `onLogDurable` in `actors/node.actor.ts`, after a sync of the log. */
   | { readonly type: "log.durable"; readonly lastIndex: LogIndex; readonly generation: number }
-  /** A batch of encoded commands. */
+  /** A batch of encoded commands. A serving leader runs `appendProposals` in `leader.ts`. */
   | { readonly type: "client.proposed"; readonly commands: readonly Uint8Array[] }
   /** All reads that wait in this turn share one `read`. */
   | { readonly type: "client.readRequested"; readonly read: number }

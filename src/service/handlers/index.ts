@@ -7,7 +7,7 @@ import { leaseHandlers } from "./leases";
 import { lockHandlers } from "./locks";
 import { memberHandlers } from "./members";
 
-const forward = <Kind extends RequestKind>(
+const passToNode = <Kind extends RequestKind>(
   caller: Caller,
   request: RequestOf<Kind>,
   timeoutMs: number,
@@ -19,15 +19,15 @@ export const HANDLERS: Handlers = {
   ...lockHandlers,
   ...memberHandlers,
   ...accountHandlers,
-  range: forward<"range">,
-  history: forward<"history">,
-  catchUp: forward<"catchUp">,
-  clusterStatus: forward<"clusterStatus">,
-  members: forward<"members">,
-  awaitMember: forward<"awaitMember">,
-  snapshot: forward<"snapshot">,
-  backup: forward<"backup">,
-  log: forward<"log">,
-  hash: forward<"hash">,
+  range: passToNode<"range">,
+  history: passToNode<"history">,
+  catchUp: passToNode<"catchUp">,
+  clusterStatus: passToNode<"clusterStatus">,
+  members: passToNode<"members">,
+  awaitMember: passToNode<"awaitMember">,
+  snapshot: passToNode<"snapshot">,
+  backup: passToNode<"backup">,
+  log: passToNode<"log">,
+  hash: passToNode<"hash">,
   inspect: async () => null,
 };

@@ -43,7 +43,7 @@ interface GetRequest {
 const JSON_TYPE = "application/json";
 const BYTES_TYPE = "application/octet-stream";
 
-export class KeyAnswers {
+export class KeyController {
   readonly clock: Clock;
 
   constructor(
