@@ -1,5 +1,5 @@
 /** The production service, HTTP routes and etcd calls on a simulated node. */
-import { createApi } from "../api/app";
+import { type Api, createApi } from "../api/app";
 import { assert } from "../base/assert";
 import { Gateway } from "../etcd/gateway";
 import { etcdCalls } from "../etcd/service";
@@ -40,8 +40,17 @@ export function frontEndsOf(node: SimulatedNode, options: FrontEndOptions) {
   const cryptography = seededCryptography(`${identity.diskId}:${clock.wallMs()}:${clock.nowMs()}`);
   const { requests } = observatory;
   const service = new Service(handle, { clock, cryptography, requests, audit, onInternalError });
-  const api = createApi(service, { apiAddresses: [`node-${node.id}:8080`], observatory });
   const etcd = etcdCalls(service);
-  const gateway = new Gateway(service, etcd);
-  return { service, api, etcd, gateway, observatory };
+  let api: Api | undefined;
+  return {
+    service,
+    etcd,
+    gateway: new Gateway(service, etcd),
+    observatory,
+    /** Built on first use, because compiling the routes costs as much as hundreds of requests. */
+    get api(): Api {
+      api ??= createApi(service, { apiAddresses: [`node-${node.id}:8080`], observatory });
+      return api;
+    },
+  };
 }

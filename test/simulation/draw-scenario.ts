@@ -146,12 +146,16 @@ function drawAccess(random: Seeded, { id, setup }: Plan, { durationMs }: Pace): 
   });
 }
 
-/** Requests through the APIs, and faults of the clients and their connections. */
+/**
+ * Requests through the APIs, and faults of the clients and their connections. Every process
+ * compiles each route on its first use, so a few runs with many requests are cheaper than many runs
+ * with a few.
+ */
 function drawClients(random: Seeded, { id, setup }: Plan, { durationMs }: Pace): Action[] {
-  const faultShare = random.pick([0, 0.1, 0.3]);
-  return Array.from({ length: random.pick([10, 40, 100]) }, (_, place) => {
+  const faults = random.pick([0, 3, 15]);
+  return Array.from({ length: faults + random.pick([0, 0, 0, 30, 120]) }, (_, place) => {
     const call = random.chance(0.15) ? apiQuery : apiRequest;
-    const kind: ActionKind = random.chance(faultShare) ? clientFault : call;
+    const kind: ActionKind = place < faults ? clientFault : call;
     const atMs = Math.round(random.between(0, durationMs));
     const params = kind.draw(random, { setup, id: id + place });
     return { id: id + place, atMs, kind: kind.name, params };

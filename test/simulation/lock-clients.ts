@@ -90,8 +90,10 @@ export class LockClients {
     if (held === null) return;
     this.#run.leaseHolders.relyOn(held.lease, () => sentMs + ttlMs - host.surroundings.nowMs());
     this.#checkTurn(name, held);
-    await this.#work(host, wish);
     const other = this.#run.programs.anyNode(host);
+    const { holder } = (await curl(host, other, `GET /v1/locks/${name}`)) ?? {};
+    if (holder && holder.token < held.token) this.#violate(`${holder.key} is shown as the holder`);
+    await this.#work(host, wish);
     if (await curl(host, other, `DELETE /v1/locks/${name}?token=${held.token}`)) {
       this.#checkReleased(name, held);
     }
@@ -138,6 +140,7 @@ export class LockClients {
     const { leader } = won;
     const held = { key: keyOfEtcd(leader.key), token: leader.rev - 1 };
     this.#checkTurn(wish.name, held);
+    this.#observeByEtcd(host, wish.name, held.token).catch(programs.tolerate);
     const value = `${host.name} leads`;
     const proclamation = { leader, value: keyBytes(value) };
     if (await programs.retryEtcd(host, { first }, `${ELECTION}/Proclaim`, proclamation)) {
@@ -170,6 +173,18 @@ export class LockClients {
     for await (const leader of client.leaders(name, { signal })) {
       if (leader && leader.token < token)
         this.#violate(`${leader.key} is seen to lead after ${token}`);
+    }
+  }
+
+  async #observeByEtcd(host: ClientHost, name: string, token: number): Promise<void> {
+    const node = this.#run.programs.anyNode(host);
+    const stream = host.etcdStream(node, `${ELECTION}/Observe`, ADMIN_TOKEN);
+    stream.send({ name: keyBytes(name) });
+    for (;;) {
+      const { kv } = await stream.receive();
+      if (kv === null || kv.create_revision - 1 < token) {
+        this.#violate(`an earlier leader is seen after the one with the token ${token}`);
+      }
     }
   }
 
@@ -211,5 +226,5 @@ async function curl(host: ClientHost, node: SimulatedNode, line: string, json?: 
   const init = { method, headers, body: JSON.stringify(json) };
   const response = await host.surroundings.fetch(endpointOf(node) + path, init);
   if (response.status === 400) throw new Error(`${line}: ${await response.text()}`);
-  return response.ok ? (response.json() as Promise<Held & { lease: string }>) : null;
+  return response.ok ? (response.json() as Promise<Held & { lease: string; holder?: Held }>) : null;
 }

@@ -39,7 +39,15 @@ export class Programs {
     const { cluster, wrongCopies } = run;
     this.#run = run;
     cluster.runMicrotasks = drainMicrotasks;
-    this.network = new ClientNetwork(cluster, { onInternalError: (error) => this.#fail(error) });
+    this.network = new ClientNetwork(cluster, {
+      onInternalError: (error) => this.#fail(error),
+      audit: (record) => {
+        const line = JSON.stringify(record);
+        if (line.includes(ADMIN_TOKEN) || line.includes("password of")) {
+          this.#fail(`the audit log contains a secret: ${line}`);
+        }
+      },
+    });
     // Until a node notices that its memory is corrupt, it can respond with anything.
     this.network.isListening = (node) =>
       !wrongCopies.has(node) && (this.listening?.includes(node) ?? true);

@@ -3,7 +3,12 @@ import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params extends LockWish {
   readonly node: Target;
+  /** Other clients that want the same lock at the same time. */
+  readonly rivals?: readonly Pick<Params, "node" | "via" | "waitMs">[];
 }
+
+const VIAS = ["rest", "rest", "etcd", "etcd", "curl"] as const;
+const WAITS_MS = [0, 500, 3000, 8000] as const;
 
 /** A client wants a lock, and works for a while when it has it. */
 export const lock: ActionKind<Params> = {
@@ -11,15 +16,22 @@ export const lock: ActionKind<Params> = {
   group: "coordination",
   draw: (random, plan) => ({
     node: drawTarget(random, plan),
-    via: random.pick(["rest", "rest", "etcd", "etcd", "curl"] as const),
+    via: random.pick(VIAS),
+    rivals: Array.from({ length: random.pick([0, 0, 1, 2]) }, () => ({
+      node: drawTarget(random, plan),
+      via: random.pick(VIAS),
+      waitMs: random.pick(WAITS_MS),
+    })),
     isElection: random.chance(0.5),
     name: random.pick(["job", "job", "task"]),
     ttlMs: random.pick([2000, 4000]),
-    waitMs: random.pick([0, 500, 3000, 8000]),
+    waitMs: random.pick(WAITS_MS),
     holdMs: random.pick([10, 300, 3000]),
     isGivenBack: random.chance(0.7),
   }),
-  perform(run, { node, ...wish }) {
-    run.lockClients.add(run.target(node), wish);
+  perform(run, { rivals = [], ...first }) {
+    for (const { node, ...wish } of [first, ...rivals.map((rival) => ({ ...first, ...rival }))]) {
+      run.lockClients.add(run.target(node), wish);
+    }
   },
 };
