@@ -44,7 +44,7 @@ export type NodeFailure = keyof typeof NODE_FAILURES;
 /** Each check takes seconds of virtual time, so a run gets at most one. */
 export function demandClientProgress(run: Run, core: readonly SimulatedNode[]): void {
   const random = run.cluster.random.fork("client progress");
-  if (!random.chance(0.5) || !core.every((node) => run.past.isKeptOn(node))) return;
+  if (!random.chance(0.4) || !core.every((node) => run.past.isKeptOn(node))) return;
   const failure = random.pick(Object.keys(NODE_FAILURES) as NodeFailure[]);
   if (random.chance(0.75)) demandFailover(run, core, failure);
   else demandDeadWaitersLeave(run, core, random.pick(["rest", "etcd"]));

@@ -201,18 +201,21 @@ export const accountMutants: readonly Mutant[] = [
   },
   {
     id: "A7",
-    bug: "A range without an end is authorized by its first key, so it reaches all later keys.",
+    bug: "A delete without an end is authorized by its first key, so it removes all later keys.",
     source: "ours: an empty end sorts before the end of every prefix",
     caughtBy: [RIGHTS, ORDER, "I8"],
     ports: sparing(
       (command, account) =>
         command.op === "txn" &&
+        !mayTransact(account, summarize(command)) &&
         mayTransact(account, summarize({ ...command, success: command.success.map(firstKeyOnly) })),
     ),
     patches: (ran) => [
       replace<Right<TxnRequest>>(REQUEST_KINDS.txn, "right", (right) => (rights, request) => {
         const { command } = request;
-        const success = command.success.map(firstKeyOnly);
+        const success = command.success.map((step) =>
+          step.op === "delete" ? firstKeyOnly(step) : step,
+        );
         ran();
         return right(rights, { ...request, command: { ...command, success } });
       }),
