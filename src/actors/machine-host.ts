@@ -32,6 +32,8 @@ export interface MachineHost<Machine extends AnyStateMachine> {
   /** Errors: `FatalError` `machine_failed` when an action threw; the machine is dead then. */
   send(event: EventFromLogic<Machine>): void;
   snapshot(): SnapshotFrom<Machine>;
+  /** Cancels the machine's timers. No event may be sent afterwards. */
+  stop(): void;
 }
 
 /** Starts `machine` and performs the effects of its first state. */
@@ -95,5 +97,6 @@ export function hostMachine<Machine extends AnyStateMachine>(
       drain();
     },
     snapshot: () => actor.getSnapshot() as SnapshotFrom<Machine>,
+    stop: () => actor.stop(),
   };
 }

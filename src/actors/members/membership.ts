@@ -148,8 +148,9 @@ export class Membership implements Module {
   /** Hears whether `id` has become what it was added to be, in time. */
   whenSettled(id: NodeId, timeoutMs: number, settle: (isSettled: boolean) => void): void {
     const { clock, deadlines } = this.#options;
-    if (this.#isSettled(id)) {
-      settle(true);
+    const isSettled = this.#isSettled(id);
+    if (isSettled || this.#isOver) {
+      settle(isSettled);
       return;
     }
     const deadline = deadlines.add(clock.nowMs() + timeoutMs, () => this.#end(waiter, false));

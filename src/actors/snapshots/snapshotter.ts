@@ -145,6 +145,7 @@ export class Snapshotter implements Module {
   /** The store is about to close: a snapshot that is not published yet is never missed. */
   stop(): void {
     this.#isStopped = true;
+    this.#machine?.stop();
     this.#machine = null;
     this.#abandon();
     const askers = [...this.#askers, ...this.#nextAskers];
