@@ -33,16 +33,20 @@ export function validate(request: ServiceRequest, valueBytesMax?: number): void 
       assertWatchable(request.spans);
       break;
     case "grant":
-      if (request.command.ttlMs >= 0 && request.command.ttlMs <= LEASE_TTL_MS_MAX) break;
-      throw invalidRequest(`a lease lasts at most ${LEASE_TTL_MS_MAX / 1000} s`);
+      assertTtl(request.command.ttlMs);
+      break;
     case "leases":
       if (request.limit >= 1 && request.limit <= LIST_ITEMS_MAX) break;
       throw invalidRequest(`a page has 1 to ${LIST_ITEMS_MAX} leases`);
     case "lock":
+      assertLockName(request.name);
+      assertValueSize(request.value);
+      assertIdempotencyKey(request.idempotencyKey);
+      if ("ttlMs" in request.lease) assertTtl(request.lease.ttlMs);
+      break;
     case "proclaim":
       assertLockName(request.name);
       assertValueSize(request.value);
-      if (request.kind === "lock") assertIdempotencyKey(request.idempotencyKey);
       break;
     case "unlock":
     case "lockQueue":
@@ -131,6 +135,11 @@ function writesOfOne(operation: Operation): Writes {
       };
     }
   }
+}
+
+function assertTtl(ttlMs: number): void {
+  if (ttlMs >= 0 && ttlMs <= LEASE_TTL_MS_MAX) return;
+  throw invalidRequest(`a lease lasts at most ${LEASE_TTL_MS_MAX / 1000} s`);
 }
 
 function assertWatchable(spans: readonly KeySpan[]): void {
