@@ -43,7 +43,10 @@ export function etcdCalls(service: Service): Calls {
     async (request, context) => {
       if (!isOpen && lacksLeader(service, context)) throw etcdError("noLeader");
       try {
-        return await handler(request, new Call(service, headers, context, credentialsIn(context)));
+        // Once for all its requests, because a session may expire while a campaign waits.
+        const caller = isOpen ? {} : service.authenticate(credentialsIn(context));
+        const credentials = caller instanceof Promise ? await caller : caller;
+        return await handler(request, new Call(service, headers, context, credentials));
       } catch (error) {
         throw statusOf(service, error, context);
       }
