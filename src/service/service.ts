@@ -24,7 +24,7 @@ export interface UnreadRequest<Kind extends ServiceKind> {
 /** Receives every completed call. `rate` is null unless it read or wrote keys. */
 export interface CallCounter {
   count(
-    kind: ServiceKind,
+    kind: ServiceKind | "authenticate",
     code: RequestErrorCode | "ok",
     seconds: number,
     rate: "reads" | "writes" | null,
@@ -94,7 +94,8 @@ export class Service {
         if (isOpen || account !== NOBODY || !isDenial(error)) throw error;
         // This node had not yet learned that authentication is on, as happens after a start.
         const known = await authenticator.authenticateAfterCatchUp(credentials);
-        return await this.#callerOf(known, options).run<Kind>(request, timeoutMs);
+        const leftMs = isTxn ? this.#timeLeftMs(options, startMs) : timeoutMs;
+        return await this.#callerOf(known, options).run<Kind>(request, leftMs);
       }
     } catch (error) {
       const failure = this.hide(error);
@@ -110,16 +111,21 @@ export class Service {
 
   /**
    * Lets a front end refuse a caller before it reads the request. It returns a promise only if it
-   * has to wait. The result stays valid for the life of a stream, even if a session expires.
+   * has to wait. The result stays valid for the life of a stream, even if a session expires. A
+   * refusal is counted under the kind `authenticate`, because the request's own is not known yet.
    */
   authenticate(credentials: Credentials): Credentials | Promise<Credentials> {
     const { authenticator } = this.#environment;
     const resultFor = (account: AccountId) => (account === NOBODY ? credentials : { account });
     const account = authenticator.identify(credentials);
     if (account !== null) return resultFor(account);
-    return authenticator
-      .authenticate(credentials)
-      .then(resultFor, (error) => Promise.reject(this.hide(error)));
+    const startMs = this.clock.nowMs();
+    return authenticator.authenticate(credentials).then(resultFor, (error) => {
+      const failure = this.hide(error);
+      const seconds = (this.clock.nowMs() - startMs) / 1_000;
+      this.requests.count("authenticate", failure.code, seconds, null);
+      throw failure;
+    });
   }
 
   /** Checks the right to make a request without running it. */
