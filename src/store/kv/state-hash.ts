@@ -29,7 +29,7 @@ const LEASE = 3;
 const ACCESS = 4;
 
 /** The kinds of results by their numbers, which never change. */
-export const RESULT_KINDS: readonly CommandResult["kind"][] = [
+export const RESULT_KINDS = [
   "set",
   "deleted",
   "preconditionFailed",
@@ -42,7 +42,7 @@ export const RESULT_KINDS: readonly CommandResult["kind"][] = [
   "renewed",
   "revoked",
   "accessChanged",
-];
+] as const;
 
 /** What a digest covers beside keys and answers. */
 export interface StateMarks {
@@ -223,7 +223,12 @@ export function detailOf(result: CommandResult): number | bigint {
       return TXN_REFUSALS.indexOf(result.reason);
     case "granted":
       return result.lease;
-    default:
+    case "set":
+    case "idempotencyMismatch":
+    case "levelRaised":
+    case "renewed":
+    case "revoked":
+    case "accessChanged":
       return 0;
   }
 }
