@@ -38,7 +38,10 @@ export interface TestApiOptions extends TestNodeOptions {
   readonly certificateName?: CertificateName;
 }
 
-/** The service of a simulated node. Each reading of its clock takes `msPerLook`. */
+/**
+ * The service of a simulated node. Its clock advances only by `msPerLook` for each reading, by
+ * `elapse`, and to the deadline of a timer that fires.
+ */
 export function startService({ audit, msPerLook = 0, ...options }: TestApiOptions = {}) {
   const node = options.node ?? testNode(options);
   const internalErrors: unknown[] = [];
@@ -48,8 +51,15 @@ export function startService({ audit, msPerLook = 0, ...options }: TestApiOption
     nowMs += msPerLook;
     return nowMs;
   };
+  const setTimer = (callback: () => void, delayMs: number) => {
+    const dueMs = nowMs + delayMs;
+    return bunClock.setTimeout(() => {
+      nowMs = Math.max(nowMs, dueMs);
+      callback();
+    }, delayMs);
+  };
   const service = new Service(node.handle, {
-    clock: { ...bunClock, nowMs: readClock },
+    clock: { ...bunClock, nowMs: readClock, setTimeout: setTimer },
     cryptography: createCryptography(),
     requests: observatory.requests,
     audit,

@@ -118,7 +118,7 @@ test("a lock that ends by itself after its work is a success", async () => {
 });
 
 describe("a lock", () => {
-  const { api, node } = testApi();
+  const { api, ask, node } = testApi();
   const server = Bun.serve({ port: 0, hostname: "127.0.0.1", fetch: api.fetch });
   afterAll(() => server.stop(true));
   const client = createClient({ endpoints: [server.url.origin] });
@@ -151,6 +151,15 @@ describe("a lock", () => {
     });
     await expect(client.lock("a", () => Promise.reject(new Error("mine")))).rejects.toThrow("mine");
     expect(node.items.size).toBe(0);
+  });
+
+  // The client sends only what is left of its wait, which on a slow machine may be nothing.
+  test("is refused by the node when the wait has elapsed", async () => {
+    await client.lock("a", async (token) => {
+      const response = await ask("POST", "/v1/locks/a?wait=20ms");
+      expect(response.json()).toMatchObject({ code: "lock_held", token });
+      expect(node.items.size).toBe(1);
+    });
   });
 
   test("is released after the work, however long it would outlive a crash", async () => {
