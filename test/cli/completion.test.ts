@@ -16,9 +16,9 @@ describe("completion", () => {
   });
 
   test("offers the ids of nodes, and nothing where no node answers", async () => {
-    const typist = new Typist();
+    const typist = new Typist({ nodes: 3 });
     const ids = (await typist.type(["complete", "--", "dev", "kill", ""])).out;
-    expect(ids).toMatch(/^1\n2\n(3\n)?:4\n$/);
+    expect(ids).toBe("1\n2\n3\n:4\n");
     for (const endpoint of ENDPOINTS) typist.network.tell(endpoint, "refused");
     expect((await typist.type(["complete", "--", "get", ""])).out).toBe(":4\n");
   });

@@ -16,7 +16,8 @@ function nodeWith(node: number, past: readonly Transition[], ...streams: Behavio
     const { pathname, searchParams } = new URL(request.url);
     const json = { "content-type": "application/json", "x-balsa-node": `${node}` };
     if (pathname === "/v1/inspect") {
-      return answerOf(200, { node, first_seq: 1, last_seq, machines: [] }, json);
+      const times = { monotonic_ms: 0, wall_ms: 0 };
+      return answerOf(200, { node, ...times, first_seq: 1, last_seq, machines: [] }, json);
     }
     if (request.headers.get("accept") !== "text/event-stream") {
       const from = Number(searchParams.get("from"));

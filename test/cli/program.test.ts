@@ -148,7 +148,7 @@ describe("exit codes", () => {
 
 describe("JSON", () => {
   test("every command's answer and error parses", async () => {
-    const typist = new Typist();
+    const typist = new Typist({ nodes: 3 });
     const commands = [
       ["set", "name", "balsa"],
       ["get", "name"],

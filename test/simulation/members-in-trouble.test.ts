@@ -100,6 +100,6 @@ test("a learner knows when nobody leads", () => {
   const h = four.running?.actor.handle;
   const asked = sim.set("key", "2", { on: four, timeoutMs: 2000 });
   sim.run(5000);
-  expect(h?.unreadiness()).toContain("no leader");
+  expect(h?.status.unreadiness()).toContain("no leader");
   expect(asked.error).toMatchObject({ code: "no_leader" });
 });
