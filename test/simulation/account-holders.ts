@@ -259,24 +259,34 @@ export class AccountHolders {
   }
 
   async #performOther(visit: Visit, kind: "history" | "lock" | "operate", key: Key): Promise<void> {
-    const { client, host } = visit;
+    const { client } = visit;
     if (kind === "history") {
       await client.history(key);
       this.#demand(visit, reading({ key, end: null }));
     } else if (kind === "lock") {
       const mayLock: Demand = ({ write }) => write.some((prefix) => key.startsWith(prefix));
       await client.lock(key, () => this.#demand(visit, mayLock), { ttlMs: 2000, waitMs: 0 });
-    } else {
-      // No holder has a right to the cluster.
-      await host.random.pick<() => Promise<unknown>>([
-        () => client.log(),
-        () => client.leases.list(),
-        () => client.accounts.list(),
-        () => client.compact(1),
-        () => client.snapshot(),
-      ])();
-      this.#demand(visit, () => false);
-    }
+    } else await this.#operate(visit);
+  }
+
+  /**
+   * No holder has a right to the cluster. A node serves its own log and snapshots without a quorum,
+   * so for these the rights count from the entry that it had applied, not from the commit index.
+   */
+  async #operate(visit: Visit): Promise<void> {
+    const { client, host, node } = visit;
+    const { life } = node;
+    const appliedIndex = node.running?.projection.appliedIndex ?? 0;
+    const current = () => visit.floor;
+    const floor = await host.random.pick<() => Promise<number>>([
+      () => client.log().then((page) => page.commit_index),
+      () => client.leases.list().then(current),
+      () => client.accounts.list().then(current),
+      () => client.compact(1).then(current),
+      // A restarted node applies its log again.
+      () => client.snapshot().then(() => (node.life === life ? appliedIndex : 0)),
+    ])();
+    this.#demand({ ...visit, floor }, () => false);
   }
 
   /** Every write is unique, because etcd's writes have no idempotency key. */

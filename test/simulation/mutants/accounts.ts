@@ -58,6 +58,36 @@ const askingSleeper = (kind: DeedKind, after: RightsWish["rights"]): Script => (
   },
 });
 
+/** Enough for every operator's request to be drawn. */
+const OPERATIONS = 25;
+
+/** An account operates a node that is cut off since before accounts existed, then the leader. */
+const operating: Script = {
+  seedsMax: 2,
+  play(stage) {
+    const { kit, run } = stage;
+    kit.until(() => (kit.leader().running?.projection.level ?? 0) >= HISTORY_LEVEL);
+    const leader = kit.leader();
+    const [unaware] = kit.others(leader);
+    if (unaware === undefined) throw new Error("three nodes");
+    run.cluster.network.partition([[unaware.id], kit.others(unaware).map(({ id }) => id)]);
+    allow(stage, ALL);
+    for (const node of [unaware, leader]) {
+      for (let count = 0; count < OPERATIONS; count++) act(stage, node, "operate");
+      kit.run(200);
+    }
+  },
+};
+
+const openToAccounts =
+  (kind: "log" | "snapshot"): NonNullable<Mutant["patches"]> =>
+  (ran) => [
+    replace<Right<unknown>>(REQUEST_KINDS[kind], "right", () => () => {
+      ran();
+      return true;
+    }),
+  ];
+
 /** Reduces a range without an end to its first key. */
 const firstKeyOnly = <Part extends object>(part: Part): Part =>
   "end" in part && part.end === "" ? { ...part, end: null } : part;
@@ -232,5 +262,21 @@ export const accountMutants: readonly Mutant[] = [
         return right(rights, firstKeyOnly(request));
       }),
     ],
+  },
+  {
+    id: "A8",
+    bug: "Any account can read the log.",
+    source: "ours: a node authorizes requests for its own log by the rights that it has applied",
+    caughtBy: [RIGHTS],
+    patches: openToAccounts("log"),
+    script: operating,
+  },
+  {
+    id: "A8s",
+    bug: "Any account can make a node take a snapshot.",
+    source: "ours: a node authorizes its own snapshots by the rights that it has applied",
+    caughtBy: [RIGHTS],
+    patches: openToAccounts("snapshot"),
+    script: operating,
   },
 ];
