@@ -13,8 +13,9 @@ const needing =
   (scenario: Scenario): boolean =>
     ids.every((id) => scenario.actions.some((action) => action.id === id));
 
-const last = drawn.actions.at(-1)?.id ?? 0;
-const needed = [3, Math.floor(last / 2), last - 1];
+// Actions are sorted by time, not by id, so these are chosen by position.
+const count = drawn.actions.length;
+const needed = [3, Math.floor(count / 2), count - 2].map((at) => drawn.actions[at].id);
 const failure = { scenario: drawn, atMs: drawn.durationMs };
 
 describe("shrinking", () => {
