@@ -13,6 +13,13 @@ export interface Timers {
   wallMs(): number;
   /** Runs `callback` once after `delayMs`; the function returned takes that back. */
   after(delayMs: number, callback: () => void): () => void;
+  /**
+   * Aborts when a simulated process is discarded, so that pauses whose timers will never fire
+   * remove their listeners.
+   *
+   * @internal
+   */
+  readonly discarded?: AbortSignal;
 }
 
 export interface Surroundings extends Timers {
@@ -68,6 +75,6 @@ export function pause(timers: Timers, delayMs: number, signal?: AbortSignal): Pr
       resolve();
     };
     const takeBack = timers.after(delayMs, end);
-    signal?.addEventListener("abort", end);
+    signal?.addEventListener("abort", end, timers.discarded && { signal: timers.discarded });
   });
 }

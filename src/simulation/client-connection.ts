@@ -92,6 +92,11 @@ export class ClientConnection {
     this.#queues.toNode.length = 0;
   }
 
+  /** Ends the node's side at once, without an event. Only for the end of a simulation. */
+  discard(): void {
+    this.#clientGone.abort();
+  }
+
   #break(code: "ECONNREFUSED" | "ECONNRESET"): void {
     if (this.#isClosed) return;
     // Nothing may be accepted after the client was told that the connection failed.

@@ -11,8 +11,12 @@ export type Connect = (
   onBroken: (error: Error) => void,
 ) => ClientConnection;
 
-/** Sends one request on a connection of its own. */
-export function exchange(connect: Connect, ...[url, init]: Parameters<Fetch>): Promise<Response> {
+/** Sends one request on a connection of its own. `discarded` detaches it from its signal. */
+export function exchange(
+  connect: Connect,
+  discarded: AbortSignal,
+  ...[url, init]: Parameters<Fetch>
+): Promise<Response> {
   return new Promise((resolve, reject) => {
     const { signal } = init;
     signal?.throwIfAborted();
@@ -49,7 +53,7 @@ export function exchange(connect: Connect, ...[url, init]: Parameters<Fetch>): P
       (frontEnds) => void serve(frontEnds).catch(() => connection.reset()),
       (error) => fail(error),
     );
-    signal?.addEventListener("abort", abort);
+    signal?.addEventListener("abort", abort, { signal: discarded });
   });
 }
 

@@ -43,6 +43,15 @@ export class ClientNetwork {
     return host;
   }
 
+  /**
+   * Ends all hosts and their connections when a simulation is over. Without this, Bun keeps the
+   * cluster in memory: it never collects a pending `AbortSignal.any` signal that has a listener
+   * which refers to the signal's sources.
+   */
+  close(): void {
+    for (const host of this.hosts) host.discard();
+  }
+
   /** The front ends of a running node. They are built for its first client. */
   frontEndsOf(node: SimulatedNode): FrontEnds {
     const frontEnds = this.#frontEnds.get(node.life) ?? frontEndsOf(node, this.options);
@@ -61,6 +70,9 @@ export class ClientHost {
   readonly surroundings: Surroundings;
   readonly #network: ClientNetwork;
   readonly #connections = new Set<ClientConnection>();
+  /** Connections that a node still considers open, even if the client has closed them. */
+  readonly #accepted = new Set<ClientConnection>();
+  readonly #discarded = new AbortController();
   readonly #blocked: Record<Direction, Set<SimulatedNode>> = {
     toNode: new Set(),
     toClient: new Set(),
@@ -79,7 +91,7 @@ export class ClientHost {
       fetch: async (url, init) => {
         const node = cluster.nodes.find((node) => url.startsWith(`${endpointOf(node)}/`));
         if (node === undefined) throw socketError("ECONNREFUSED");
-        return exchange(this.#connector(node), url, init);
+        return exchange(this.#connector(node), this.#discarded.signal, url, init);
       },
       proxyOf: () => null,
       pageOrigin: null,
@@ -89,6 +101,7 @@ export class ClientHost {
         const timer = clock.setTimeout(callback, delayMs);
         return () => clock.clearTimeout(timer);
       },
+      discarded: this.#discarded.signal,
       random: this.random.next,
       drawIdempotencyKey: () => `${name}-${++keys}`,
     };
@@ -169,6 +182,13 @@ export class ClientHost {
     for (const connection of this.#connections) connection.abandon();
   }
 
+  /** Ends the process and both sides of its connections. See `ClientNetwork.close`. */
+  discard(): void {
+    this.losePower();
+    this.#discarded.abort();
+    for (const connection of this.#accepted) connection.discard();
+  }
+
   #connector(node: SimulatedNode): Connect {
     const network = this.#network;
     const { cluster } = network;
@@ -183,7 +203,11 @@ export class ClientHost {
       onGone: (connection: ClientConnection) => this.#connections.delete(connection),
     };
     return (onAccepted, onBroken) => {
-      const accept = () => onAccepted(network.frontEndsOf(node));
+      const accept = () => {
+        this.#accepted.add(connection);
+        connection.signal.addEventListener("abort", () => this.#accepted.delete(connection));
+        onAccepted(network.frontEndsOf(node));
+      };
       const connection = new ClientConnection(route, accept, onBroken);
       this.#connections.add(connection);
       // Microtasks that were pending when the process died must not send anything.
