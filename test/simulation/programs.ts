@@ -5,6 +5,7 @@ import type { MethodPath } from "../../src/etcd/protocol/methods";
 import { GrpcError, STATUS } from "../../src/grpc/calls";
 import type { EtcdRequest } from "../../src/simulation/client-etcd";
 import { type ClientHost, ClientNetwork, endpointOf } from "../../src/simulation/client-network";
+import { NODES_MAX } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { InvariantViolation } from "../../src/simulation/violation";
 import type { Run } from "./run";
@@ -92,6 +93,18 @@ export class Programs {
   client(host: ClientHost, first: SimulatedNode, token = ADMIN_TOKEN): Client {
     const nodes = [first, ...host.random.shuffled(this.#run.cluster.nodes)];
     return host.createClient({ endpoints: nodes.map(endpointOf), token });
+  }
+
+  /**
+   * Like `client`, for a program that must still reach the cluster at the end of the run. A client
+   * does not discover members, so this one also gets the endpoints of nodes that may join later.
+   */
+  longLivedClient(host: ClientHost, first: SimulatedNode): Client {
+    const { cluster, scenario } = this.#run;
+    const ids = Array.from({ length: NODES_MAX }, (_, index) => ({ id: index + 1 }));
+    const later = scenario.setup.churn ? ids.slice(cluster.nodes.length) : [];
+    const nodes = [first, ...host.random.shuffled(cluster.nodes), ...later];
+    return host.createClient({ endpoints: nodes.map(endpointOf), token: ADMIN_TOKEN });
   }
 
   /** Repeats an etcd call at random nodes until it succeeds; null after `tries` failures. */

@@ -9,6 +9,7 @@ import { PROGRESS } from "./liveness";
 import { ROOM } from "./room";
 import { LINEARIZABLE } from "./run";
 import { readScenario, scenarioFiles } from "./scenario-file";
+import { HEARD } from "./watchers";
 
 describe("kept scenarios", () => {
   for (const path of scenarioFiles()) {
@@ -16,7 +17,7 @@ describe("kept scenarios", () => {
     test(`${basename(path)}: ${story}`, () => {
       const known = actionKinds.map(({ name }) => name);
       expect(known).toEqual(expect.arrayContaining(scenario.actions.map(({ kind }) => kind)));
-      const demands = [ANSWERED, LINEARIZABLE, PROGRESS, ROOM];
+      const demands = [ANSWERED, HEARD, LINEARIZABLE, PROGRESS, ROOM];
       const names = [...invariants.map(({ name }) => name), ...demands];
       expect(names).toContain(invariant);
       const { done, violation } = attempt(scenario);

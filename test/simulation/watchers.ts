@@ -17,7 +17,7 @@ import { WatchCheck, type Watched } from "./watch-check";
 import { mirrorByRest, watchByEtcd, watchByRest } from "./watch-programs";
 
 /** What a cluster breaks in which a watcher does not hear of the latest changes. */
-const HEARD = "L watches";
+export const HEARD = "L watches";
 
 export interface WatchWish extends Watched {
   /** `mirror` is the REST client with `initial`. The default is `node`. */
@@ -88,7 +88,7 @@ export class Watchers {
       if (via === "etcd") return watchByEtcd(watching, node);
       return (via === "rest" ? watchByRest : mirrorByRest)(
         watching,
-        run.programs.client(host, node),
+        run.programs.longLivedClient(host, node),
       );
     });
     this.#checks.push({ check, life });
