@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- --against COMMIT`: measures three nodes of an older commit beside
- * three of the working tree, in turns, under the same loads from the same load generator.
+ * `npm run bench -- --against COMMIT` compares three-node clusters of an older commit and of the
+ * working tree, in alternating rounds with identical loads.
  */
 import type { Lab } from "./lab";
 import { type Load, setsOfNewKeys } from "./load/load";
@@ -38,7 +38,7 @@ const GETS_64: ComparedLoad = {
 };
 const LOADS = [SETS_64, SETS_256, GETS_64, SETS_1];
 
-/** What the table tells of the loads. */
+/** The metrics shown in the table. */
 const FIGURES: readonly { readonly of: ComparedLoad; readonly metric: MetricName }[] = [
   { of: SETS_64, metric: "ratePerSecond" },
   { of: SETS_256, metric: "ratePerSecond" },
@@ -54,7 +54,7 @@ const TITLES: Readonly<Partial<Record<MetricName, string>>> = {
 
 export type Side = "present" | "base";
 
-/** One figure of one side in one round. */
+/** One measurement of one side in one round. */
 export interface SideMeasurement {
   readonly side: Side;
   readonly load: string;
@@ -62,7 +62,7 @@ export interface SideMeasurement {
   readonly metrics: Readonly<Partial<Record<MetricName, number>>>;
 }
 
-/** Measures the working tree beside the revision whose files and packages are in `baseRoot`. */
+/** Compares the working tree with the revision checked out in `baseRoot`. */
 export async function measureBeside(
   lab: Lab,
   baseRoot: string,
@@ -89,7 +89,7 @@ export async function measureBeside(
   return measurements;
 }
 
-/** Half the time with sets, half with gets. */
+/** Warms up with sets for half of the time and gets for the other half. */
 async function warmUp(lab: Lab, cluster: HttpCluster, side: Side): Promise<void> {
   lab.say(`warm-up: ${side}`);
   await cluster.fill(PRESENT_KEYS, setsOfNewKeys.valueBytes);
@@ -99,7 +99,7 @@ async function warmUp(lab: Lab, cluster: HttpCluster, side: Side): Promise<void>
   }
 }
 
-/** For people: medians of both sides, and the ratio round by round. */
+/** Formats the medians of both sides and their paired ratio. */
 export function revisionsTable(measurements: readonly SideMeasurement[], base: string): string {
   const rows = FIGURES.map(({ metric, of }) => {
     const valuesOf = (side: Side) =>

@@ -1,7 +1,6 @@
 /**
- * What watches and leases cost, and how soon they tell: three nodes with an otherwise idle machine.
- *
- *     npm run bench:coordination [-- --rounds 7]
+ * Measures the CPU cost and latency of watches and leases on three nodes. Run it on an idle
+ * machine: `npm run bench:coordination [-- --rounds 7]`.
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -15,7 +14,7 @@ import type { HttpCluster } from "./peers/http-cluster";
 import { usageOfAll } from "./peers/usage";
 import { median, quantile } from "./statistics";
 
-/** Changes that are timed from their answer to their arrival, one at a time. */
+/** Number of changes whose notification latency is measured, one at a time. */
 const CHANGES = 300;
 const REST_MS = 20;
 
@@ -24,13 +23,13 @@ const KEYS_A_STREAM = 100;
 
 const LEASES = 10_000;
 const LEASE_TTL_MS = 30_000;
-/** As the client renews them. */
+/** The client's renewal interval. */
 const RENEWED_EVERY_MS = LEASE_TTL_MS / 3;
 
-/** How many programs keep all of them: one lease each, or many. */
+/** Numbers of client programs that hold the leases: one lease each, or many. */
 const PROGRAMS = [LEASES, 10];
-/** Requests and connections that are begun at the same time. */
-const AT_ONCE = 100;
+/** Concurrency for opening connections and sending requests. */
+const CONCURRENCY = 100;
 
 /** How long a bare server may take to start. */
 const READY_MS = 60_000;
@@ -46,7 +45,7 @@ const lab = new Lab(effortOf({ isQuick: false, rounds, seconds: null }), say);
 const clientOf = (url: string) => createClient({ endpoints: [url] });
 const written = (ms: number | undefined) => `${(ms ?? Number.NaN).toFixed(2)} ms`;
 
-/** From the answer of a set on the leader to the arrival of the change from another node. */
+/** Measures the time from a set's response on the leader to its watch event on another node. */
 async function timeChanges(cluster: HttpCluster): Promise<void> {
   const leader = await cluster.leader();
   const follower = clientOf(cluster.followerOf(leader).url);
@@ -79,8 +78,8 @@ async function timeChanges(cluster: HttpCluster): Promise<void> {
   say(`a change reaches a watcher on another node ${p50} after its answer, p99 ${p99}`);
 }
 
-/** The CPU that sets take beside many watches of other keys, in turns with sets alone. */
-async function weighWatches(cluster: HttpCluster): Promise<void> {
+/** Compares the CPU cost of sets with and without many watches on other keys. */
+async function measureWatchCost(cluster: HttpCluster): Promise<void> {
   const load = { ...setsOfNewKeys, seconds: lab.effort.seconds };
   await lab.drive(cluster, { ...load, seconds: lab.effort.warmUpSeconds }, "warm-up");
   const cpuPerSet = { alone: [] as number[], watched: [] as number[] };
@@ -112,14 +111,14 @@ async function openWatches({ nodes }: HttpCluster): Promise<() => void> {
   return () => ends.abort();
 }
 
-/** Servers that leases are kept at. */
+/** The servers that hold the leases. */
 interface LeaseServers {
   readonly nodes: readonly { readonly url: string }[];
   usage(): { readonly cpuSeconds: number };
 }
 
-/** The CPU that all nodes take for leases that are kept. */
-async function weighLeases(
+/** Measures the CPU that all nodes use for lease renewals. */
+async function measureLeaseCost(
   cluster: LeaseServers,
   { counts, who }: { readonly counts: readonly number[]; readonly who: string },
 ): Promise<void> {
@@ -136,8 +135,8 @@ async function weighLeases(
   }
 }
 
-/** The same with as many servers that only answer. */
-async function weighFloor({ nodes }: HttpCluster): Promise<void> {
+/** Measures the same renewals against servers that only return a constant. */
+async function measureFloorCost({ nodes }: HttpCluster): Promise<void> {
   const program = join(import.meta.dir, "floor/leases.ts");
   const servers = nodes.map(() => {
     const port = freePort();
@@ -150,13 +149,13 @@ async function weighFloor({ nodes }: HttpCluster): Promise<void> {
       await eventually("a bare server", READY_MS, () => isReady(server).catch(() => null));
     }
     const usage = () => usageOfAll(servers.map(({ pid }) => pid));
-    await weighLeases({ nodes: servers, usage }, { counts: [LEASES], who: "bare servers" });
+    await measureLeaseCost({ nodes: servers, usage }, { counts: [LEASES], who: "bare servers" });
   } finally {
     for (const { pid } of servers) process.kill(pid);
   }
 }
 
-/** Each program is a client with as many leases as the others. Returns what ends them. */
+/** Divides the leases evenly among clients. Returns a cleanup function. */
 async function keepMany({ nodes }: LeaseServers, programs: number): Promise<() => Promise<void>> {
   const clients = Array.from({ length: programs }, (_, at) =>
     clientOf(nodes[at % nodes.length]?.url ?? ""),
@@ -174,8 +173,8 @@ async function keepMany({ nodes }: LeaseServers, programs: number): Promise<() =
 }
 
 /**
- * Each program has one lease, and a connection of its own, on which it sends what the client sends.
- * A client in each of so many processes would be more than the machine holds.
+ * Simulates one program per lease, each with its own connection that replays the client's requests.
+ * That many real client processes would not fit on the machine.
  */
 async function keepOneEach({ nodes }: LeaseServers): Promise<() => Promise<void>> {
   const kept: { renew(): void; end(): Promise<void> }[] = [];
@@ -183,8 +182,8 @@ async function keepOneEach({ nodes }: LeaseServers): Promise<() => Promise<void>
   let lost = 0;
   const startMs = performance.now();
   let sent = 0;
-  // Spread over the time, as programs are that have begun at different times; and from the first
-  // lease on, for to grant all of them may take longer than one lives.
+  // Spread renewals evenly, as independent programs would. Start with the first lease, because
+  // granting all of them can take longer than the TTL.
   const timer = setInterval(() => {
     const due = ((performance.now() - startMs) / RENEWED_EVERY_MS) * LEASES;
     while (sent < due) kept[sent++ % LEASES]?.renew();
@@ -214,14 +213,14 @@ async function keepOneEach({ nodes }: LeaseServers): Promise<() => Promise<void>
         await client.leases.revoke(lease).catch(() => lost++);
       },
     };
-    // A node closes a connection on which nothing is asked for long.
+    // Send a request now, because nodes close idle connections.
     kept[at]?.renew();
   });
   return async () => {
     clearInterval(timer);
     if (refused > 0) lab.complain(`${refused} renewals were refused`);
     await forEachLease(async (at) => kept[at]?.end());
-    // Nodes that may open few files (`ulimit -n`) close some of the connections.
+    // Nodes with a low `ulimit -n` close some connections.
     if (lost > 0) lab.complain(`${lost} leases were lost`);
   };
 }
@@ -231,7 +230,7 @@ async function forEachLease(work: (at: number) => Promise<void>): Promise<void> 
   const run = async () => {
     while (next < LEASES) await work(next++);
   };
-  await Promise.all(Array.from({ length: AT_ONCE }, run));
+  await Promise.all(Array.from({ length: CONCURRENCY }, run));
 }
 
 async function cpuPerSecond(
@@ -244,8 +243,8 @@ async function cpuPerSecond(
   return (cluster.usage().cpuSeconds - before) / seconds;
 }
 
-/** How long after its time a lease that nobody renews has taken its key with it. */
-async function timeEnds(cluster: HttpCluster): Promise<void> {
+/** Measures how long after its TTL an unrenewed lease's key is deleted. */
+async function measureExpiryDelay(cluster: HttpCluster): Promise<void> {
   const [node] = cluster.nodes;
   const client = clientOf(node?.url ?? "");
   const dueAtMs = new Map<string, number>();
@@ -271,10 +270,10 @@ async function timeEnds(cluster: HttpCluster): Promise<void> {
 await lab.withCluster("balsa", {}, async (cluster) => {
   await Bun.sleep(3_000);
   await timeChanges(cluster);
-  await timeEnds(cluster);
-  await weighLeases(cluster, { counts: PROGRAMS, who: "nodes" });
-  await weighFloor(cluster);
-  await weighWatches(cluster);
+  await measureExpiryDelay(cluster);
+  await measureLeaseCost(cluster, { counts: PROGRAMS, who: "nodes" });
+  await measureFloorCost(cluster);
+  await measureWatchCost(cluster);
 });
 lab.close();
 for (const complaint of lab.complaints) say(complaint);

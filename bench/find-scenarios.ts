@@ -1,8 +1,8 @@
-/** Every scenario there is, by the files in `scenarios/`. */
+/** Discovers the scenarios in `scenarios/`. */
 import { join } from "node:path";
 import type { Scenario } from "./scenario";
 
-/** In their order. Errors: a file without a scenario, or two of one name. */
+/** Returns the scenarios in order. Throws if a file exports none or two share a name. */
 export async function findScenarios(): Promise<readonly Scenario[]> {
   const folder = join(import.meta.dir, "scenarios");
   const paths = [...new Bun.Glob("*.ts").scanSync({ cwd: folder })];

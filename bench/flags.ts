@@ -5,13 +5,13 @@ export interface BenchFlags {
   /** Scenarios by name; null for all. */
   readonly only: readonly string[] | null;
   readonly rounds: number;
-  /** How long one measurement takes; null for the usual time. */
+  /** Duration of one measurement, or null for the default. */
   readonly seconds: number | null;
-  /** Another revision of Balsa to measure against, instead of the scenarios; null for none. */
+  /** A revision to compare with instead of running the scenarios, or null. */
   readonly against: string | null;
-  /** One short round: shows that all works, and its figures are worth little. */
+  /** Runs one short round as a smoke test. Its figures are not reliable. */
   readonly isQuick: boolean;
-  /** Where the results go; null for the file of which the README is made. */
+  /** The output file, or null for the file from which the README is generated. */
   readonly jsonFile: string | null;
   readonly isListing: boolean;
 }
@@ -22,7 +22,7 @@ export const USAGE =
 
 const ROUNDS_DEFAULT = 5;
 
-/** Errors: an unknown flag or scenario, or a number that is none. */
+/** Parses the flags. Throws on an unknown flag or scenario, or an invalid number. */
 export function readFlags(words: readonly string[], known: readonly string[]): BenchFlags {
   const { values } = parseArgs({
     args: [...words],

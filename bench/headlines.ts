@@ -1,4 +1,4 @@
-/** The few figures that the main README shows: Balsa beside etcd. */
+/** The comparison with etcd that the main README shows. */
 import type { Results } from "./measurement";
 import { written, writtenRatio } from "./numbers";
 import { markdownTable } from "./tables";
@@ -20,7 +20,7 @@ const HEADLINES: readonly (readonly [title: string, comparison: Comparison])[] =
   ["p99 latency of a set, 256 connections", tail256],
 ];
 
-/** One row for each headline; the ratio is ours by theirs. */
+/** Formats one row per headline. The ratio is Balsa's value divided by etcd's. */
 export function headlineTable(results: Results): string {
   const figures = new Figures(results);
   const rows = HEADLINES.map(([title, ours]) => {

@@ -1,4 +1,4 @@
-/** Where scenarios work: it keeps their measurements, their peers and their folders. */
+/** The environment of a scenario. It manages measurements, peers and data folders. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,22 +13,22 @@ import type { DrivenReport, Peer, PeerOptions } from "./peers/peer";
 import { Redis } from "./peers/redis";
 import { undisturbed } from "./standstill";
 
-/** How thorough a run is. Units: s. */
+/** The length and number of rounds of a run. */
 export interface Effort {
   readonly rounds: number;
   readonly isQuick: boolean;
   /** How long one measurement takes. */
   readonly seconds: number;
   /**
-   * A load before the first measurement, the same for every peer. A just-in-time compiler is done
-   * with most of a server after a minute; the others lose nothing by it.
+   * Duration of the warm-up load, equal for all peers. The JIT compiler needs about a minute for
+   * most of a server, and a warm-up does not disadvantage the other peers.
    */
   readonly warmUpSeconds: number;
 }
 
 const SECONDS_DEFAULT = 5;
 const QUICK_SECONDS_DEFAULT = 2;
-/** A warm-up takes so many times as long as a measurement. */
+/** Warm-up duration as a multiple of the measurement duration. */
 const WARM_UP = 12;
 const QUICK_WARM_UP = 2;
 
@@ -44,7 +44,7 @@ export function effortOf({
 
 export type ClusterName = Exclude<PeerName, "redis">;
 
-/** A load generator of one thread that takes more of a core is itself the bound. */
+/** Above this share of a core, the single-threaded load generator is the bottleneck. */
 const CLIENT_SHARE_MAX = 0.9;
 
 const clusters: Readonly<Record<ClusterName, (options: PeerOptions) => HttpCluster>> = {
@@ -55,10 +55,10 @@ const clusters: Readonly<Record<ClusterName, (options: PeerOptions) => HttpClust
 
 export class Lab {
   readonly measurements: Measurement[] = [];
-  /** Loads in which requests failed that should not have. */
+  /** Unexpected failures, which make the run fail. */
   readonly complaints: string[] = [];
   readonly #say: (line: string) => void;
-  /** Of data and logs, on one disk. */
+  /** Holds all data and logs, on one disk. */
   readonly #folder: string;
   #folders = 0;
   readonly #removeFolder = () => rmSync(this.#folder, { recursive: true, force: true });
@@ -85,13 +85,13 @@ export class Lab {
     this.#say(`${scenario} ${variant} ${peer} round ${round}: ${numbers.join(", ")}`);
   }
 
-  /** What must not happen: it is told at once and again in the end, and the run fails. */
+  /** Records a failure. It is printed now and again at the end of the run. */
   complain(line: string): void {
     this.complaints.push(line);
     this.#say(`ERROR: ${line}`);
   }
 
-  /** Runs `work` with started peers on fresh data, which are gone afterwards. */
+  /** Starts peers on fresh data, runs `work`, and removes them. */
   async withPeers(names: readonly PeerName[], work: (peers: readonly Peer[]) => Promise<void>) {
     const peers = names.map((name) =>
       name === "redis" ? new Redis({ folder: this.#newFolder() }) : this.#cluster(name, {}),
@@ -99,7 +99,7 @@ export class Lab {
     await this.#whileRunning(peers, () => work(peers));
   }
 
-  /** The same with clusters of one kind, each started as told. */
+  /** Like `withPeers`, for several clusters of one product with different options. */
   async withClusters(
     name: ClusterName,
     options: readonly Omit<PeerOptions, "folder">[],
@@ -109,7 +109,7 @@ export class Lab {
     await this.#whileRunning(started, () => work(started));
   }
 
-  /** The same with one. */
+  /** Like `withClusters`, for one cluster. */
   withCluster(
     name: ClusterName,
     options: Omit<PeerOptions, "folder">,
@@ -124,10 +124,7 @@ export class Lab {
     return this.observe(peer, () => peer.drive(load), what);
   }
 
-  /**
-   * Looks at a load for what should not be: failed requests, elections, and a load generator that
-   * is itself what holds the peer back.
-   */
+  /** Runs a load and reports failed requests, elections and a saturated load generator. */
   async observe(
     peer: Peer,
     drive: () => Promise<DrivenReport>,
@@ -150,12 +147,12 @@ export class Lab {
     return report;
   }
 
-  /** What `work` measures, once the machine did not stand still meanwhile. */
+  /** Runs `work`, repeating it if the machine stalled in the meantime. */
   undisturbed<Result>(work: () => Promise<Result>): Promise<Result> {
     return undisturbed(work, { say: this.#say });
   }
 
-  /** Removes what was written. */
+  /** Removes the data and logs. */
   close(): void {
     process.off("exit", this.#removeFolder);
     this.#removeFolder();

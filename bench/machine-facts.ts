@@ -1,20 +1,20 @@
-/** What the figures were measured on. */
+/** Describes the machine and software that a benchmark ran on. */
 import { readFileSync, statfsSync } from "node:fs";
 import { cpus, release, tmpdir, totalmem } from "node:os";
 import type { Effort } from "./lab";
 import type { Facts } from "./measurement";
 import { isOnPath } from "./preflight";
 
-/** First line of what a program says. */
+/** Returns the first line of a command's output. */
 const firstLine = (...command: readonly string[]) =>
   Bun.spawnSync([...command])
     .stdout.toString()
     .split("\n")[0] ?? "";
 
-/** Numbers of a version in a line; the whole line where there are none. */
+/** Extracts a version number, or returns the whole line if it has none. */
 export const versionIn = (line: string) => /\d+(\.\d+)+/.exec(line)?.[0] ?? line;
 
-/** Of those programs that are installed: a scenario may need only some. */
+/** Returns the versions of the installed programs. A scenario may need only some of them. */
 const versions = () =>
   Object.fromEntries(
     Object.entries({ etcd: "etcd", redis: "redis-server", wrk: "wrk" })
@@ -22,13 +22,15 @@ const versions = () =>
       .map(([name, program]) => [name, versionIn(firstLine(program, "--version"))]),
   );
 
-/** The kind of the file system that a folder is on, from the table of mounts. */
+/** Looks up a folder's file system type in the mount table. */
 export function fileSystemOf(folder: string): string {
   const device = statfsSync(folder).type;
   const mounts = readFileSync("/proc/mounts", "utf8").split("\n");
   const within = mounts
     .map((line) => line.split(" "))
-    .filter(([, place = ""]) => place === "/" || `${folder}/`.startsWith(`${place}/`))
+    .filter(
+      ([, mountPoint = ""]) => mountPoint === "/" || `${folder}/`.startsWith(`${mountPoint}/`),
+    )
     .sort((left, right) => (right[1] ?? "").length - (left[1] ?? "").length);
   const [, , kind] = within[0] ?? [];
   return kind ?? `0x${device.toString(16)}`;

@@ -1,18 +1,17 @@
 /**
- * `bun run bench`: Balsa and what a user would pick instead, side by side on this machine.
+ * `bun run bench` compares Balsa with its alternatives on this machine.
  *
- *   --only set,get   these scenarios; --list names them
- *   --against REV    another revision of Balsa beside this one, instead of the scenarios
- *   --rounds 7       so many rounds; medians are taken over them
- *   --seconds 5      how long one measurement takes; the warm-up takes twelve times that
- *   --quick          one short round, to see that everything works
- *   --json FILE      results go there, and nothing else is written
+ * - `--only set,get` runs only these scenarios. `--list` prints their names.
+ * - `--against REV` compares with another revision of Balsa instead. It needs only `wrk`.
+ * - `--rounds 7` sets the number of rounds over which medians are taken.
+ * - `--seconds 5` sets the duration of a measurement. The warm-up is twelve times as long.
+ * - `--quick` runs one short round as a smoke test.
+ * - `--json FILE` writes the results to this file and nowhere else.
  *
- * Without --json the results go to `bench/results/`, with the plots and tables of the README. With
- * --only they take the place of those scenarios' earlier ones. Exit code 0 only if no request
- * failed and no election happened where none should, 2 where something is missing. Data goes to
- * the system's folder for temporary files (TMPDIR). With --against only `wrk` must be installed, a
- * table is printed, and nothing is written but --json.
+ * Without `--json` or `--against`, results go to `bench/results/` and the README's plots and tables
+ * are regenerated. `--only` replaces only those scenarios' results. Data is stored under TMPDIR.
+ * The exit code is 0 if there was no unexpected failure or election, and 2 if a prerequisite is
+ * missing.
  */
 import { tmpdir } from "node:os";
 import { measureBeside, revisionsTable, type SideMeasurement } from "./against-revision";
@@ -26,8 +25,8 @@ import { asJson, latestResults, publish, report } from "./report";
 import { installPackages, withRevision } from "./revision";
 import type { Scenario } from "./scenario";
 
-/** Ends the program, for what was asked cannot be. */
-function refuse(reason: string): never {
+/** Prints the reason and exits. */
+function exitWithError(reason: string): never {
   console.error(reason);
   process.exit(2);
 }
@@ -39,11 +38,11 @@ function flagsOrRefusal(known: readonly Scenario[]): BenchFlags {
       known.map(({ name }) => name),
     );
   } catch (error) {
-    return refuse(`${error instanceof Error ? error.message : error}\n${USAGE}`);
+    return exitWithError(`${error instanceof Error ? error.message : error}\n${USAGE}`);
   }
 }
 
-/** Runs `work` in a lab of its own; what goes wrong there is among the complaints. */
+/** Runs `work` in a new lab and records any error as a failure. */
 async function inLab(title: string, effort: Effort, work: (lab: Lab) => Promise<void>) {
   const lab = new Lab(effort, (line) => console.error(line));
   lab.say(`── ${title}`);
@@ -65,7 +64,7 @@ async function runScenarios(scenarios: readonly Scenario[]): Promise<void> {
     const measurements = await inLab(title, effort, run);
     if (measurements.length === 0) continue;
     results[name] = { facts, measurements };
-    // At once, so that a run that is cut short keeps what it has measured.
+    // Save after each scenario, so that an interrupted run keeps its results.
     if (flags.jsonFile !== null) await Bun.write(flags.jsonFile, asJson(results));
     else await publish({ ...(await latestResults()), ...results }, known);
   }
@@ -93,10 +92,10 @@ if (flags.isListing) {
 }
 const requirements = wanted.flatMap((scenario) => scenario.requirements ?? REQUIREMENTS);
 const missing = whatIsMissing(flags.against === null ? requirements : WRK, isOnPath);
-if (missing !== null) refuse(missing);
+if (missing !== null) exitWithError(missing);
 const noDisk = whyNoDisk(tmpdir(), fileSystemOf(tmpdir()));
-if (noDisk !== null) refuse(noDisk);
-// Whatever ends us, by way of `exit` the servers end and their data goes.
+if (noDisk !== null) exitWithError(noDisk);
+// Exit on signals, so that the exit handlers stop the servers and remove their data.
 for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => process.exit(130));
 
 const effort = effortOf(flags);

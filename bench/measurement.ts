@@ -1,14 +1,14 @@
-/** What was measured: plain records, from which every table, plot and verdict is computed. */
+/** The measurement records from which all tables, plots and target checks are computed. */
 
-/** Who takes part. */
+/** The products that are compared. */
 export const PEER_NAMES = ["balsa", "etcd", "redis", "floor"] as const;
 export type PeerName = (typeof PEER_NAMES)[number];
 
-/** How a number is told to people. */
+/** How a metric is displayed. */
 export interface Metric {
   readonly title: string;
   readonly unit: "count" | "perSecond" | "ms" | "s" | "bytes" | "share";
-  /** Whether more of it is better; null where it is only a fact. */
+  /** Which direction is better, or null if neither is. */
   readonly better: "more" | "less" | null;
 }
 
@@ -18,7 +18,7 @@ const metric = (title: string, unit: Metric["unit"], better: Metric["better"] = 
   better,
 });
 
-/** Every number a measurement may carry. Names end in their unit. */
+/** All metrics. Their names end in their unit. */
 export const METRICS = {
   ratePerSecond: metric("requests/s", "perSecond", "more"),
   withConnectingPerSecond: metric("with connecting", "perSecond", "more"),
@@ -48,15 +48,15 @@ export type MetricName = keyof typeof METRICS;
 /** One run of one load against one peer. */
 export interface Measurement {
   readonly scenario: string;
-  /** What differs within a scenario, a number of connections for example. */
+  /** The parameter that varies within a scenario, such as the number of connections. */
   readonly variant: string;
   readonly peer: PeerName;
-  /** From 1; variants and peers of one round are measured right after each other. */
+  /** Starts at 1. The variants and peers of one round are measured back to back. */
   readonly round: number;
   readonly metrics: Readonly<Partial<Record<MetricName, number>>>;
 }
 
-/** The machine, and what ran on it. */
+/** The machine and software versions of a run. */
 export interface Facts {
   readonly startedAt: string;
   readonly revision: string;
@@ -70,11 +70,11 @@ export interface Facts {
   readonly isQuick: boolean;
 }
 
-/** What one scenario came to, and on what. */
+/** One scenario's measurements and the machine that produced them. */
 export interface ScenarioResults {
   readonly facts: Facts;
   readonly measurements: readonly Measurement[];
 }
 
-/** The file that `bun run bench` writes, by scenario: they may come from different runs. */
+/** The results file, keyed by scenario. Scenarios can come from different runs. */
 export type Results = Readonly<Record<string, ScenarioResults>>;

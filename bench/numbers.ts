@@ -1,4 +1,4 @@
-/** How numbers are written for people. */
+/** Number formatting for reports. */
 import { METRICS, type MetricName } from "./measurement";
 
 const MIB = 1024 ** 2;
@@ -6,11 +6,11 @@ const MIB = 1024 ** 2;
 const plain = (value: number, digits: number) =>
   value.toLocaleString("en-US", { maximumFractionDigits: digits, minimumFractionDigits: digits });
 
-/** About three digits that say something: 0.214, 3.41, 52.7, 1,204. */
+/** Formats about three significant digits: 0.214, 3.41, 52.7, 1,204. */
 const threeDigits = (value: number) =>
   plain(value, value < 1 ? 3 : value < 10 ? 2 : value < 100 ? 1 : 0);
 
-/** A number of a metric, with its unit where the metric's title does not say it. */
+/** Formats a metric's value, with its unit unless the metric's title includes it. */
 export function written(name: MetricName, value: number | null): string {
   if (value === null) return "–";
   switch (METRICS[name].unit) {

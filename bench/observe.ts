@@ -1,8 +1,6 @@
 /**
- * What it costs the write path to be looked at: clusters that differ in that alone, in one process,
- * measured in turn.
- *
- *     bun run bench:observe [--rounds 24] [--slice 400]
+ * Measures the overhead of observability on writes, by alternating between otherwise identical
+ * clusters in one process: `bun run bench:observe [--rounds 24] [--slice 400]`.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,14 +10,14 @@ import { type LoopbackCluster, startCluster } from "./observe/loopback";
 import { measureWrites, type WriteRate } from "./observe/write-rate";
 import { pairedRatio, type RatioEstimate } from "./paired-ratio";
 
-/** What the rate must not fall below, as a part of that of a cluster at which nobody looks. */
+/** Minimum write rates, as a fraction of the rate of an unobserved cluster. */
 const TARGETS = { idle: 0.95, watched: 0.9 } as const;
 const WARM_UP_ROUNDS = 6;
 
 type Kind = "alone" | keyof typeof TARGETS;
 const KINDS: readonly Kind[] = ["alone", "idle", "watched"];
 
-/** Follows all that a page follows, on every node, and reads it at once. */
+/** Subscribes to everything that the dashboard does, on every node, and drains it. */
 function watch({ observatories }: LoopbackCluster): void {
   for (const observatory of observatories) {
     const everything = { machine: null, from: null };
@@ -43,8 +41,8 @@ if (watchedCluster) watch(watchedCluster);
 
 const rates: Record<Kind, WriteRate[]> = { alone: [], idle: [], watched: [] };
 for (let round = -WARM_UP_ROUNDS; round < rounds; round++) {
-  // Whoever comes first has an advantage, or none: each does in turn.
-  const order = KINDS.map((_, place) => KINDS[(place + round + WARM_UP_ROUNDS) % KINDS.length]);
+  // Rotate the order to cancel out any advantage of going first.
+  const order = KINDS.map((_, index) => KINDS[(index + round + WARM_UP_ROUNDS) % KINDS.length]);
   for (const kind of order) {
     const cluster = kind && clusters.get(kind);
     if (!cluster) continue;

@@ -1,4 +1,4 @@
-/** What pairs of measurements, taken one right after the other, say of a ratio. */
+/** Estimates a ratio from pairs of back-to-back measurements. */
 
 export interface RatioEstimate {
   /** The geometric mean of the pairs' ratios. */
@@ -8,11 +8,11 @@ export interface RatioEstimate {
   readonly high: number;
 }
 
-/** Two-sided 97.5 % points of Student's t; beyond the last the normal distribution's will do. */
+/** The 97.5% quantiles of Student's t by degrees of freedom. Larger samples use a constant. */
 const STUDENT = [12.71, 4.3, 3.18, 2.78, 2.57, 2.45, 2.36, 2.31, 2.26, 2.23, 2.2, 2.18, 2.16];
 const STUDENT_BEYOND = 2.09;
 
-/** Of `values` to `baselines`, pair by pair. Errors: fewer than two pairs. */
+/** Estimates the ratio of `values` to `baselines`. Throws on fewer than two pairs. */
 export function pairedRatio(
   values: readonly number[],
   baselines: readonly number[],

@@ -1,4 +1,4 @@
-/** Results as pictures: SVG, without a browser. */
+/** Renders results as SVG plots, without a browser. */
 
 import * as echarts from "echarts";
 import {
@@ -14,7 +14,7 @@ import { PEER_TITLES } from "./tables";
 
 const WIDTH = 760;
 const HEIGHT = 340;
-/** Told apart without colour vision, too. */
+/** A colorblind-safe palette. */
 const COLORS: Readonly<Record<PeerName, string>> = {
   balsa: "#0072b2",
   etcd: "#e69f00",
@@ -27,7 +27,7 @@ const peersIn = (measurements: readonly Measurement[]) =>
 
 const MIB = 1024 ** 2;
 
-/** How a metric is told on an axis: its unit there, and what a value is divided by. */
+/** Returns a metric's axis title and the divisor for its unit. */
 function scaleOf(metric: MetricName): { readonly title: string; readonly divisor: number } {
   const { title, unit } = METRICS[metric];
   if (unit === "bytes") return { title: `${title}, MiB`, divisor: MIB };
@@ -36,7 +36,7 @@ function scaleOf(metric: MetricName): { readonly title: string; readonly divisor
 
 const axisTitle = (metric: MetricName) => scaleOf(metric).title;
 
-/** A median as it is drawn; "-" is the library's word for nothing. */
+/** Returns a median to plot, or "-", which marks a missing value in ECharts. */
 function drawnMedian(
   measurements: readonly Measurement[],
   selection: Selection,
@@ -52,7 +52,7 @@ const withThousands = (value: number) =>
 type Drawing = Pick<echarts.EChartsOption, "series" | "xAxis" | "yAxis">;
 type Drawn = Pick<Scenario, "axis" | "title">;
 
-/** Where a name stands beside its axis. */
+/** Returns the options for a labeled axis. */
 const axis = (name: string) =>
   ({
     name,
@@ -148,7 +148,7 @@ function drawing(scenario: Drawn, measurements: readonly Measurement[], plot: Pl
   }
 }
 
-/** The plot as the text of an SVG file. */
+/** Renders a plot as SVG text. */
 export function drawn(scenario: Drawn, measurements: readonly Measurement[], plot: Plot): string {
   const options = { renderer: "svg", ssr: true, width: WIDTH, height: HEIGHT } as const;
   const chart = echarts.init(null, null, options);
@@ -156,7 +156,7 @@ export function drawn(scenario: Drawn, measurements: readonly Measurement[], plo
   try {
     chart.setOption({
       animation: false,
-      // A page may be dark; the writing is not.
+      // The dark text needs a white background on dark pages.
       backgroundColor: "#ffffff",
       title: {
         text: `${scenario.title}: ${METRICS[plot.metric].title}`,
@@ -173,8 +173,8 @@ export function drawn(scenario: Drawn, measurements: readonly Measurement[], plo
 }
 
 /**
- * ECharts numbers classes and clip paths through all plots of a process: a plot would change with
- * those before it. The classes are for pages with a mouse.
+ * Removes ECharts' per-process counters from classes and clip paths, so that a plot does not depend
+ * on earlier ones. The classes are only used for mouse interaction.
  */
 const withoutCounters = (svg: string): string =>
   svg

@@ -1,6 +1,6 @@
-/** Looks, before anything is started, whether all that a run needs is installed. */
+/** Checks a run's prerequisites before anything is started. */
 
-/** A program, and the Debian package that brings it. */
+/** A required program and its Debian package. */
 export interface Requirement {
   readonly program: string;
   readonly debianPackage: string;
@@ -10,16 +10,16 @@ const needs = (debianPackage: string, ...programs: readonly string[]): readonly 
   programs.map((program) => ({ program, debianPackage }));
 
 export const ETCD = needs("etcd-server", "etcd");
-/** The load generator of all that speaks HTTP. */
+/** The load generator for all HTTP peers. */
 export const WRK = needs("wrk", "wrk");
-/** What scenarios ask for, unless they say something else. */
+/** The default requirements of a scenario. */
 export const REQUIREMENTS: readonly Requirement[] = [
   ...ETCD,
   ...needs("redis-server", "redis-server"),
   ...needs("redis-tools", "redis-benchmark", "redis-cli"),
   ...WRK,
 ];
-/** One line for people where something is missing, else null. */
+/** Returns an error message if a program is missing, otherwise null. */
 export function whatIsMissing(
   requirements: readonly Requirement[],
   isInstalled: (program: string) => boolean,
@@ -31,7 +31,7 @@ export function whatIsMissing(
   return `missing: ${programs}; install: apt-get install ${packages}`;
 }
 
-/** One line for people where data would lie in memory, in which a sync costs nothing; else null. */
+/** Returns an error message if the folder is in memory, where syncs are free, otherwise null. */
 export const whyNoDisk = (folder: string, fileSystem: string): string | null =>
   fileSystem === "tmpfs" || fileSystem === "ramfs"
     ? `${folder} is in memory, where fdatasync costs nothing; set TMPDIR to a folder on a disk`

@@ -1,7 +1,6 @@
 /**
- * What is made of the results: the file itself, plots, and the parts of two pages between marks.
- *
- *     bun run bench:report    makes plots and pages anew from `bench/results/latest.json`
+ * Writes the results file, the plots and the generated sections of the two READMEs. `bun run
+ * bench:report` regenerates them from `bench/results/latest.json`.
  */
 import { join } from "node:path";
 import { findScenarios } from "./find-scenarios";
@@ -22,7 +21,7 @@ const GIB = 1024 ** 3;
 
 export const asJson = (results: Results) => `${JSON.stringify(results, null, 1)}\n`;
 
-/** What was published last; nothing where nothing was. */
+/** Returns the last published results, or an empty object. */
 export async function latestResults(): Promise<Results> {
   const file = Bun.file(RESULTS_FILE);
   return (await file.exists()) ? await file.json() : {};
@@ -30,7 +29,7 @@ export async function latestResults(): Promise<Results> {
 
 const plotFile = ({ name }: Scenario, { kind, metric }: Plot) => `${name}-${kind}-${metric}.svg`;
 
-/** On what something was measured, in a sentence. */
+/** Describes the machine and versions in one sentence. */
 export function factsInWords(facts: Facts): string {
   const { cores, fileSystem, isQuick, kernel, memoryBytes, processor, rounds, versions } = facts;
   const programs = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
@@ -44,7 +43,7 @@ export function factsInWords(facts: Facts): string {
   );
 }
 
-/** For the terminal. */
+/** Formats results for the terminal. */
 export function report(results: Results, scenarios: readonly Scenario[]): string {
   const tables = scenarios.flatMap((scenario) => {
     const { measurements = [] } = results[scenario.name] ?? {};
@@ -78,7 +77,7 @@ export function resultsInMarkdown(results: Results, scenarios: readonly Scenario
   return ["### Targets", ...caution, verdictTable(results), ...sections].join("\n\n");
 }
 
-/** The page with another text between its marks. Errors: it has no marks. */
+/** Replaces the text between a page's markers. Throws if they are missing. */
 export function withResults(page: string, text: string): string {
   const start = page.indexOf(OPENING);
   const end = page.indexOf(CLOSING);
@@ -86,7 +85,7 @@ export function withResults(page: string, text: string): string {
   return `${page.slice(0, start)}${OPENING}\n\n${text}\n\n${page.slice(end)}`;
 }
 
-/** Each page that shows results, with what stands between its marks. */
+/** Returns each page that shows results, with its generated text. */
 export function generatedPages(
   results: Results,
   scenarios: readonly Scenario[],

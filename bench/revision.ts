@@ -1,4 +1,4 @@
-/** Another revision of this repository, checked out beside it for a while. */
+/** Temporary checkouts of other revisions of this repository. */
 import { mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,8 +13,8 @@ function run(command: readonly string[], folder = projectRoot): string {
 }
 
 /**
- * Runs `work` with a folder that has the files of `revision`, and no packages. The folder is
- * removed afterwards, also when the process exits before. Errors: there is no such revision.
+ * Runs `work` on a checkout of `revision` without packages. The checkout is removed afterwards,
+ * even if the process exits early. Throws if the revision does not exist.
  */
 export async function withRevision<Result>(
   revision: string,
@@ -24,7 +24,7 @@ export async function withRevision<Result>(
   const parent = mkdtempSync(join(tmpdir(), "balsa-revision-"));
   const folder = join(parent, "revision");
   const remove = () => {
-    // Fails where the folder could not be added, which is told by then.
+    // This fails if the checkout failed, which has already been reported.
     Bun.spawnSync(["git", "worktree", "remove", "--force", folder], { cwd: projectRoot });
     rmSync(parent, { recursive: true, force: true });
   };
@@ -38,11 +38,11 @@ export async function withRevision<Result>(
   }
 }
 
-/** Gives `folder` the packages of the working tree. */
+/** Links the working tree's packages into `folder`. */
 export const linkPackages = (folder: string): void =>
   symlinkSync(join(projectRoot, "node_modules"), join(folder, "node_modules"));
 
-/** Gives `folder` the packages that its own lockfile names; npm installs them if they differ. */
+/** Provides the packages in `folder`'s lockfile. Runs npm only if it differs from ours. */
 export function installPackages(folder: string): void {
   const [own, present] = [folder, projectRoot].map((root) => readFileSync(join(root, LOCKFILE)));
   if (present !== undefined && own?.equals(present)) linkPackages(folder);

@@ -1,12 +1,12 @@
-/** The order of measurements: what is compared is measured right after each other, in turns. */
+/** Interleaves measurements so that compared ones run back to back. */
 
-/** The list begun at another place, so that nobody is always first. */
+/** Rotates a list, so that no item is always first. */
 export const rotated = <Item>(items: readonly Item[], by: number): readonly Item[] =>
   items.map((_, at) => items[(at + by) % items.length] as Item);
 
 /**
- * Every round goes through all variants, every variant through all contestants, one after the
- * other: A B, then B A. What the machine does meanwhile falls on all alike.
+ * In each round, runs every variant on every contestant in rotating order (A B, then B A), so that
+ * background noise affects all of them equally.
  */
 export async function inTurns<Variant, Contestant>(
   {

@@ -1,4 +1,4 @@
-/** One thing worth measuring. A scenario is one file in `scenarios/`; it is found by itself. */
+/** A benchmark scenario. Each file in `scenarios/` exports one and is discovered automatically. */
 import type { Lab } from "./lab";
 import type { Load } from "./load/load";
 import type { Measurement, MetricName, PeerName } from "./measurement";
@@ -8,22 +8,22 @@ import { inTurns } from "./rounds";
 
 export interface Scenario {
   readonly name: string;
-  /** Scenarios run and are told in the order of their places. */
+  /** Sort key for running and reporting. */
   readonly place: number;
   readonly title: string;
-  /** What is done and why, in the README. */
+  /** The description in the README. */
   readonly about: string;
-  /** What the variants are: "connections". */
+  /** The label of the variants, such as "connections". */
   readonly axis: string;
-  /** What its table shows; the first column is what it is about. */
+  /** The table columns. The first is the primary metric. */
   readonly columns: readonly Column[];
   readonly plots: readonly Plot[];
-  /** What it runs, if that is not all of `REQUIREMENTS`. */
+  /** The required programs. Defaults to `REQUIREMENTS`. */
   readonly requirements?: readonly Requirement[];
   readonly run: (lab: Lab) => Promise<void>;
 }
 
-/** What a column shows of one peer's measurements of one variant, over all rounds. */
+/** A quantile of one metric over all rounds of one peer and variant. */
 export interface Column {
   readonly metric: MetricName;
   /** 0.5 for the median. */
@@ -33,7 +33,7 @@ export interface Column {
 export const mediansOf = (...metrics: readonly MetricName[]): readonly Column[] =>
   metrics.map((metric) => ({ metric, quantile: 0.5 }));
 
-/** The numbers of one load. */
+/** Converts a load report to metrics. */
 export function metricsOf(report: DrivenReport, peer: Peer): Measurement["metrics"] {
   const { requests, seconds, p50Ms, p99Ms, p999Ms, refused, broken } = report;
   const { residentBytes, peakBytes } = peer.usage();
@@ -50,7 +50,7 @@ export function metricsOf(report: DrivenReport, peer: Peer): Measurement["metric
   };
 }
 
-/** A variant of a scenario that is nothing but a load. */
+/** A variant that consists of a single load. */
 export interface LoadVariant {
   readonly name: string;
   readonly load: Omit<Load, "seconds">;
@@ -59,7 +59,7 @@ export interface LoadVariant {
 export interface LoadScenario extends Omit<Scenario, "columns" | "plots" | "run"> {
   readonly peers: readonly PeerName[];
   readonly variants: readonly LoadVariant[];
-  /** Set before, for the variants that touch present keys. */
+  /** Number of keys to preload for the variants that access present keys. */
   readonly presentKeys?: number;
 }
 
@@ -72,13 +72,13 @@ const LOAD_COLUMNS = mediansOf(
   "residentBytes",
 );
 
-/** What a scenario wants drawn. */
+/** A plot of a scenario's results. */
 export type Plot =
   /** Medians, a group of bars for each variant. */
   | { readonly kind: "bars"; readonly metric: MetricName }
-  /** The same as points on a logarithmic axis, on which bars would have no foot. */
+  /** Medians as points on a logarithmic axis, where bars would have no baseline. */
   | { readonly kind: "points"; readonly metric: MetricName }
-  /** The share of measurements up to each value. */
+  /** The cumulative distribution of the measurements. */
   | { readonly kind: "distribution"; readonly metric: MetricName }
   /** Medians of one metric over those of another. */
   | { readonly kind: "line"; readonly metric: MetricName; readonly over: MetricName };
@@ -88,17 +88,17 @@ const LOAD_PLOTS: readonly Plot[] = [
   { kind: "points", metric: "p99Ms" },
 ];
 const WARM_UP_CONNECTIONS = 64;
-/** As many for every peer: of new ones the fastest would have to carry the most from then on. */
+/** Warm up on a fixed key set. With new keys, the fastest peer would end up with the most data. */
 const WARM_UP_KEYS = { kind: "present", count: 100_000 } as const;
 
-/** What a peer is warmed with before the loads of a scenario, of which `first` is the first. */
+/** Derives a scenario's warm-up load from its first load. */
 export const warmUpOf = (first: LoadVariant["load"]): LoadVariant["load"] => ({
   ...first,
   connections: WARM_UP_CONNECTIONS,
   keys: first.keys.kind === "new" ? WARM_UP_KEYS : first.keys,
 });
 
-/** A scenario that puts all peers under the same loads, in turns, on the same running nodes. */
+/** Creates a scenario that runs the same loads on all peers in turn, without restarts. */
 export function loadScenario(options: LoadScenario): Scenario {
   const { peers: names, variants, presentKeys = 0, ...rest } = options;
   const run = (lab: Lab) =>

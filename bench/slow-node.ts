@@ -1,12 +1,12 @@
 /**
- * The same node as `src/main.ts`, on a disk that can be made slow while it runs: SIGUSR2 has every
- * data sync from then on take 20 ms longer, and the next one ends that.
+ * The node of `src/main.ts` with a switchable slow disk. Each SIGUSR2 toggles an extra delay of 20
+ * ms on every data sync.
  */
 
 import { main } from "../src/main";
 import { DataDirectory } from "../src/platform/files";
 
-/** A disk that turns, under load. Units: ms. */
+/** Typical of a busy spinning disk. */
 const SYNC_DELAY_MS = 20;
 
 let delayMs = 0;

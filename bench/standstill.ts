@@ -1,11 +1,11 @@
 /**
- * Notices when the whole machine stood still: a virtual one that is paused for a while makes every
- * figure of that time worthless, and has clusters elect that had no reason to.
+ * Detects stalls of the whole machine. A paused VM invalidates measurements and causes spurious
+ * elections.
  */
 
-const LOOK_EVERY_MS = 100;
+const POLL_INTERVAL_MS = 100;
 
-/** What came of some work, and the longest time in it in which this process was not run. */
+/** The outcome of some work, and the longest time that this process was not scheduled during it. */
 export interface Watched<Result> {
   readonly outcome: PromiseSettledResult<Result>;
   readonly longestPauseMs: number;
@@ -16,23 +16,23 @@ export async function watched<Result>(work: () => Promise<Result>): Promise<Watc
   let longestPauseMs = 0;
   const look = () => {
     const nowMs = performance.now();
-    longestPauseMs = Math.max(longestPauseMs, nowMs - seenMs - LOOK_EVERY_MS);
+    longestPauseMs = Math.max(longestPauseMs, nowMs - seenMs - POLL_INTERVAL_MS);
     seenMs = nowMs;
   };
-  const timer = setInterval(look, LOOK_EVERY_MS);
+  const timer = setInterval(look, POLL_INTERVAL_MS);
   const [outcome] = await Promise.allSettled([work()]);
   clearInterval(timer);
   look();
   return { outcome, longestPauseMs };
 }
 
-/** A process that waits for its turn longer than this was not merely busy. Units: ms. */
+/** A longer scheduling delay indicates a stall rather than load. */
 export const STANDSTILL_MS = 1_500;
 const TRIES_MAX = 4;
 
 /**
- * Does the work again when the machine stood still meanwhile. Errors: those of the work; it stood
- * still every time.
+ * Runs `work`, and repeats it if the machine stalled. Throws if `work` throws or every attempt
+ * stalls.
  */
 export async function undisturbed<Result>(
   work: () => Promise<Result>,

@@ -1,6 +1,6 @@
-/** The little arithmetic that benchmarks need. */
+/** Statistics for the benchmarks. */
 
-/** The value below which a share `q` of the sorted values lies, interpolated. Errors: no values. */
+/** Returns the interpolated `q` quantile. Throws if there are no values. */
 export function quantile(values: readonly number[], q: number): number {
   const sorted = [...values].sort((left, right) => left - right);
   const place = (sorted.length - 1) * q;
@@ -12,7 +12,7 @@ export function quantile(values: readonly number[], q: number): number {
 
 export const median = (values: readonly number[]) => quantile(values, 0.5);
 
-/** The slope of the straight line that fits the points best. Errors: fewer than two places. */
+/** Returns the least-squares slope. Throws on fewer than two distinct x values. */
 export function slope(points: readonly (readonly [x: number, y: number])[]): number {
   const mean = (at: 0 | 1) => points.reduce((sum, point) => sum + point[at], 0) / points.length;
   const [x, y] = [mean(0), mean(1)];

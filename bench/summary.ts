@@ -1,15 +1,15 @@
-/** What many measurements come to. */
+/** Aggregates measurements. */
 import { METRICS, type Measurement, type MetricName, type PeerName } from "./measurement";
 import type { Column } from "./scenario";
 import { quantile } from "./statistics";
 
-/** Which measurements are meant. */
+/** A filter for measurements. */
 export interface Selection {
   readonly variant: string;
   readonly peer: PeerName;
 }
 
-/** The column's number, or null where nothing of the kind was measured. */
+/** Returns a column's value, or null if it was not measured. */
 export function summarized(
   measurements: readonly Measurement[],
   { variant, peer }: Selection,
@@ -21,7 +21,7 @@ export function summarized(
   return values.length === 0 ? null : quantile(values, column.quantile);
 }
 
-/** How many times as good ours is; null where one of the two is missing or nothing is better. */
+/** Returns the factor by which Balsa is better, or null if the values are not comparable. */
 export function advantage(
   metric: MetricName,
   ours: number | null,
@@ -32,7 +32,7 @@ export function advantage(
   return better === "more" ? ours / theirs : theirs / ours;
 }
 
-/** In the order in which they were first measured. */
+/** Returns the variants in the order in which they were first measured. */
 export const variantsIn = (measurements: readonly Measurement[]): readonly string[] => [
   ...new Set(measurements.map(({ variant }) => variant)),
 ];

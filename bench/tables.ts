@@ -4,7 +4,7 @@ import { written, writtenRatio } from "./numbers";
 import type { Column, Scenario } from "./scenario";
 import { advantage, summarized, variantsIn } from "./summary";
 
-/** How a peer is called in running text. */
+/** Display names of the peers. */
 export const PEER_TITLES: Readonly<Record<PeerName, string>> = {
   balsa: "Balsa",
   etcd: "etcd",
@@ -12,7 +12,7 @@ export const PEER_TITLES: Readonly<Record<PeerName, string>> = {
   floor: "the floor",
 };
 
-/** A Markdown table, its columns as wide as what is in them; what follows the texts is a number. */
+/** Formats an aligned Markdown table. Columns after the text columns are numeric. */
 export function markdownTable(
   heads: readonly string[],
   rows: readonly (readonly string[])[],
@@ -36,7 +36,7 @@ function columnTitle({ metric, quantile }: Column): string {
   return quantile === 1 ? `${title}, longest` : `${title}, p${quantile * 100}`;
 }
 
-/** One row for each variant and peer; the last column says how we compare with the others. */
+/** Formats one row per variant and peer. The last column compares Balsa with that peer. */
 export function scenarioTable(
   { axis, columns }: Pick<Scenario, "axis" | "columns">,
   measurements: readonly Measurement[],

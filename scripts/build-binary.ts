@@ -1,7 +1,7 @@
 /**
- * `npm run build:binary [target …]`: writes one file that serves and administers, with the Bun that
- * runs it and the files of the dashboard. Without a target it is for this machine; others are
- * `linux-x64`, `linux-arm64`, `darwin-x64` and `darwin-arm64`, for which Bun fetches its runtime.
+ * `npm run build:binary [target …]` builds one executable with the server, the CLI, the dashboard
+ * and the Bun runtime. The default target is this machine. For `linux-x64`, `linux-arm64`,
+ * `darwin-x64` and `darwin-arm64`, Bun downloads the matching runtime.
  */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,7 +18,7 @@ try {
   );
   const contents = [...Object.entries(await pageFiles()), ...(await Promise.all(swagger))];
   for (const [name, bytes] of contents) {
-    // Bun bundles what ends in `.js` or `.css`, and embeds what it does not know.
+    // Bun bundles `.js` and `.css` files, but embeds files with unknown extensions unchanged.
     files.push(join(folder, `${name}.embedded`));
     writeFileSync(files.at(-1) ?? "", bytes);
   }
@@ -27,7 +27,7 @@ try {
     const file = join(root, "dist", target === null ? "balsa" : `balsa-${target}`);
     const child = Bun.spawnSync([
       ...[process.execPath, "build", "--compile", "--minify-syntax", "--asset-naming=[name].[ext]"],
-      // The settings in the folder where it is started belong to another project.
+      // Do not load settings from the working directory, which belongs to another project.
       ...["--no-compile-autoload-dotenv", "--no-compile-autoload-bunfig"],
       ...(target === null ? [] : [`--target=bun-${target}`]),
       ...[join(root, "src/balsa.ts"), ...files, "--outfile", file],

@@ -1,6 +1,6 @@
 /**
- * `npm run build`: writes the client as plain JavaScript with its types to `dist/client`, a package
- * of its own. npm runs this after it has installed a clone, and before it packs.
+ * `npm run build` writes the client to `dist/client` as a standalone JavaScript package with types.
+ * npm runs it after installing a clone and before packing.
  */
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -15,14 +15,14 @@ async function buildScript(format: "esm" | "cjs", name: string): Promise<void> {
     target: "browser",
     format,
   });
-  // The names of source files say nothing to a reader of the package.
+  // Strip the bundler's comments with source paths.
   const text = (await outputs[0]?.text())?.replaceAll(/^\/\/ \S+\.m?[jt]s\n/gm, "") ?? "";
   writeFileSync(join(folder, name), text);
 }
 
-/** Writes the same types for `import` and `require`: TypeScript wants a file for each. */
+/** Writes the same types for `import` and `require`, because TypeScript needs a file for each. */
 async function buildTypes(): Promise<void> {
-  // `npm install --omit=dev`, as on a server that runs a node, brings no tools to make types.
+  // `npm install --omit=dev` does not install the tools that generate types.
   const tools = ["typescript", "@babel/parser"].map((name) => join(root, "node_modules", name));
   if (!tools.every(existsSync)) {
     console.warn("without the development dependencies dist/client gets no types");
@@ -49,7 +49,7 @@ function writeManifest(): void {
   writeFileSync(join(folder, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
 }
 
-/** The manual is that of the repository, without links to its other pages. */
+/** Copies the client's manual, without its links to other pages. */
 function writeManual(): void {
   const page = readFileSync(join(root, "docs/client.md"), "utf8")
     .replaceAll(/\[([^\]]+)\]\((?!https?:|#)[^)]+\)/g, "$1")

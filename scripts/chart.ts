@@ -1,8 +1,6 @@
 /**
- * The generated parts of `src/machines/README.md`: a diagram and a table of each chart.
- *
- *     bun scripts/chart.ts            says whether they are up to date
- *     bun scripts/chart.ts --write    writes them
+ * Generates the diagram and table of each statechart in `src/machines/README.md`. `bun
+ * scripts/chart.ts` checks that they are up to date, and `--write` updates them.
  */
 import { join } from "node:path";
 import type { AnyStateMachine } from "xstate";
@@ -14,7 +12,7 @@ export const readmePath = join(import.meta.dir, "../src/machines/README.md");
 const opening = (name: string) => `<!-- chart: ${name} -->`;
 const CLOSING = "<!-- end of chart -->";
 
-/** The page with every chart drawn anew between its marks. */
+/** Returns the page with every chart regenerated between its markers. */
 export function withCharts(page: string): string {
   return Object.entries(charts).reduce((text, [name, machine]) => {
     const start = text.indexOf(opening(name));

@@ -5,11 +5,11 @@ interface Flag {
   readonly isOn: boolean;
 }
 
-/** Compiles while a generic function can pass a value on, as docs/client.md says. */
+/** Checks that a generic function can forward a value, as documented in docs/client.md. */
 export const save = <T>(client: Client, key: string, value: T & Storable<T>) =>
   client.set<T>(key, value);
 
-/** Compiles while programs need no casts: for values of their own types, or a missing signal. */
+/** Checks that custom value types and an undefined signal need no casts. */
 export async function* flagsOf(client: Client, signal?: AbortSignal): AsyncGenerator<Flag> {
   for (const { value } of (await client.page<Flag>({ signal })).items) yield value;
   for await (const { value } of client.list<Flag>({ signal })) yield value;

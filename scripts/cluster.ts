@@ -1,7 +1,6 @@
 /**
- * `npm start`: runs every line of the Procfile side by side, as `balsa dev` does with its nodes.
- * Foreman and nf stop the whole cluster when one process dies; here the others go on, which is
- * what a consensus store is for.
+ * `npm start` runs all lines of the Procfile concurrently, as `balsa dev` does with its nodes.
+ * Unlike Foreman and nf, it keeps the other nodes running when one dies.
  *
  * Usage: bun scripts/cluster.ts [path of a Procfile]
  */

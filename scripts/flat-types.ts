@@ -1,19 +1,19 @@
 /**
- * Writes the types of the client as one file without imports: TypeScript declares each source file,
- * and the public names are put together here with what they refer to.
+ * Bundles the client's types into one file without imports. TypeScript emits declarations for each
+ * source file, and this script collects the public ones and their dependencies.
  */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { parse } from "@babel/parser";
 
-/** Top-level declarations of a file, and where the names come from that it imports. */
+/** A file's top-level declarations and the sources of its imports. */
 interface Scope {
   readonly declared: ReadonlyMap<string, readonly string[]>;
   readonly imported: ReadonlyMap<string, string>;
 }
 
-/** **Errors**: sources that do not compile; two declarations of one name that the types need. */
+/** Returns the bundled types. Throws on a compile error or a name conflict. */
 export async function flatTypes(root: string): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), "balsa-types-"));
   try {
@@ -98,8 +98,8 @@ function printed(entry: string): string {
     }
   };
   for (const name of names.keys()) print(name, entry);
-  // TypeScript before 5.7 has one kind of Uint8Array: `slice` returns the right one.
+  // TypeScript before 5.7 has no generic Uint8Array. The type of `slice` works in all versions.
   const types = texts.join("\n").replaceAll("Uint8Array<ArrayBuffer>", "Bytes");
-  // Without `export {}`, everything in a file of declarations can be imported.
+  // Without `export {}`, a declaration file exports everything.
   return `${types}\ntype Bytes = ReturnType<Uint8Array["slice"]>;\nexport {};\n`;
 }

@@ -1,7 +1,6 @@
 /**
- * `npm run node -- 1`: runs one line of the Procfile, to bring a killed node back.
- *
- * The node inherits the terminal and its signals; its exit code is ours.
+ * `npm run node -- 1` runs one line of the Procfile, to restart a killed node. The node inherits
+ * the terminal, and this script exits with its exit code.
  */
 import { listenForStop, onStopSignal, RUNNER_VARIABLE } from "../src/program/stop-signals";
 import { projectRoot, readProcfile } from "./procfile";
@@ -19,7 +18,7 @@ const child = Bun.spawn(["/bin/sh", "-c", entry.command], {
   env: { ...process.env, [RUNNER_VARIABLE]: `${process.pid}` },
   stdio: ["inherit", "inherit", "inherit"],
 });
-// Ctrl-C reaches the node by itself; a signal sent to this process alone is passed on.
+// Ctrl-C reaches the node directly. Forward signals that are sent only to this process.
 onStopSignal((signal) => child.kill(signal));
 listenForStop();
 process.exitCode = await child.exited;

@@ -1,4 +1,4 @@
-/** The Procfile, read the way foreman, overmind and nf read it: `name: command`, one a line. */
+/** Parses a Procfile as foreman, overmind and nf do: one `name: command` per line. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -8,10 +8,10 @@ export interface ProcfileEntry {
   readonly command: string;
 }
 
-/** The repository, which every command of the Procfile runs in. */
+/** The working directory of the Procfile's commands. */
 export const projectRoot = join(import.meta.dir, "..");
 
-/** Parses a Procfile. Blank lines and `#` comments are skipped. Errors: a line without a name. */
+/** Parses a Procfile, skipping blank lines and comments. Throws on a line without a name. */
 export function parseProcfile(text: string): readonly ProcfileEntry[] {
   const lines = text.split("\n").map((line) => line.trim());
   return lines

@@ -1,13 +1,13 @@
 /**
- * `bun run simulate`: whole clusters from seeds, with every invariant looking on.
+ * `bun run simulate` runs seeded cluster simulations and checks all invariants.
  *
- *   --seed N             replays one run and prints what happened, and its hash
- *   --scenario PATH      the same for a scenario file
- *   --seeds N [--from K] runs many, on all cores; shrinks what fails
- *   --mutants [--seeds N] puts every known bug in and prints by what it was caught
- *   --mutant M25         with --seed, --seeds or --scenario: puts this one in
+ * - `--seed N` replays one run and prints its trace and hash.
+ * - `--scenario PATH` replays a scenario file.
+ * - `--seeds N [--from K]` runs many seeds on all cores and shrinks failures.
+ * - `--mutants [--seeds N]` injects each known bug and prints which check caught it.
+ * - `--mutant ID` injects one bug, with `--seed`, `--seeds` or `--scenario`.
  *
- * Exit code 0 only if every promise was kept, and with --mutants every mutant was caught.
+ * The exit code is 0 if no invariant was violated or, with `--mutants`, every mutant was caught.
  */
 import { parseArgs } from "node:util";
 import { mutants } from "../test/simulation/mutants";
@@ -29,21 +29,22 @@ const { values } = parseArgs({
   },
 });
 
-/** Ends the program, for what was asked makes no sense. */
-function misused(reason: string): never {
+/** Prints a usage error and exits. */
+function exitWithUsage(reason: string): never {
   console.error(`${reason}\nusage: bun run simulate --seed N | --seeds N [--from K] | --mutants`);
   process.exit(2);
 }
 
 function wholeOf(name: string, text: string): number {
   const value = Number(text);
-  if (!Number.isSafeInteger(value) || value < 1) misused(`--${name} takes a whole number from 1`);
+  if (!Number.isSafeInteger(value) || value < 1)
+    exitWithUsage(`--${name} takes a whole number from 1`);
   return value;
 }
 
 const { mutant } = values;
 if (mutant !== undefined && !mutants.some(({ id }) => id === mutant)) {
-  misused(`there is no mutant ${mutant}`);
+  exitWithUsage(`there is no mutant ${mutant}`);
 }
 
 async function main(): Promise<boolean> {
@@ -51,7 +52,7 @@ async function main(): Promise<boolean> {
   if (isForMutants) return printMutants(seeds ? wholeOf("seeds", seeds) : MUTANT_SEEDS_MAX);
   if (scenario !== undefined) return replay({ scenario }, mutant);
   if (seed !== undefined) return replay({ seed }, mutant);
-  if (seeds === undefined) misused("nothing to do");
+  if (seeds === undefined) exitWithUsage("nothing to do");
   return search({ from: wholeOf("from", from), seeds: wholeOf("seeds", seeds), mutant });
 }
 

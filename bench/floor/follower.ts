@@ -1,8 +1,8 @@
-/** Makes durable what the leader sends, and says so with a byte. */
+/** Syncs each batch from the leader to disk and acknowledges it with one byte. */
 import { Elysia } from "elysia";
 import type { JournalFile } from "./journal-file";
 
-/** Before each batch: its length in bytes, little-endian. */
+/** Size of the little-endian length prefix of each batch. */
 export const LENGTH_BYTES = 4;
 const DONE = Uint8Array.of(1);
 

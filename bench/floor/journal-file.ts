@@ -1,7 +1,7 @@
-/** Bytes one after the other, in a file whose room was taken before. */
+/** A preallocated file that is written sequentially. */
 import { fdatasync, fdatasyncSync, openSync, writeSync } from "node:fs";
 
-/** It begins again at its start when it is full. Units: bytes. */
+/** Writes wrap around to the start at this size. */
 const FILE_BYTES = 256 * 1024 ** 2;
 const PIECE_BYTES = 1024 ** 2;
 

@@ -1,6 +1,6 @@
 /**
- * Answers sets, a batch at a time, once the batch is durable on two of three disks; and gets, at
- * once, with the same item whatever key is asked for.
+ * Responds to each batch of sets once it is durable on two of three disks. Responds to gets
+ * immediately with a constant item.
  */
 import { Type } from "@sinclair/typebox";
 import { Elysia } from "elysia";
@@ -8,10 +8,10 @@ import { VALUE_BYTES } from "../load/load";
 import { LENGTH_BYTES } from "./follower";
 import type { JournalFile } from "./journal-file";
 
-/** Until a follower listens, it is dialled again. Units: ms. */
+/** Retry interval for connecting to a follower. */
 const REDIAL_MS = 50;
-/** Of three. */
-const NEEDED = 2;
+/** The quorum of three nodes. */
+const QUORUM = 2;
 
 const ITEM = {
   value: "0".repeat(VALUE_BYTES),
@@ -39,12 +39,12 @@ export async function lead({
   let isDue = false;
   let revision = 0;
   let batches = 0;
-  /** How many batches each disk holds, ours first. */
+  /** Number of durable batches on each node, the leader first. */
   const durable = [0, ...peerPorts.map(() => 0)];
 
   const noteDurable = (disk: number, count: number) => {
     durable[disk] = (durable[disk] ?? 0) + count;
-    if (underWay.length === 0 || durable.filter((held) => held >= batches).length < NEEDED) return;
+    if (underWay.length === 0 || durable.filter((held) => held >= batches).length < QUORUM) return;
     const done = underWay;
     underWay = [];
     for (const { answer } of done) answer(++revision);
@@ -68,7 +68,7 @@ export async function lead({
     }
     file.append(frame, () => noteDurable(0, 1));
   };
-  /** Whoever asks in this turn of the loop comes along. */
+  /** Batches all requests that arrive in this turn of the event loop. */
   const gather = () => {
     if (isDue || underWay.length > 0 || waiting.length === 0) return;
     isDue = true;
@@ -102,7 +102,7 @@ async function dial(port: number, onDone: (count: number) => void) {
         socket: { data: (_, chunk) => onDone(chunk.length) },
       });
     } catch {
-      // It does not listen yet.
+      // The follower is not listening yet.
       await Bun.sleep(REDIAL_MS);
     }
   }

@@ -1,5 +1,5 @@
 /**
- * The floor of renewals: a server that takes the requests of clients with leases, and only answers.
+ * The baseline for lease renewals: a server that returns a constant response.
  *
  * Usage: bun bench/floor/leases.ts PORT
  */
@@ -9,7 +9,7 @@ const headers = { "content-type": "application/json" };
 Bun.serve({
   hostname: "127.0.0.1",
   port: Number(port),
-  // Longer than a client with a lease of 30 s is silent. Units: s.
+  // In seconds. It must exceed the renewal interval of a 30 s lease.
   idleTimeout: 60,
   fetch: () => new Response('{"lease":"1","ttl_ms":30000,"deleted":0}', { headers }),
 });

@@ -1,10 +1,11 @@
 /**
- * The floor: what is left of a set once all thought is taken out of it. Three processes of Balsa's
- * shape, with the same libraries and the same promise about disks (a batch is `fdatasync`ed on two
- * of three before its sets are answered), but no consensus, no map, no checksum, no limit and no
- * way back: the first node leads for ever, and nothing is mended. A get is answered at once, with a
- * constant. How far Balsa is from this is what all the rest costs. How far this is from etcd is
- * what this shape gains: for sets with one batch at a time, for gets at the very most.
+ * The floor is a baseline that does the minimum work for a set. It has three processes with Balsa's
+ * libraries and durability guarantee: a batch is synced on two of three disks before its sets are
+ * acknowledged. It has no consensus, key map, checksums, limits or recovery. The first node is
+ * always the leader, and gets return a constant.
+ *
+ * The gap between Balsa and the floor is the cost of everything omitted. The gap between the floor
+ * and etcd is what this design can gain, with one batch of sets in flight at a time.
  *
  * Usage: bun bench/floor/main.ts ID API-PORT FOLDER PEER-PORT PEER-PORT
  */

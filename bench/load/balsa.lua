@@ -1,4 +1,4 @@
--- How Balsa is asked: `POST /set` and `GET /get/{key}`, the JSON routes.
+-- Requests for Balsa's JSON routes `POST /set` and `GET /get/{key}`.
 
 function spell(text) return text end
 function spelled_length(bytes) return bytes end

@@ -1,10 +1,10 @@
-/** Drives gRPC with etcd's own load generator, which its developers call `benchmark`. */
+/** Generates gRPC load with etcd's `benchmark` tool. */
 import { type LoadReport, VALUE_BYTES } from "./load";
 import { type Ended, runToEnd } from "./programs";
 
 export const PROGRAM = "benchmark";
 
-/** A closed loop of clients, who share connections. */
+/** A closed loop of clients that share connections. */
 export interface GrpcLoad {
   readonly request: "put" | "range";
   readonly connections: number;
@@ -13,11 +13,11 @@ export interface GrpcLoad {
   readonly requests: number;
 }
 
-/** Puts go to these keys in turn, ranges to the key of that name. */
+/** Puts cycle through this many keys. Ranges read `KEY`. */
 const KEYS = 100_000;
 const KEY = "k";
 
-/** The command line. Each connection goes to the next one of `addresses`. */
+/** Builds the command line. Connections are distributed round-robin over `addresses`. */
 export function benchmarkCommand(
   addresses: readonly string[],
   { clients, connections, request, requests }: GrpcLoad,
@@ -30,7 +30,7 @@ export function benchmarkCommand(
   ];
 }
 
-/** Reads its summary. Errors: it wrote none, as when no request succeeds. */
+/** Parses the summary. Throws if there is none, as when no request succeeded. */
 export function readBenchmark({ output, cpuSeconds }: Ended): LoadReport {
   const number = (form: RegExp) => {
     const value = Number(form.exec(output)?.[1] ?? Number.NaN);

@@ -1,4 +1,4 @@
--- How etcd is asked, through its JSON gateway: keys and values are base64.
+-- Requests for etcd's JSON gateway, which takes keys and values as base64.
 
 local ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 

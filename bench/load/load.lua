@@ -1,27 +1,27 @@
--- One wrk script for every load and every peer. After "--" it takes:
---   dialect   path of the Lua file that knows how the peer is asked: set(key, value), get(key)
+-- The wrk script for all loads and peers. Its arguments follow "--":
+--   dialect   path of the Lua file that builds the peer's requests: set(key, value), get(key)
 --   prefix    the first 9 bytes of every key
---   sets      of 100 requests so many are sets, the others gets
+--   sets      percentage of requests that are sets; the rest are gets
 --   value     length of a value in bytes, at least 12
---   keys      so many keys in all; 0 for no end of new ones
---   order     "random", "sequential", one after the other for ever, or "once": when all keys
---             have been set, only gets of the first follow, so that there are never more sets than keys
---   from      the sequence begins with this key
---   stale     "yes" for gets from the peer's own copy
---   lead      seconds after which the requests are counted a second time, from 0
---   token     of an account of Balsa, where requests need one
--- Requests are put together from strings that were made before, so that the load generator takes
--- little of the machine that it shares with the peers. It is meant for one thread (`wrk -t1`).
+--   keys      number of keys, or 0 for unlimited new keys
+--   order     "random", "sequential" (wraps around) or "once" (sets each key once, then only gets
+--             the first key)
+--   from      number of the first key
+--   stale     "yes" for gets from the peer's local state
+--   lead      seconds after which a second request count starts
+--   token     a Balsa token, if requests need one
+-- Requests are concatenated from precomputed strings, because the load generator shares the
+-- machine with the peers. Run it with one thread (`wrk -t1`).
 
--- A key is the prefix and nine digits: three groups of three, for three bytes are a whole unit of
--- base64, which etcd's gateway wants. A dialect says in `spell` how bytes are written.
+-- A key is the prefix plus three groups of three digits. Three bytes are one base64 unit, so groups
+-- can be encoded in advance for etcd's gateway. Each dialect defines its encoding in `spell`.
 local worker
 
 function setup(thread) worker = thread end
 
 local sets, keys, is_random, is_once, group, prefix, filler, ending
 
--- Not zeros, so that no one's compression is flattered.
+-- Random letters, so that compression gives no peer an advantage.
 local function noise(length)
   local letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
   local taken = {}
@@ -46,7 +46,7 @@ end
 
 local lead_ends_at
 
--- Each client sends a request for each answer, so requests that are sent count as well as answers.
+-- Each response triggers one request, so counting requests also counts responses.
 local function count_after_lead()
   if counted_from then
     counted = counted + 1
@@ -70,7 +70,7 @@ function init(args)
   keys = tonumber(options.keys)
   is_random = options.order == "random"
   is_once = options.order == "once"
-  -- Global, so that `done`, which has a state of its own, can ask the thread for it. wrk looks at a
+  -- Global, so that `done` can read it from its separate Lua state. Start one lower: wrk builds a
   -- first request that it never sends.
   next_key = tonumber(options.from) - 1
   prefix = spell(options.prefix)

@@ -1,32 +1,32 @@
-/** What a peer is put under, in words that every peer understands. */
+/** A product-independent description of a load. */
 
-/** How long a value is, unless it is what a scenario varies. Units: bytes. */
+/** Default value size. */
 export const VALUE_BYTES = 256;
 
-/** Which keys are touched. */
+/** The keys that a load accesses. */
 export type KeyChoice =
-  /** Keys that nobody has touched before, in this run or another. */
+  /** Keys that have never been used, in this run or another. */
   | { readonly kind: "new" }
   /** One of the keys that `Peer.fill` has set. */
   | { readonly kind: "present"; readonly count: number };
 
-/** A closed loop of clients: each sends its next request when the one before was answered. */
+/** A closed loop: each client sends its next request when it receives a response. */
 export interface Load {
   readonly connections: number;
   readonly seconds: number;
-  /** The first of them, in which clients connect: `afterLeadPerSecond` leaves them out. */
+  /** The initial seconds in which clients connect. `afterLeadPerSecond` excludes them. */
   readonly leadSeconds?: number;
-  /** Of 100 requests so many are sets, the others gets. */
+  /** Percentage of requests that are sets. The rest are gets. */
   readonly setPercent: number;
   readonly valueBytes: number;
   readonly keys: KeyChoice;
-  /** Gets from the peer's own copy, without asking a majority. */
+  /** Whether gets read local state without confirming it with a quorum. */
   readonly isStale: boolean;
   /** Which of the peer's nodes the clients are connected to. */
   readonly entrance: "leader" | "follower";
 }
 
-/** Sets of new keys through the leader; what else is wanted is named. */
+/** The default load: sets of new keys through the leader. */
 export const setsOfNewKeys: Load = {
   connections: 64,
   seconds: 5,
@@ -37,21 +37,21 @@ export const setsOfNewKeys: Load = {
   entrance: "leader",
 };
 
-/** What the load generator saw. Requests that were refused or broken are not among `requests`. */
+/** The load generator's results. `requests` excludes refused and broken requests. */
 export interface LoadReport {
   readonly seconds: number;
-  /** Answered with success. */
+  /** Number of successful requests. */
   readonly requests: number;
   /** Requests per second after `leadSeconds`, where a load has them. */
   readonly afterLeadPerSecond?: number;
-  /** Answered with a status of 400 or more. */
+  /** Number of responses with a status of 400 or above. */
   readonly refused: number;
-  /** Connections that failed, and answers that never came. */
+  /** Number of connection errors and timeouts. */
   readonly broken: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
-  /** Null where the generator does not tell. */
+  /** Null if the generator does not report it. */
   readonly p999Ms: number | null;
-  /** CPU that the generator itself took. */
+  /** CPU time used by the load generator. */
   readonly clientCpuSeconds: number;
 }

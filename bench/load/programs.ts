@@ -1,21 +1,21 @@
-/** Runs a load generator to its end. */
+/** Runs a load generator to completion. */
 
-/** What a program that ended well has written, and the CPU seconds it took. */
+/** The output and CPU time of a successful run. */
 export interface Ended {
   readonly output: string;
   readonly cpuSeconds: number;
 }
 
-/** Errors: it exits other than with 0; the message has what it said. */
+/** Runs a command. Throws with its output if the exit code is not 0. */
 export async function runToEnd(command: readonly string[]): Promise<Ended> {
   const child = Bun.spawn([...command], { stdin: "ignore", stdout: "pipe", stderr: "pipe" });
-  const [output, complaint, exitCode] = await Promise.all([
+  const [output, stderrText, exitCode] = await Promise.all([
     new Response(child.stdout).text(),
     new Response(child.stderr).text(),
     child.exited,
   ]);
   if (exitCode !== 0) {
-    throw new Error(`${command[0]} exited ${exitCode}: ${complaint || output}`);
+    throw new Error(`${command[0]} exited ${exitCode}: ${stderrText || output}`);
   }
   const microseconds = child.resourceUsage()?.cpuTime.total ?? 0n;
   return { output, cpuSeconds: Number(microseconds) / 1e6 };

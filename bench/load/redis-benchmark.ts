@@ -5,14 +5,14 @@ import { type Ended, runToEnd } from "./programs";
 export interface RedisRun {
   readonly port: number;
   readonly load: Load;
-  /** It takes a number of requests, not a duration. */
+  /** `redis-benchmark` takes a number of requests, not a duration. */
   readonly requests: number;
 }
 
-/** So many that a run rarely draws one twice. */
+/** Large enough that a run rarely draws a key twice. */
 const NEW_KEYS = 1_000_000_000;
 
-/** The command line. Errors: a load of both sets and gets, which the program does not know. */
+/** Builds the command line. Throws on a mixed load, which the tool does not support. */
 export function redisCommand({ port, load, requests }: RedisRun): readonly string[] {
   if (load.setPercent !== 0 && load.setPercent !== 100) {
     throw new Error("redis-benchmark does not mix sets and gets");
@@ -25,7 +25,7 @@ export function redisCommand({ port, load, requests }: RedisRun): readonly strin
   ];
 }
 
-/** Reads its table of one row. Errors: it has other columns than expected. */
+/** Parses the one-row result table. Throws if a column is missing. */
 export function readRedis({ output, cpuSeconds }: Ended, requests: number): LoadReport {
   const rows = output
     .trim()
@@ -41,7 +41,7 @@ export function readRedis({ output, cpuSeconds }: Ended, requests: number): Load
   return {
     seconds: requests / column("rps"),
     requests,
-    // It does not tell; the server counts them.
+    // The tool does not report errors. They are read from the server instead.
     refused: 0,
     broken: 0,
     p50Ms: column("p50_latency_ms"),

@@ -3,12 +3,12 @@ import { join } from "node:path";
 import type { Load, LoadReport } from "./load";
 import { type Ended, runToEnd } from "./programs";
 
-/** How a peer is spoken to: one Lua file each. */
+/** The request format. Each has its own Lua file. */
 export type Dialect = "balsa" | "etcd";
 
-/** Where a sequence of keys begins and which keys these are. */
+/** The keys of a load and the position to start at. */
 export interface KeySequence {
-  /** Nine bytes that every key begins with. */
+  /** The nine-byte prefix of every key. */
   readonly prefix: string;
   readonly order: "sequential" | "once" | "random";
   readonly from: number;
@@ -22,21 +22,21 @@ export interface WrkRun {
   readonly token?: string | undefined;
 }
 
-/** What `wrk` saw, and the key it would have gone on with. */
+/** The results of `wrk`, and the next unused key number. */
 export interface WrkReport extends LoadReport {
   readonly nextKey: number;
 }
 
-/** An answer that takes longer counts as broken. Units: s. */
+/** A request that takes longer counts as broken. */
 const ANSWER_TIMEOUT_S = 20;
 
 /**
- * One thread: a load generator that may take at most one of the cores, like `redis-benchmark`. It
- * puts a request together in a few microseconds, so that one thread outruns any of these peers.
+ * One thread limits the generator to one core, like `redis-benchmark`. It builds a request in a few
+ * microseconds, which is faster than any peer can serve it.
  */
 const THREADS = 1;
 
-/** The command line. */
+/** Builds the command line. */
 export function wrkCommand({ url, dialect, load, sequence, token }: WrkRun): readonly string[] {
   const keys = load.keys.kind === "new" ? 0 : load.keys.count;
   return [
@@ -55,7 +55,7 @@ export function wrkCommand({ url, dialect, load, sequence, token }: WrkRun): rea
   ];
 }
 
-/** Reads what the script wrote. Errors: it wrote nothing of the kind. */
+/** Parses the Lua script's result line. Throws if there is none. */
 export function readWrk({ output, cpuSeconds }: Ended): WrkReport {
   const [, text] = /^result (\{.*\})$/m.exec(output) ?? [];
   if (text === undefined) throw new Error(`wrk wrote no result: ${output}`);

@@ -1,28 +1,28 @@
-/** What the runs of one or two revisions come to. */
+/** Summarizes the microbenchmark runs of one or two revisions. */
 import { pairedRatio, type RatioEstimate } from "../paired-ratio";
 import { median } from "../statistics";
 import { markdownTable } from "../tables";
 import type { MicroResult } from "./run";
 
-/** Of one process. */
+/** The results of one process. */
 export interface MicroRun {
   readonly side: "base" | "present";
   readonly results: readonly MicroResult[];
 }
 
-/** One piece, on both sides. */
+/** One benchmark's results on both revisions. */
 export interface Comparison {
   readonly name: string;
-  /** Median over the runs, or null where it could not be timed. Units: ns of one operation. */
+  /** Median nanoseconds per operation, or null if the benchmark failed. */
   readonly base: number | null;
   readonly present: number | null;
-  /** How much longer the present one takes, round by round; null for fewer than two rounds. */
+  /** Paired ratio of the present time to the base time. Null for fewer than two rounds. */
   readonly ratio: RatioEstimate | null;
-  /** Why it could not be timed, where it could not. */
+  /** The error if the benchmark failed. */
   readonly failure: string | null;
 }
 
-/** What failed on a side is told. The runs of each side are in the order of their rounds. */
+/** Compares the revisions, including failures. Each side's runs must be in round order. */
 export function compare(runs: readonly MicroRun[]): readonly Comparison[] {
   const names = new Set(runs.flatMap(({ results }) => results.map(({ name }) => name)));
   return [...names].map((name) => {
@@ -49,15 +49,15 @@ export function compare(runs: readonly MicroRun[]): readonly Comparison[] {
 const microseconds = (nanoseconds: number | null) =>
   nanoseconds === null ? "–" : `${(nanoseconds / 1000).toFixed(nanoseconds < 1e4 ? 3 : 1)} µs`;
 
-/** Whether the interval leaves no doubt that something has changed. */
-function verdict({ failure, ratio }: Comparison): string {
+/** Describes whether the confidence interval shows a change. */
+function describeChange({ failure, ratio }: Comparison): string {
   if (failure !== null) return `not timed: ${failure}`;
   if (ratio === null) return "one round tells nothing";
   if (ratio.high < 1) return "faster";
   return ratio.low > 1 ? "slower" : "the same, as far as this tells";
 }
 
-/** For people; with the columns of a base only where there is one. */
+/** Formats the comparison. The base columns appear only if there is a base revision. */
 export function comparisonTable(comparisons: readonly Comparison[], base: string | null): string {
   if (base === null) {
     const rows = comparisons.map(({ failure, name, present }) => [
@@ -71,7 +71,7 @@ export function comparisonTable(comparisons: readonly Comparison[], base: string
     const { ratio } = comparison;
     return [
       comparison.name,
-      verdict(comparison),
+      describeChange(comparison),
       microseconds(comparison.base),
       microseconds(comparison.present),
       ratio === null ? "–" : `${ratio.ratio.toFixed(3)}×`,

@@ -1,13 +1,13 @@
 /**
- * `bun run bench:micro`: what the pieces of a write cost, each alone.
+ * `bun run bench:micro` times each stage of a write in isolation.
  *
- *   --compare REV   the same of another revision, in turns: A B, then B A, each in a new process
- *   --rounds 7      so many runs of each side
- *   --only log      pieces whose name has this in it
- *   --quick         shows that it works
+ * - `--compare REV` alternates with another revision (A B, then B A), each in a new process.
+ * - `--rounds 7` sets the number of runs per revision.
+ * - `--only log` runs the benchmarks whose name contains this text.
+ * - `--quick` runs a smoke test.
  *
- * The benchmarks are those of the working tree on both sides; only `src` differs. What cannot run
- * against the other revision's `src` is told, and left out.
+ * Both revisions use the working tree's benchmarks, and only `src` differs. A benchmark that cannot
+ * run against the other revision is reported and skipped.
  */
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -16,7 +16,7 @@ import { linkPackages, projectRoot, withRevision } from "../revision";
 import { compare, comparisonTable, type MicroRun } from "./comparison";
 import type { MicroResult } from "./run";
 
-/** The benchmarks themselves, which are the same on both sides. */
+/** The benchmark sources, which both revisions share. */
 const MICRO_FOLDER = "bench/micro";
 const ROUNDS_DEFAULT = 7;
 const TIME_MS = 500;
@@ -49,7 +49,7 @@ async function runIn(folder: string): Promise<readonly MicroResult[]> {
     .map((line): MicroResult => JSON.parse(line));
 }
 
-/** Both sides in turns; only the present one where there is no other. */
+/** Alternates between the revisions, or runs only the working tree if there is no base. */
 async function runAll(baseFolder: string | null): Promise<readonly MicroRun[]> {
   const present = { side: "present", folder: projectRoot } as const;
   const sides = baseFolder === null ? [] : [{ side: "base", folder: baseFolder } as const];
@@ -64,7 +64,7 @@ async function runAll(baseFolder: string | null): Promise<readonly MicroRun[]> {
   return runs;
 }
 
-/** The benchmarks of the working tree, with its packages, against the `src` of another revision. */
+/** Runs the working tree's benchmarks and packages against another revision's `src`. */
 function runBeside(folder: string): Promise<readonly MicroRun[]> {
   rmSync(join(folder, MICRO_FOLDER), { recursive: true, force: true });
   cpSync(join(projectRoot, MICRO_FOLDER), join(folder, MICRO_FOLDER), { recursive: true });

@@ -1,4 +1,4 @@
-/** A data directory in memory: what a log costs without the disk under it. */
+/** An in-memory data directory, for timing the log without disk I/O. */
 import type { File, FileSystem } from "../../src/store/ports";
 
 class MemoryFile implements File {
@@ -32,10 +32,10 @@ class MemoryFile implements File {
 
 export class MemoryFiles implements FileSystem {
   readonly #files = new Map<string, MemoryFile>();
-  /** Syncs that were begun. */
+  /** Callbacks of pending syncs. */
   readonly #waiting: (() => void)[] = [];
 
-  /** Everything that was begun is done. */
+  /** Completes all pending syncs. */
   settle(): void {
     for (let done = this.#waiting.shift(); done; done = this.#waiting.shift()) done();
   }

@@ -1,18 +1,18 @@
-/** One small piece of the product, to be timed alone. */
+/** A benchmark of one small component in isolation. */
 
 export interface MicroBenchmark {
   readonly name: string;
-  /** How often `run` does what is timed, for the time of one. */
+  /** Number of operations per run, used to compute the time of one. */
   readonly operations: number;
-  /** Whether what is timed gives a promise. */
+  /** Whether the timed function returns a promise. */
   readonly isAsync?: boolean;
-  /** Makes everything new, outside the time, and gives what is timed. */
+  /** Sets up fresh state, untimed, and returns the function to time. */
   prepare(): () => void | Promise<void>;
 }
 
 const kept: { last: unknown } = { last: null };
 
-/** Uses a result, so that no compiler finds the work to be in vain. */
+/** Keeps a result so that the compiler cannot eliminate the work. */
 export function keep(result: unknown): void {
   kept.last = result;
 }

@@ -1,4 +1,4 @@
-/** One Raft machine of three, with the others played, to be led through its daily work. */
+/** One Raft machine in a three-node cluster whose other members are scripted. */
 import type { Clock } from "../../src/actors/clock";
 import { defaultLimits } from "../../src/actors/limits";
 import { RaftHost } from "../../src/actors/raft-host";
@@ -17,7 +17,7 @@ const configuration = foundedBy(
   })),
 );
 
-/** Timers fire when they are told to: time passes only then. */
+/** A clock that advances only when `fire` is called. */
 class ManualClock implements Clock {
   readonly #dueMs = new Map<() => void, number>();
   #nowMs = 0;
@@ -32,7 +32,7 @@ class ManualClock implements Clock {
   };
   defer = (callback: () => void): void => callback();
 
-  /** All that are set now. */
+  /** Fires all pending timers. */
   fire(): void {
     for (const [callback, dueMs] of [...this.#dueMs]) {
       this.#nowMs = Math.max(this.#nowMs, dueMs);
@@ -88,7 +88,7 @@ export class RaftNode {
     }
   }
 
-  /** Has it elected; its log then holds the entry of its term. */
+  /** Wins an election. The log then contains an entry of the new term. */
   lead(): this {
     while (this.#host.standing.state !== "preCandidate") this.#clock.fire();
     this.receive(2, { type: "PreVoteReply", term: term(1), granted: true });
@@ -112,12 +112,12 @@ export class RaftNode {
     this.#host.step({ type: "client.proposed", commands });
   }
 
-  /** The disk has everything up to `lastIndex`. */
+  /** Reports the local log as durable up to `lastIndex`. */
   written(lastIndex: number): void {
     this.#host.step({ type: "log.durable", lastIndex: logIndex(lastIndex), generation: 0 });
   }
 
-  /** A peer has everything up to `lastIndex`. */
+  /** Delivers a peer's acknowledgment up to `lastIndex`. */
   acknowledge(peer: number, lastIndex: number): void {
     this.receive(peer, {
       type: "AppendEntriesReply",

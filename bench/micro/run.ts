@@ -1,19 +1,19 @@
 /**
- * Times every piece in this process and writes one line of JSON for each: its name and the time of
- * one operation, or why it could not be timed. Started by `main.ts`, for each revision anew.
+ * Runs every benchmark in this process and prints one JSON line for each, with its name and either
+ * its time per operation or its error. `main.ts` starts a new process for each run.
  */
 import { join } from "node:path";
 import { Bench } from "tinybench";
 import type { MicroBenchmark } from "./micro-benchmark";
 
-/** What one process found. */
+/** The result of one benchmark. */
 export type MicroResult =
   | { readonly name: string; readonly nanoseconds: number }
   | { readonly name: string; readonly failure: string };
 
 const SUITES = join(import.meta.dir, "suites");
 const NANOSECONDS_PER_MS = 1e6;
-/** The compiler is given so long before anything counts. Units: ms. */
+/** Untimed warm-up for the JIT compiler. */
 const WARM_UP_MS = 300;
 const ITERATIONS_MIN = 5;
 
@@ -41,7 +41,7 @@ async function time(benchmark: MicroBenchmark, timeMs: number): Promise<MicroRes
 const inWords = (error: unknown) =>
   (error instanceof Error ? error.message : String(error)).replaceAll(`${process.cwd()}/`, "");
 
-/** A suite that does not even load at a revision has one result: why. */
+/** Times a suite. If it fails to load, the error is its only result. */
 async function timeSuite(
   file: string,
   { only, timeMs }: { readonly only: string; readonly timeMs: number },

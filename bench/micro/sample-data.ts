@@ -1,4 +1,4 @@
-/** What the pieces are fed with: sets of 256 bytes on keys of their own. */
+/** Benchmark input: sets of 256-byte values on distinct keys. */
 
 import { encodeCommand } from "../../src/codec/commands";
 import { encodeEntry } from "../../src/codec/entries";
@@ -18,7 +18,7 @@ export const setCommand = (at: number): WriteCall => ({
   idempotencyKey: null,
 });
 
-/** Entries of term 1, each with a set of its own. */
+/** Creates entries of term 1, each with a different set. */
 export const entriesFrom = (first: number, count: number): readonly LogEntry[] =>
   Array.from({ length: count }, (_, at) =>
     encodeEntry(

@@ -1,4 +1,4 @@
-/** A node that has the answer at once: what is left is the cost of its front ends. */
+/** A stub node that responds immediately, so that only the front ends are measured. */
 
 import type { NodeHandle } from "../../src/actors/node-handle";
 import { NO_ACCESS } from "../../src/model/access";

@@ -1,4 +1,4 @@
-/** An observatory on a node that is never looked at, which an API wants to have. */
+/** An idle observatory, which the API requires as a dependency. */
 
 import {
   clusterId,

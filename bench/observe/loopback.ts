@@ -1,4 +1,4 @@
-/** Three nodes in this process: real store and real disk, messages handed over in memory. */
+/** Three nodes in one process, with real stores and disks and an in-memory transport. */
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { defaultLimits } from "../../src/actors/limits";
@@ -15,7 +15,7 @@ const IDS = [1, 2, 3].map(nodeId);
 const ADDRESS = "127.0.0.1:9080";
 const founders = foundedBy(IDS.map((id) => ({ id, peerAddress: ADDRESS, diskId: null })));
 
-/** Hands messages over at the next turn of the loop, as sockets would. */
+/** Delivers messages in the next turn of the event loop, as sockets would. */
 class Loopback {
   readonly #handlers = new Map<NodeId, TransportHandlers>();
 
@@ -59,12 +59,12 @@ const openTo = (peer: NodeId): LinkStatus => ({
 
 export interface LoopbackCluster {
   readonly nodes: readonly NodeActor[];
-  /** One a node; empty where nobody looks. */
+  /** One per node, or empty if the cluster is not observed. */
   readonly observatories: readonly Observatory[];
   stop(): Promise<void>;
 }
 
-/** Starts a cluster under `path`; `isObserved` as in production, or with nobody who looks at it. */
+/** Starts a cluster under `path`. `isObserved` attaches observatories, as in production. */
 export async function startCluster(path: string, isObserved: boolean): Promise<LoopbackCluster> {
   const loopback = new Loopback();
   const made = IDS.map((id) => makeNode(id, { path, loopback, isObserved }));

@@ -1,4 +1,4 @@
-/** How many writes a second a cluster commits, in a closed loop. */
+/** Measures a cluster's write throughput in a closed loop. */
 
 import type { NodeActor } from "../../src/actors/node.actor";
 import { RequestError } from "../../src/model/errors";
@@ -6,19 +6,19 @@ import { keyOfText } from "../../src/model/key";
 import { trusted } from "../../src/simulation/asked";
 import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 
-/** Writes under way at a time. */
+/** Number of concurrent writes. */
 const WRITERS = 256;
 const VALUE = "v".repeat(256);
 const TIMEOUT_MS = 10_000;
 
 export interface WriteRate {
-  /** By the clock on the wall, which others on this machine have a part in. */
+  /** Per second of wall-clock time, which other processes affect. */
   readonly perSecond: number;
-  /** By the time that this process had a processor: steadier where others are at work. */
+  /** Per second of this process's CPU time, which is more stable on a busy machine. */
   readonly perCpuSecond: number;
 }
 
-/** Writes to the leader of `nodes` for `ms`. Errors: nobody leads. */
+/** Writes to the leader of `nodes` for `ms`. Throws if there is no leader. */
 export async function measureWrites(nodes: readonly NodeActor[], ms: number): Promise<WriteRate> {
   const leader = nodes.find(({ raft }) => raft.isServing);
   if (leader === undefined) throw new Error("nobody leads: the machine is too busy to measure");

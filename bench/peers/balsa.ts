@@ -1,4 +1,4 @@
-/** Three nodes of Balsa, as its README starts them. */
+/** A three-node Balsa cluster, started as in the README. */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -51,7 +51,7 @@ const balsaProduct: HttpProduct = {
   },
 };
 
-/** The same nodes, asked as etcd is. */
+/** Balsa, accessed through its etcd API. */
 const balsaForEtcdClients: HttpProduct = {
   ...etcdProduct,
   name: "balsa",
@@ -68,7 +68,7 @@ const balsa = (...words: readonly string[]): string =>
     .toString()
     .trim();
 
-/** The same nodes, closed as `docs/security.md` says. Writes their certificates to `folder`. */
+/** Balsa with TLS and authentication, as in `docs/security.md`. Certificates go to `folder`. */
 function securedBalsa(folder: string): HttpProduct {
   balsa("certs", "--out", folder, ...IDS.map((id) => `${id}=127.0.0.1`));
   const ca = join(folder, "ca.crt");

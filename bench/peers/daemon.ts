@@ -1,9 +1,9 @@
-/** A server process of a peer: started, watched, killed and started again by us alone. */
+/** Manages one server process of a peer. */
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
 import { within } from "../../test/cluster/harness/deadline";
 import { keptMemory } from "../../test/cluster/harness/node-process";
 
-/** Longer than any of these servers takes to stop gracefully. Units: ms. */
+/** Longer than any of these servers takes to stop gracefully. */
 const STOP_WAIT_MS = 15_000;
 const LOG_CHARACTERS_SHOWN = 2_000;
 
@@ -13,7 +13,7 @@ export interface DaemonOptions {
   readonly logFile: string;
 }
 
-/** The environment without settings of ours that happen to be in it. */
+/** Returns the environment without inherited Balsa settings. */
 const cleanEnvironment = () => ({
   ...keptMemory,
   ...Object.fromEntries(
@@ -21,7 +21,7 @@ const cleanEnvironment = () => ({
   ),
 });
 
-/** Nobody outlives us, whatever we end by. */
+/** Child processes to kill when this process exits. */
 const running = new Set<Bun.Subprocess>();
 process.on("exit", () => {
   for (const child of running) child.kill("SIGKILL");
@@ -39,7 +39,7 @@ export class Daemon {
     return this.#child !== null && this.#child.exitCode === null && !this.#child.signalCode;
   }
 
-  /** Errors: it does not run. */
+  /** Throws if the process is not running. */
   get pid(): number {
     if (this.#child === null || !this.isRunning) {
       throw new Error(`${this.#options.name} is not running: ${this.logTail()}`);
@@ -66,20 +66,20 @@ export class Daemon {
     if (this.isRunning) this.#child?.kill(name);
   }
 
-  /** `kill -9`, and waits for the process to be gone. */
+  /** Sends SIGKILL and waits for the exit. */
   async kill(): Promise<void> {
     this.signal("SIGKILL");
     await this.#child?.exited;
   }
 
-  /** SIGTERM; and `kill -9` for one that does not end by itself. */
+  /** Sends SIGTERM, then SIGKILL if the process does not exit in time. */
   async stop(): Promise<void> {
     this.signal("SIGTERM");
     const child = this.#child;
     if (child !== null && (await within(STOP_WAIT_MS, child.exited)) === null) await this.kill();
   }
 
-  /** All it has said since its first start. */
+  /** Returns all output since the first start. */
   log(): string {
     const { logFile } = this.#options;
     return existsSync(logFile) ? readFileSync(logFile, "utf8") : "";

@@ -1,11 +1,11 @@
-/** Three nodes of etcd with its defaults, asked through the JSON gateway. */
+/** A three-node etcd cluster with default settings, accessed through the JSON gateway. */
 import { join } from "node:path";
 import { freePort } from "../../test/cluster/harness/ports";
 import { askJson, HttpCluster, type HttpProduct } from "./http-cluster";
 import type { PeerOptions } from "./peer";
 
 const IDS = [1, 2, 3];
-/** etcd stops taking writes at 2 GiB by default; the most it recommends. Units: bytes. */
+/** The largest quota that etcd recommends. Its default of 2 GiB is too small here. */
 const QUOTA_BYTES = 8 * 1024 ** 3;
 
 /** The gateway writes 64-bit numbers as strings. */

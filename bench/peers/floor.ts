@@ -1,4 +1,4 @@
-/** Three nodes of the same shape with nothing in them: see `bench/floor/main.ts`. */
+/** A three-node cluster of the baseline in `bench/floor/main.ts`. */
 import { join } from "node:path";
 import { freePort } from "../../test/cluster/harness/ports";
 import { askJson, HttpCluster, type HttpProduct } from "./http-cluster";
@@ -21,7 +21,7 @@ export const floorProduct: HttpProduct = {
     });
   },
 
-  /** The first leads for ever. */
+  /** The first node is always the leader. */
   async standing(url) {
     const { leads } = (await askJson(`${url}/standing`)) as { readonly leads: boolean };
     return { term: 1, leader: 1, leads };
@@ -31,7 +31,7 @@ export const floorProduct: HttpProduct = {
     await askJson(`${url}/set`, { body: { key, value }, timeoutMs });
   },
 
-  /** It keeps nothing, and answers as if it had every key. */
+  /** The floor stores no keys and reports every key as present. */
   has: () => Promise.resolve(true),
 };
 

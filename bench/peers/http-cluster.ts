@@ -1,4 +1,4 @@
-/** What Balsa and etcd have in common here: nodes as processes, an HTTP interface, a leader. */
+/** A cluster of server processes with an HTTP API and a leader. Used for Balsa and etcd. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { eventually } from "../../test/cluster/harness/deadline";
@@ -10,38 +10,38 @@ import { presentKey, presentKeysFrom, sequenceOf } from "./key-sequences";
 import type { DrivenReport, Peer, PeerOptions } from "./peer";
 import { metered, type Usage, usageOfAll } from "./usage";
 
-/** Longer than any of them needs on a busy machine. Units: ms. */
+/** Longer than any product needs to start on a busy machine. */
 const READY_MS = 60_000;
 const PROBE_TIMEOUT_MS = 1_000;
 const LOG_CHARACTERS_SHOWN = 1_000;
-/** A slice of a fill, and with how many clients. */
+/** Duration and concurrency of one slice of a fill. */
 const FILL_SECONDS = 2;
 const FILL_CONNECTIONS = 256;
-/** Slices with failed requests, which are done again, before it is given up. */
+/** Number of slices that may fail and be retried before a fill gives up. */
 const FILL_FAILURES_MAX = 5;
-/** So many keys are looked at after a fill. */
+/** Number of keys that are verified after a fill. */
 const FILL_SAMPLES = 20;
 
-/** What a node says of the cluster. */
+/** A node's view of the cluster's leadership. */
 export interface Standing {
   readonly term: number;
-  /** True where the node that was asked leads. */
+  /** Whether the queried node is the leader. */
   readonly leads: boolean;
-  /** Some name of the leader, the same whoever is asked; null where there is none. */
+  /** An identifier of the leader that is equal on all nodes, or null if there is none. */
   readonly leader: string | number | null;
 }
 
-/** How one node is to be run, and how it is spoken to. */
+/** How to start and reach one node. */
 export interface NodeRecipe {
   readonly id: number;
   readonly url: string;
   readonly command: readonly string[];
 }
 
-/** What only one product knows. */
+/** The product-specific parts of a cluster. */
 export interface HttpProduct {
   readonly name: Exclude<PeerName, "redis">;
-  /** How it is asked. */
+  /** The request format. */
   readonly dialect: Dialect;
   /** The commands of three nodes with their data under the folder. */
   readonly recipes: (options: PeerOptions) => readonly NodeRecipe[];
@@ -49,22 +49,22 @@ export interface HttpProduct {
   readonly write: (url: string, key: string, value: string, timeoutMs: number) => Promise<void>;
   /** Whether the key is present. */
   readonly has: (url: string, key: string) => Promise<boolean>;
-  /** Makes the token that loads send, once the cluster runs; absent where they need none. */
+  /** Creates the token for loads once the cluster runs. Absent if none is needed. */
   readonly makeToken?: (url: string) => string;
 }
 
-/** What a request needs to be admitted. */
+/** The credentials and TLS options of a request. */
 export type Admission = Pick<BunFetchRequestInit, "headers" | "tls">;
 
-interface AskOptions extends Admission {
+interface JsonRequestOptions extends Admission {
   readonly body?: object;
   readonly timeoutMs?: number;
 }
 
-/** JSON in, JSON out. Errors: another status than 200, or no answer in time. */
+/** Sends a JSON request and parses the response. Throws on a timeout or a status other than 200. */
 export async function askJson(
   url: string,
-  { body, timeoutMs = PROBE_TIMEOUT_MS, ...admission }: AskOptions = {},
+  { body, timeoutMs = PROBE_TIMEOUT_MS, ...admission }: JsonRequestOptions = {},
 ): Promise<unknown> {
   const response = await fetch(url, {
     ...admission,
@@ -100,7 +100,7 @@ export class HttpNode {
   get pid() {
     return this.#daemon.pid;
   }
-  /** Comes back at once, before it serves. */
+  /** Starts the process without waiting until it is ready. */
   start() {
     this.#daemon.start();
   }
@@ -119,7 +119,7 @@ export class HttpNode {
   standing() {
     return this.#product.standing(this.url);
   }
-  /** Sets a key by this node, once. Errors: it was not done within `timeoutMs`. */
+  /** Sets a key through this node, without retries. Throws after `timeoutMs`. */
   write(key: string, value: string, timeoutMs: number) {
     return this.#product.write(this.url, key, value, timeoutMs);
   }
@@ -161,16 +161,16 @@ export class HttpCluster implements Peer {
     await Promise.all(this.nodes.map((node) => node.stop()));
   }
 
-  /** Who leads now; waits until all that run agree. */
+  /** Waits until all running nodes agree on a leader, and returns it. */
   async leader(): Promise<HttpNode> {
-    return (await this.#office()).leader;
+    return (await this.#agreedLeadership()).leader;
   }
 
   async term(): Promise<number> {
-    return (await this.#office()).term;
+    return (await this.#agreedLeadership()).term;
   }
 
-  /** The first that follows `leader`. Errors: none does. */
+  /** Returns the first running follower. Throws if there is none. */
   followerOf(leader: HttpNode): HttpNode {
     const follower = this.nodes.find((node) => node !== leader && node.isRunning);
     if (follower === undefined) throw new Error(`${this.name} has no follower`);
@@ -181,7 +181,7 @@ export class HttpCluster implements Peer {
     return this.#drive(load, sequenceOf(load));
   }
 
-  /** In slices of a fixed time, for wrk knows no number of requests. */
+  /** Fills in fixed-time slices, because wrk cannot send a fixed number of requests. */
   async fill(count: number, valueBytes: number): Promise<void> {
     const load: Load = {
       ...setsOfNewKeys,
@@ -192,7 +192,7 @@ export class HttpCluster implements Peer {
     };
     let failures = 0;
     for (let next = 0; next < count + load.connections; ) {
-      // What was under way when a slice ended may not have been done: those keys are set again.
+      // Requests in flight at the end of a slice may be lost, so set those keys again.
       const from = Math.max(0, next - load.connections);
       const { broken, nextKey, refused } = await this.#drive(load, presentKeysFrom(from));
       if (refused + broken === 0) next = nextKey;
@@ -212,7 +212,7 @@ export class HttpCluster implements Peer {
     return usageOfAll(this.nodes.map(({ pid }) => pid));
   }
 
-  #office(): Promise<{ readonly leader: HttpNode; readonly term: number }> {
+  #agreedLeadership(): Promise<{ readonly leader: HttpNode; readonly term: number }> {
     return eventually(`a leader of ${this.name}`, READY_MS, async () => {
       const running = this.nodes.filter(({ isRunning }) => isRunning);
       const standings = await Promise.all(running.map((node) => node.standing()));

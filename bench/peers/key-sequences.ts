@@ -1,11 +1,11 @@
-/** Which keys a load touches, so that new ones are new in every load and every run. */
+/** Key sequences for loads. New keys are unique across loads and runs. */
 import type { Load } from "../load/load";
 import type { KeySequence } from "../load/wrk";
 
-/** What every key begins with; nine bytes, for base64's sake. */
+/** Key prefixes have nine bytes, so that they encode to base64 without padding. */
 const PRESENT_PREFIX = "present00";
 
-/** Two runs have the same only if they began in the same second. */
+/** Unique unless two runs start in the same second. */
 const runPrefix = Math.floor(Date.now() / 1_000)
   .toString(36)
   .padStart(6, "0");
@@ -18,12 +18,12 @@ export const sequenceOf = ({ keys }: Load): KeySequence =>
     ? { prefix: newPrefix(), order: "sequential", from: 0 }
     : { prefix: PRESENT_PREFIX, order: "random", from: 0 };
 
-/** All keys that are to be present, each once, beginning with number `from`. */
+/** Returns the sequence that sets each preloaded key once, starting at `from`. */
 export const presentKeysFrom = (from: number): KeySequence => ({
   prefix: PRESENT_PREFIX,
   order: "once",
   from,
 });
 
-/** Key number `at` of those that are present. */
+/** Returns the preloaded key with number `at`. */
 export const presentKey = (at: number) => `${PRESENT_PREFIX}${String(at).padStart(9, "0")}`;

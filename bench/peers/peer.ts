@@ -1,39 +1,39 @@
-/** What a scenario knows of a peer: how to start it, load it, look at it, and end it. */
+/** The interface through which scenarios start, load, inspect and stop a product. */
 import type { Load, LoadReport } from "../load/load";
 import type { PeerName } from "../measurement";
 import type { Usage } from "./usage";
 
-/** How a peer is to be started. */
+/** Startup options of a peer. */
 export interface PeerOptions {
-  /** For data and logs; on the same disk for every peer. */
+  /** Holds data and logs. It is on the same disk for every peer. */
   readonly folder: string;
-  /** More flags for its nodes. */
+  /** Extra command-line flags for the nodes. */
   readonly flags?: readonly string[];
-  /** Another main of Balsa, as a path in the repository. */
+  /** An alternative entry point for Balsa, relative to the repository. */
   readonly entry?: string;
   /** The repository to run Balsa from, if it is not this one. */
   readonly root?: string;
-  /** By which API Balsa is asked, if not by its own. */
+  /** Accesses Balsa through its etcd API. */
   readonly api?: "etcd";
-  /** Balsa with TLS on all ports, whose clients need a token. */
+  /** Runs Balsa with TLS on all ports and token authentication. */
   readonly isSecured?: boolean;
 }
 
-/** With the CPU that all processes of the peer took meanwhile. */
+/** A load report with the CPU time used by all of the peer's processes. */
 export type DrivenReport = LoadReport & { readonly cpuSeconds: number };
 
 export interface Peer {
   readonly name: PeerName;
-  /** Starts it on fresh data; done when a write has succeeded. */
+  /** Starts on fresh data and resolves once a write has succeeded. */
   start(): Promise<void>;
-  /** Ends every process; data and logs go with the folder. */
+  /** Stops all processes. The caller removes the folder. */
   stop(): Promise<void>;
-  /** Puts the peer under a load until its time is up. */
+  /** Runs a load to completion. */
   drive(load: Load): Promise<DrivenReport>;
-  /** Sets `count` keys, which loads on present keys then touch. */
+  /** Preloads `count` keys for loads on present keys. */
   fill(count: number, valueBytes: number): Promise<void>;
-  /** Of all its processes. */
+  /** Returns the resource usage of all processes. */
   usage(): Usage;
-  /** How many elections there have been; 0 for a peer that has none. */
+  /** Returns the current term, or 0 for a product without elections. */
   term(): Promise<number>;
 }

@@ -1,4 +1,4 @@
-/** One Redis that syncs its log before every answer: the bound of a single machine. */
+/** One Redis server that syncs its log before every response, as a single-machine upper bound. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { eventually } from "../../test/cluster/harness/deadline";
@@ -11,10 +11,10 @@ import type { DrivenReport, Peer, PeerOptions } from "./peer";
 import { metered, type Usage, usageOfAll } from "./usage";
 
 const READY_MS = 30_000;
-/** A first short run tells how many requests fill the time. */
+/** A short trial run estimates how many requests fill the measurement time. */
 const TRIAL_REQUESTS_PER_CONNECTION = 20;
 const TRIAL_REQUESTS_MIN = 500;
-/** Keys are drawn at random: after so many draws each, hardly one was never drawn. */
+/** Keys are drawn at random. This many draws per key covers almost all of them. */
 const FILL_DRAWS = 15;
 
 export class Redis implements Peer {
@@ -29,8 +29,7 @@ export class Redis implements Peer {
       command: [
         ...["redis-server", "--bind", "127.0.0.1", "--port", `${this.#port}`, "--dir", folder],
         ...["--appendonly", "yes", "--appendfsync", "always", "--save", ""],
-        // Its log is not to be written anew while it is measured, nor is etcd's or ours compacted
-        // more than they do by default: this is to its favour.
+        // Disable log rewrites. This favors Redis, because Balsa and etcd still compact theirs.
         ...["--auto-aof-rewrite-percentage", "0", ...flags],
       ],
       logFile: join(folder, "1.log"),
@@ -40,7 +39,7 @@ export class Redis implements Peer {
   async start(): Promise<void> {
     this.#daemon.start();
     await eventually("a write on redis", READY_MS, async () => {
-      const { output } = await this.#ask("SET", "ready", "yes");
+      const { output } = await this.#command("SET", "ready", "yes");
       return output.startsWith("OK") ? true : null;
     });
   }
@@ -76,13 +75,13 @@ export class Redis implements Peer {
     return 0;
   }
 
-  /** How many requests were answered with an error since it started. */
+  /** Returns the number of error responses since startup. */
   async #refusals(): Promise<number> {
-    const { output } = await this.#ask("INFO", "stats");
+    const { output } = await this.#command("INFO", "stats");
     return Number(/^total_error_replies:(\d+)/m.exec(output)?.[1] ?? Number.NaN);
   }
 
-  #ask(...command: readonly string[]) {
+  #command(...command: readonly string[]) {
     return runToEnd(["redis-cli", "-h", "127.0.0.1", "-p", `${this.#port}`, ...command]);
   }
 }

@@ -1,7 +1,7 @@
-/** What processes take of the machine, as the kernel counts it; the same way for every peer. */
+/** Reads CPU and memory usage from the kernel, in the same way for every peer. */
 import { readFileSync } from "node:fs";
 
-/** Of all processes of a peer together. */
+/** Totals over all processes of a peer. */
 export interface Usage {
   readonly cpuSeconds: number;
   readonly residentBytes: number;
@@ -13,9 +13,9 @@ export interface Usage {
 const TICKS_PER_SECOND = 100;
 const KIB = 1024;
 
-/** User and system time in a `/proc/PID/stat`; all threads count. Units: s. */
+/** Parses the user and system CPU time of all threads from `/proc/PID/stat`. */
 export function cpuSecondsIn(stat: string): number {
-  // The name in parentheses may hold spaces: fields are counted behind it, from the state on.
+  // The process name can contain spaces, so count fields after its closing parenthesis.
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   const [userTicks, systemTicks] = [fields[11], fields[12]].map(Number);
   if (!Number.isFinite(userTicks) || !Number.isFinite(systemTicks)) {
@@ -24,14 +24,14 @@ export function cpuSecondsIn(stat: string): number {
   return ((userTicks ?? 0) + (systemTicks ?? 0)) / TICKS_PER_SECOND;
 }
 
-/** A size in a `/proc/PID/status`, `VmRSS` for example. Units: bytes. */
+/** Parses a size such as `VmRSS` from `/proc/PID/status`. */
 export function bytesIn(status: string, name: string): number {
   const [, kib] = new RegExp(`^${name}:\\s+(\\d+) kB$`, "m").exec(status) ?? [];
   if (kib === undefined) throw new Error(`no ${name} in: ${status}`);
   return Number(kib) * KIB;
 }
 
-/** Of one running process. Errors: there is none. */
+/** Returns the usage of one process. Throws if it is not running. */
 function usageOf(pid: number): Usage {
   const status = readFileSync(`/proc/${pid}/status`, "utf8");
   return {
@@ -51,7 +51,7 @@ export function usageOfAll(pids: readonly number[]): Usage {
   };
 }
 
-/** What `run` reports, with the CPU that a peer's processes took meanwhile. */
+/** Adds the CPU time that the peer used during `run` to its report. */
 export async function metered<Report extends object>(
   usage: () => Usage,
   run: () => Promise<Report>,

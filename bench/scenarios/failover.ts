@@ -1,4 +1,4 @@
-/** The leader dies; when is the next write done? */
+/** Time from the leader's death to the next successful write. */
 import { eventually } from "../../test/cluster/harness/deadline";
 import type { ClusterName, Lab } from "../lab";
 import type { HttpCluster, HttpNode } from "../peers/http-cluster";
@@ -6,16 +6,16 @@ import type { Scenario } from "../scenario";
 
 const KILLS = 50;
 const QUICK_KILLS = 3;
-/** How often a client of the other nodes tries. Units: ms. */
+/** Interval between write attempts on the surviving nodes. */
 const TRY_EVERY_MS = 20;
-/** A try that began without a leader may hang: it is given up before there are too many. */
+/** Attempts can hang while there is no leader. The timeout keeps them from piling up. */
 const TRY_TIMEOUT_MS = 1_000;
 const FAILOVER_MS_MAX = 30_000;
-/** Between two kills: everyone is back, and nobody is killed in step with the heartbeats. */
+/** A random pause between kills lets nodes recover and avoids aligning with heartbeats. */
 const REST_MS_MIN = 500;
 const REST_MS_SPREAD = 500;
 
-/** Keeps trying to write through both, and answers when the first try has succeeded. Units: ms. */
+/** Retries writes on all `nodes`, and returns the milliseconds until the first succeeds. */
 async function firstWrite(nodes: readonly HttpNode[]): Promise<number> {
   const startMs = performance.now();
   let doneMs: number | null = null;
@@ -25,7 +25,7 @@ async function firstWrite(nodes: readonly HttpNode[]): Promise<number> {
       await node.write("failover", "done", TRY_TIMEOUT_MS);
       doneMs ??= performance.now();
     } catch {
-      // No leader, or no answer in time: the next try is under way already.
+      // There is no leader or the attempt timed out. The next one is already in flight.
     }
   };
   while (doneMs === null && performance.now() - startMs < FAILOVER_MS_MAX) {

@@ -1,4 +1,4 @@
-/** Clients of a follower. */
+/** Requests sent to a follower. */
 import { type Load, setsOfNewKeys } from "../load/load";
 import { loadScenario } from "../scenario";
 

@@ -1,4 +1,4 @@
-/** Gets from a node's own copy. */
+/** Stale gets, served from a node's local state. */
 import { setsOfNewKeys } from "../load/load";
 import { loadScenario } from "../scenario";
 

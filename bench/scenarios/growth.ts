@@ -1,4 +1,4 @@
-/** Sets while more and more keys are present, and the memory that these take. */
+/** Set throughput and memory usage as the number of keys grows. */
 import type { ClusterName, Lab } from "../lab";
 import { setsOfNewKeys, VALUE_BYTES } from "../load/load";
 import type { HttpCluster } from "../peers/http-cluster";
@@ -7,7 +7,7 @@ import { mediansOf, metricsOf, type Scenario } from "../scenario";
 
 const SIZES = [1_000, 100_000, 1_000_000];
 const QUICK_SIZES = [1_000, 5_000, 20_000];
-/** A heap settles after a fill before its size says anything. Units: ms. */
+/** Time for the heap to settle after a fill, before memory is measured. */
 const SETTLE_MS = 10_000;
 const QUICK_SETTLE_MS = 1_000;
 
@@ -16,7 +16,7 @@ const inWords = (keys: number) => keys.toLocaleString("en-US");
 const loadOn = (keys: number) =>
   ({ ...setsOfNewKeys, keys: { kind: "present", count: keys } }) as const;
 
-/** Fills a cluster, and tells what a node of it then weighs. */
+/** Fills a cluster and records the memory usage per node. */
 async function fill(lab: Lab, cluster: HttpCluster, keys: number): Promise<void> {
   await cluster.fill(keys, VALUE_BYTES);
   const { isQuick, warmUpSeconds } = lab.effort;
@@ -27,7 +27,7 @@ async function fill(lab: Lab, cluster: HttpCluster, keys: number): Promise<void>
   await lab.drive(cluster, { ...loadOn(keys), seconds: warmUpSeconds }, `${name} warm-up`);
 }
 
-/** Three clusters of one product, of different sizes, in turns. */
+/** Alternates between three clusters of one product with different key counts. */
 async function grow(lab: Lab, peer: ClusterName): Promise<void> {
   const { isQuick, rounds, seconds } = lab.effort;
   const sizes = isQuick ? QUICK_SIZES : SIZES;

@@ -1,4 +1,4 @@
-/** The clients of etcd, by gRPC, under etcd's own load generator. */
+/** gRPC load from etcd's own load generator. */
 import type { Lab } from "../lab";
 import { driveGrpc, type GrpcLoad, PROGRAM } from "../load/etcd-benchmark";
 import type { HttpCluster } from "../peers/http-cluster";
@@ -10,7 +10,7 @@ import { mediansOf, metricsOf, type Scenario } from "../scenario";
 interface Variant {
   readonly name: string;
   readonly load: Omit<GrpcLoad, "requests">;
-  /** About as many as etcd answers, so that a measurement takes as long as it is to. */
+  /** etcd's approximate rate, used to convert a duration to a number of requests. */
   readonly requestsPerSecond: number;
 }
 
@@ -31,7 +31,7 @@ const LONE_PUTS: Variant = {
   requestsPerSecond: 500,
 };
 
-/** Many clients are spread over all nodes, a lone one asks the leader. */
+/** Spreads multiple clients over all nodes. A single client connects to the leader. */
 async function drive(
   lab: Lab,
   cluster: HttpCluster,

@@ -7,19 +7,22 @@ import { mediansOf, metricsOf, type Scenario } from "../scenario";
 import { quantile } from "../statistics";
 
 const name = "overload";
-/** The first finds the peak. A node has 8,192 writes under way: only of the last some wait. */
+/** The first load finds the peak. Only the last exceeds a node's 8,192 writes in flight. */
 const CONNECTIONS = [1_000, 5_000, 12_000];
-/** So many connections take a while to be made. */
+/** Loads run longer than usual, because opening this many connections takes time. */
 const TIMES_LONGER = 3;
-/** Clients of our own, who would not wait for room as long as a node would have them wait. */
+/** Number of probe clients, whose timeout is shorter than the node's queueing limit. */
 const PROBES = 4;
-const PATIENCE_MS = 100;
+const PROBE_TIMEOUT_MS = 100;
 
-/** Null where no answer came: the load generator counts those. */
+/** Returns a set's HTTP status, or null without a response. The load generator counts those. */
 async function statusOfSet(url: string): Promise<number | null> {
   const body = JSON.stringify({ key: "probe", value: "x" });
   try {
-    const response = await fetch(`${url}/set?timeout=${PATIENCE_MS}ms`, { method: "POST", body });
+    const response = await fetch(`${url}/set?timeout=${PROBE_TIMEOUT_MS}ms`, {
+      method: "POST",
+      body,
+    });
     await response.text();
     return response.status;
   } catch {
@@ -27,7 +30,7 @@ async function statusOfSet(url: string): Promise<number | null> {
   }
 }
 
-/** Sets keys one after the other until `isOver`; the times of what was refused. Units: ms. */
+/** Sends sequential sets until `isOver`. Returns the latencies of the rejected ones, in ms. */
 async function probe(url: string, isOver: () => boolean): Promise<readonly number[]> {
   const refusals: number[] = [];
   while (!isOver()) {
@@ -86,7 +89,7 @@ const scenario: Scenario = {
     "next request at once, also after a 429, whatever `Retry-After` says: what is offered is " +
     "bounded by nothing but the machine, which the clients share. A node has those for whom it " +
     "has no room wait in line, up to 0.8 s; most get in meanwhile, the others are refused. The " +
-    `times of refusals are those of ${PROBES} clients who would wait for ${PATIENCE_MS} ms.`,
+    `times of refusals are those of ${PROBES} clients who would wait for ${PROBE_TIMEOUT_MS} ms.`,
   axis: "connections",
   columns: mediansOf(
     "ratePerSecond",

@@ -1,4 +1,4 @@
-/** A node comes back to a log that no snapshot shortens. */
+/** Restart time of a node that must replay its whole log. */
 import { eventually } from "../../test/cluster/harness/deadline";
 import type { Lab } from "../lab";
 import { VALUE_BYTES } from "../load/load";
@@ -7,11 +7,11 @@ import { askJson } from "../peers/http-cluster";
 import { inTurns } from "../rounds";
 import { mediansOf, type Scenario } from "../scenario";
 
-/** A log of 64 MiB is cut behind a snapshot whatever is configured: more does not come together. */
+/** Longer logs are not possible, because 64 MiB always triggers a snapshot. */
 const LENGTHS = [1_000, 50_000, 100_000, 150_000];
 const QUICK_LENGTHS = [1_000, 20_000];
 const RECOVERY_MS_MAX = 60_000;
-/** No snapshot while this goes on. */
+/** Flags that prevent snapshots during the scenario. */
 const WITHOUT_SNAPSHOTS = ["--snapshot-entries", "1000000000", "--snapshot-interval", "1440m"];
 
 interface Status {
@@ -22,7 +22,7 @@ interface Status {
   }[];
 }
 
-/** How many entries a node's log has. Errors: a snapshot has shortened it. */
+/** Returns the number of entries in a node's log. Throws if a snapshot has truncated it. */
 async function lengthOf(node: HttpNode): Promise<number> {
   const { nodes } = (await askJson(`${node.url}/cluster/status`)) as Status;
   const self = nodes.find(({ id }) => id === node.id);
@@ -30,7 +30,7 @@ async function lengthOf(node: HttpNode): Promise<number> {
   return self.last_log_index ?? 0;
 }
 
-/** `kill -9`, a start, and the time from that start until the node is ready. Units: s. */
+/** Kills and restarts a node. Returns the seconds from its start until it is ready. */
 async function recover(node: HttpNode): Promise<number> {
   await node.kill();
   const startMs = performance.now();

@@ -1,4 +1,4 @@
-/** What TLS and accounts cost. */
+/** The cost of TLS and authentication. */
 import type { Lab } from "../lab";
 import { setsOfNewKeys } from "../load/load";
 import type { HttpCluster } from "../peers/http-cluster";
@@ -6,11 +6,11 @@ import { WRK } from "../preflight";
 import { inTurns } from "../rounds";
 import { mediansOf, metricsOf, type Scenario, warmUpOf } from "../scenario";
 
-/** Of present keys, so that the faster cluster has no more keys to hold than the other. */
+/** Uses a fixed key set, so that the faster cluster does not end up with more keys. */
 const SETS = warmUpOf(setsOfNewKeys);
 /**
- * A load takes so many times as long as others, and the first part is for connecting: a busy node
- * takes over a second for 256 handshakes, and `wrk` spins on a core until they are done.
+ * Load duration as a multiple of the usual one. The first part is for connecting: a busy node needs
+ * over a second for 256 handshakes, during which `wrk` spins on a core.
  */
 const LENGTH = 4;
 

@@ -1,4 +1,4 @@
-/** One node's disk is slow: a follower's, then the leader's. */
+/** Throughput with a slow disk on a follower, then on the leader. */
 import { type Load, setsOfNewKeys } from "../load/load";
 import type { HttpCluster, HttpNode } from "../peers/http-cluster";
 import { inTurns } from "../rounds";
@@ -6,10 +6,10 @@ import { mediansOf, metricsOf, type Scenario } from "../scenario";
 
 const VARIANTS = ["none", "a follower's", "the leader's"] as const;
 type Variant = (typeof VARIANTS)[number];
-/** Until what was under way when the disk changed is done. Units: ms. */
+/** Time for requests in flight to finish after the disk speed changes. */
 const SETTLE_MS = 500;
-/** What a node says of a slow disk, on a line of its log. */
-const TOLD = /disk of this node is slow/;
+/** The warning that a node logs about a slow disk. */
+const SLOW_DISK_WARNING = /disk of this node is slow/;
 
 const load: Omit<Load, "seconds"> = setsOfNewKeys;
 
@@ -19,7 +19,7 @@ async function nodeOf(cluster: HttpCluster, variant: Variant): Promise<HttpNode 
   return variant === "the leader's" ? leader : cluster.followerOf(leader);
 }
 
-/** Slows the disk of `node` while `work` goes on. */
+/** Slows the disk of `node` while `work` runs. */
 async function withSlowDisk<Result>(node: HttpNode | null, work: () => Promise<Result>) {
   node?.signal("SIGUSR2");
   await Bun.sleep(SETTLE_MS);
@@ -37,7 +37,7 @@ const timesTold = (node: HttpNode | null) =>
     : node
         .log()
         .split("\n")
-        .filter((line) => TOLD.test(line)).length;
+        .filter((line) => SLOW_DISK_WARNING.test(line)).length;
 
 async function measure(cluster: HttpCluster, variant: Variant, seconds: number) {
   const node = await nodeOf(cluster, variant);

@@ -3,7 +3,7 @@ import { setsOfNewKeys } from "../load/load";
 import { loadScenario } from "../scenario";
 
 const KIB = 1024;
-/** New ones would fill memory, and the machine stand still, before the rounds are over. */
+/** A fixed key set, because new keys would exhaust memory before the last round. */
 const KEYS = 1_000;
 
 export default loadScenario({

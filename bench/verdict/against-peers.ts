@@ -1,9 +1,9 @@
-/** How we are to compare with the others. */
+/** Performance targets relative to other products. */
 import { METRICS, type PeerName } from "../measurement";
 import type { Place } from "./figures";
 import type { Target } from "./target";
 
-/** What is compared; which peer with is told apart. */
+/** A metric to compare. The peer is specified separately. */
 export type Comparison = Omit<Place, "peer">;
 
 export const set64: Comparison = { scenario: "set", variant: "64", metric: "ratePerSecond" };
@@ -27,7 +27,7 @@ const titles = new Map([
   [lonePut, "latency of one client's put"],
 ]);
 
-/** What it is to be, ours by theirs. */
+/** Creates a target for the ratio of Balsa's value to the peer's. */
 function comparedWith(
   { peer, title, isGoal }: { readonly peer: PeerName; title: string; isGoal: boolean },
   limits: readonly (readonly [comparison: Comparison, limit: number])[],

@@ -1,14 +1,14 @@
-/** Looks numbers up in results, null where they were not measured, and compares them. */
+/** Looks up and compares medians in results. Missing values are null. */
 import type { Measurement, MetricName, PeerName, Results } from "../measurement";
 import { median } from "../statistics";
 import { summarized, variantsIn } from "../summary";
 
-/** Which median is meant. */
+/** Identifies one median. */
 export interface Place {
   readonly scenario: string;
-  /** A name, or the first or the last that was measured. */
+  /** A variant's name, or the first or last variant measured. */
   readonly variant: string | "first" | "last";
-  /** Balsa unless told otherwise. */
+  /** Defaults to Balsa. */
   readonly peer?: PeerName;
   readonly metric: MetricName;
 }
@@ -25,13 +25,13 @@ export class Figures {
     return summarized(measurements, { variant: named, peer }, { metric, quantile: 0.5 });
   }
 
-  /** One by the other. */
+  /** Divides one median by another. */
   ratio(numerator: Place, denominator: Place): number | null {
     const [above, below] = [this.median(numerator), this.median(denominator)];
     return above === null || below === null || below === 0 ? null : above / below;
   }
 
-  /** Medians of two metrics for each variant, from the smallest `x` on. */
+  /** Returns the medians of two metrics for each variant, sorted by `x`. */
   points(
     scenario: string,
     x: MetricName,

@@ -1,4 +1,4 @@
-/** What is asked of Balsa whatever others do: flat growth, quick recovery, calm under stress. */
+/** Balsa's standalone targets for data growth, recovery time and behavior under stress. */
 import { slope } from "../statistics";
 import type { Figures } from "./figures";
 import type { Target } from "./target";
@@ -14,10 +14,10 @@ const target = (claim: string, limit: Limit, measured: Target["measured"]): Targ
 
 const recoveries = (figures: Figures) => figures.points("recovery", "entries", "recoveryS");
 
-/** Fewer lengths, or logs so short that noise hides what they cost, say nothing. */
+/** Minimum number of log lengths for a meaningful fit. */
 const LENGTHS_MIN = 3;
 
-/** By the slope, in which the start of a process has no part. */
+/** Uses the slope, which excludes the process's startup time. */
 function recoveredPerSecond(figures: Figures): number | null {
   const points = recoveries(figures);
   if (points.length < LENGTHS_MIN) return null;
@@ -25,8 +25,8 @@ function recoveredPerSecond(figures: Figures): number | null {
   return secondsPerEntry > 0 ? 1 / secondsPerEntry : null;
 }
 
-/** What an entry more costs a long log, by what it costs a short one; 1 is a straight line. */
-function bend(figures: Figures): number | null {
+/** Returns the cost per entry in a long log relative to a short one. 1 means linear. */
+function recoveryNonlinearity(figures: Figures): number | null {
   const points = recoveries(figures);
   if (points.length < LENGTHS_MIN) return null;
   const middle = Math.floor(points.length / 2);
@@ -69,7 +69,11 @@ export const ofItsOwn: readonly Target[] = [
     { unit: "entries/s", wanted: "at least", limit: 200_000 },
     recoveredPerSecond,
   ),
-  target("recovery of an entry in a long log, by a short log's", times("at most", 1.25), bend),
+  target(
+    "recovery of an entry in a long log, by a short log's",
+    times("at most", 1.25),
+    recoveryNonlinearity,
+  ),
   target("failover, median", { unit: "ms", wanted: "at most", limit: 1_200 }, (figures) =>
     figures.median({ scenario: "failover", variant: "kill -9", metric: "failoverMs" }),
   ),
@@ -84,7 +88,7 @@ export const ofItsOwn: readonly Target[] = [
   target("sets under overload, by the peak", times("at least", 0.9), (figures) =>
     figures.ratio({ ...overload, metric: "ratePerSecond" }, { ...peak, metric: "ratePerSecond" }),
   ),
-  // By clients with less patience than a node has: quick is what comes while they still wait.
+  // Measured by the probe clients. A rejection must arrive before their timeout.
   target(
     "a refusal under overload, p99",
     { unit: "ms", wanted: "at most", limit: 1_000 },

@@ -1,17 +1,17 @@
-/** One aim: what it is, how far it is to be reached, and how that is told from figures. */
+/** A performance target: a limit and a way to compute the measured value. */
 import type { Figures } from "./figures";
 
 export interface Target {
   readonly claim: string;
-  /** In what `measured` and `limit` are told. */
+  /** The unit of `measured` and `limit`. */
   readonly unit: "times" | "entries/s" | "ms" | "elections" | "lines";
   readonly wanted: "at least" | "at most";
   readonly limit: number;
-  /** A goal may be missed, with its reason told; what is none must be reached. */
+  /** A goal may be missed if the reason is documented. Other targets are mandatory. */
   readonly isGoal: boolean;
-  /** Null where the figures have too little to tell. */
+  /** Returns null if the results lack the data. */
   readonly measured: (figures: Figures) => number | null;
-  /** The same of the floor in Balsa's place: what the stack allows, with nothing in it. */
+  /** The same value for the floor baseline, which shows what the runtime allows. */
   readonly ofFloor?: (figures: Figures) => number | null;
 }
 

@@ -1,4 +1,4 @@
-/** Every target, and whether it was met. */
+/** Checks the results against all targets. */
 import type { Results } from "../measurement";
 import { markdownTable } from "../tables";
 import { againstPeers } from "./against-peers";
@@ -13,7 +13,7 @@ function inUnit(value: number, unit: Target["unit"]): string {
   return `${Math.round(value).toLocaleString("en-US")} ${unit}`;
 }
 
-/** Those about which the results have something to say. */
+/** Returns the targets for which the results have data. */
 export function measuredTargets(results: Results): readonly Target[] {
   const figures = new Figures(results);
   return TARGETS.filter(({ measured }) => measured(figures) !== null);

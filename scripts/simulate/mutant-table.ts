@@ -1,4 +1,4 @@
-/** Every known bug, and by what it was caught. */
+/** Prints each mutant and the check that caught it. */
 import { cannotApply, mutants, waiting } from "../../test/simulation/mutants";
 import { hunt, isCaught } from "../../test/simulation/mutants/hunt";
 
@@ -11,7 +11,7 @@ const row = (id: string, caughtBy: string, seeds: string, bug: string) =>
     id.padEnd(ID_WIDTH) + caughtBy.padEnd(CAUGHT_WIDTH) + seeds.padEnd(SEEDS_WIDTH) + bug,
   );
 
-/** Whether every mutant was caught by what is there to catch it. */
+/** Returns whether every mutant was caught by its expected check. */
 export function printMutants(seedsMax: number): boolean {
   row("id", "caught by", "seeds", "bug");
   let isWell = true;

@@ -1,4 +1,4 @@
-/** One run, told as it happens. */
+/** Replays one run and prints its trace. */
 import { attempt } from "../../test/simulation/attempt";
 import { drawScenario } from "../../test/simulation/draw-scenario";
 import { readScenario } from "../../test/simulation/scenario-file";
@@ -7,7 +7,7 @@ import { mutantRecipe } from "./mutant-recipe";
 
 export type Replayed = { readonly seed: string } | { readonly scenario: string };
 
-/** Whether every promise was kept. */
+/** Returns whether all invariants held. */
 export function replay(what: Replayed, mutant: string | undefined): boolean {
   const scenario = "seed" in what ? drawScenario(what.seed) : readScenario(what.scenario).scenario;
   const trace = new Trace((line) => console.log(line));

@@ -1,4 +1,4 @@
-/** Many seeds, one process for each core, a summary, and whatever failed, shrunk. */
+/** Runs many seeds with one process per core, prints a summary and shrinks failures. */
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { type Attempt, attempt } from "../../test/simulation/attempt";
@@ -16,15 +16,15 @@ export interface SearchOptions {
 
 type Tried = Attempt & { readonly seed: number };
 
-/** How many tries the shrinking of one failure may take. */
+/** Maximum number of attempts to shrink one failure. */
 const SHRINK_ATTEMPTS_MAX = 400;
 /** Failures beyond these are only counted. */
 const SHRUNK_MAX = 3;
-/** Fewer seeds than these may miss a mark by chance. */
+/** With fewer seeds, a coverage mark can be missed by chance. */
 const MARKED_SEEDS = 2000;
 const BAR_WIDTH = 40;
 
-/** Whether all went well. */
+/** Returns whether the search passed. */
 export async function search(options: SearchOptions): Promise<boolean> {
   const { mutant, seeds } = options;
   const startMs = performance.now();
@@ -39,7 +39,7 @@ export async function search(options: SearchOptions): Promise<boolean> {
   tried.sort((a, b) => a.seed - b.seed);
   summarize(tried, elapsedS);
   const failures = tried.filter(({ violation }) => violation !== null);
-  for (const failure of failures.slice(0, SHRUNK_MAX)) tellFailure(failure, mutant);
+  for (const failure of failures.slice(0, SHRUNK_MAX)) reportFailure(failure, mutant);
   if (failures.length > SHRUNK_MAX) console.log(`and ${failures.length - SHRUNK_MAX} more`);
   const missed = tried.length < MARKED_SEEDS ? [] : unreached(tried);
   if (missed.length > 0) console.log(`never reached: ${missed.join("; ")}`);
@@ -102,8 +102,8 @@ function counted(maps: readonly Readonly<Record<string, number>>[]): string {
 const unreached = (tried: readonly Tried[]): readonly string[] =>
   markNames.filter((name) => !tried.some(({ marks }) => marks.includes(name)));
 
-/** Shrinks it, keeps it, and says how to see it again. */
-function tellFailure({ seed, violation, atMs }: Tried, mutant: string | undefined): void {
+/** Shrinks a failure, saves it and prints the commands to replay it. */
+function reportFailure({ seed, violation, atMs }: Tried, mutant: string | undefined): void {
   if (violation === null) return;
   const { invariant, detail } = violation;
   const option = mutant ? ` --mutant ${mutant}` : "";
@@ -114,7 +114,7 @@ function tellFailure({ seed, violation, atMs }: Tried, mutant: string | undefine
     attempt(scenario, { recipe: mutantRecipe(mutant) }).violation?.invariant === invariant;
   const scenario = shrink({ scenario: drawn, atMs }, fails, SHRINK_ATTEMPTS_MAX);
   const path = writeScenario([mutant?.toLowerCase(), `seed-${seed}`].filter(Boolean).join("-"), {
-    // Without the stack of whatever was thrown: it names places on this machine.
+    // Omit the stack trace, which contains local paths.
     story: detail.split("\n", 1)[0] ?? detail,
     invariant,
     mutant: mutant ?? null,

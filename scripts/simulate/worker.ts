@@ -1,7 +1,4 @@
-/**
- * One of the processes that search: `bun worker.ts FIRST STRIDE LAST [MUTANT]`. Says one line of
- * JSON for each seed.
- */
+/** A search worker: `bun worker.ts FIRST STRIDE LAST [MUTANT]`. Prints one JSON line per seed. */
 import { attempt } from "../../test/simulation/attempt";
 import { drawScenario } from "../../test/simulation/draw-scenario";
 import { mutantRecipe } from "./mutant-recipe";
@@ -12,10 +9,10 @@ const mutant = process.argv[5];
 for (let seed = first ?? 1; seed <= (last ?? 0); seed += stride ?? 1) {
   try {
     const tried = attempt(drawScenario(`${seed}`), { recipe: mutantRecipe(mutant) });
-    // Synchronous, so that a process that dies has said what it knew.
+    // Write synchronously, so that a crash loses no results.
     process.stdout.write(`${JSON.stringify({ seed, ...tried })}\n`);
   } catch (error) {
-    // A mistake in the simulator: the other seeds are tried all the same.
+    // This is a bug in the simulator. Continue with the remaining seeds.
     console.error(`\nseed ${seed}:`, error);
     process.exitCode = 1;
   }

@@ -1,4 +1,4 @@
-/** A question whose answer takes virtual time. */
+/** A request whose response takes virtual time. */
 import type { RequestContext } from "../model/request";
 import { NOBODY } from "../model/types";
 import type { SimulatedCluster } from "./cluster";
@@ -10,50 +10,62 @@ export const trusted = (timeoutMs: number): RequestContext & { readonly isTruste
   isTrusted: true,
 });
 
-/** The process that was asked was dead, or died before it could answer. */
-export class NobodyAnswersError extends Error {
+/** The node was down, or died before it responded. */
+export class NodeUnavailableError extends Error {
+  /** Keeps the released name, which programs may compare. */
   override readonly name = "NobodyAnswersError";
 }
 
-/** How long `wait` lets time go on before it gives up. Units: ms. */
-const PATIENCE_MS = 60_000;
+/** Maximum virtual time that `wait` advances before it throws. */
+const WAIT_MS_MAX = 60_000;
 
 /**
- * Asked of one node. Look at it (`isAnswered`), let time pass until it is answered (`wait`), or
- * await `promise` and let time pass elsewhere.
+ * A request to one node. Poll `isAnswered`, call `wait` to advance time until the response arrives,
+ * or await `promise` and advance time elsewhere.
  */
-export class Asked<Answer> {
+export class PendingRequest<Answer> {
   readonly promise: Promise<Answer>;
   readonly #cluster: SimulatedCluster;
-  #end: { readonly answer: Answer } | { readonly error: Error } | null = null;
+  #outcome: { readonly answer: Answer } | { readonly error: Error } | null = null;
 
   constructor(cluster: SimulatedCluster, ask: (settle: (end: Answer | Error) => void) => void) {
     this.#cluster = cluster;
     this.promise = new Promise((resolve, reject) => {
       ask((end) => {
-        this.#end = end instanceof Error ? { error: end } : { answer: end };
+        this.#outcome = end instanceof Error ? { error: end } : { answer: end };
         if (end instanceof Error) reject(end);
         else resolve(end);
       });
     });
-    // Whoever looks or waits learns of a failure there: it is no unhandled one.
+    // Callers that use `error` or `wait` never await the promise, so avoid an unhandled rejection.
     this.promise.catch(() => {});
   }
 
   get isAnswered(): boolean {
-    return this.#end !== null;
+    return this.#outcome !== null;
   }
 
-  /** Why it failed; null while it has not. */
+  /** The error if the request has failed, otherwise null. */
   get error(): Error | null {
-    return this.#end !== null && "error" in this.#end ? this.#end.error : null;
+    return this.#outcome !== null && "error" in this.#outcome ? this.#outcome.error : null;
   }
 
-  /** Lets virtual time pass until there is an answer. Errors: what the node answered instead. */
+  /** Advances virtual time until the response arrives. Throws if the request failed. */
   wait(): Answer {
-    this.#cluster.runUntil(() => this.#end !== null, PATIENCE_MS);
-    if (this.#end === null) throw new Error(`no answer within ${PATIENCE_MS} ms of virtual time`);
-    if ("error" in this.#end) throw this.#end.error;
-    return this.#end.answer;
+    this.#cluster.runUntil(() => this.#outcome !== null, WAIT_MS_MAX);
+    if (this.#outcome === null)
+      throw new Error(`no answer within ${WAIT_MS_MAX} ms of virtual time`);
+    if ("error" in this.#outcome) throw this.#outcome.error;
+    return this.#outcome.answer;
   }
 }
+
+/** @deprecated Use `PendingRequest`. */
+export const Asked = PendingRequest;
+/** @deprecated Use `PendingRequest`. */
+export type Asked<Answer> = PendingRequest<Answer>;
+
+/** @deprecated Use `NodeUnavailableError`. */
+export const NobodyAnswersError = NodeUnavailableError;
+/** @deprecated Use `NodeUnavailableError`. */
+export type NobodyAnswersError = NodeUnavailableError;

@@ -3,12 +3,12 @@ import type { SimulatedCluster } from "./cluster";
 import type { Life } from "./life";
 import type { SimulatedNode } from "./node";
 
-/** How often a blocked direction tries again. */
+/** Retry interval of a blocked direction. */
 const RETRANSMIT_MS = 200;
 
 export type Direction = "toNode" | "toClient";
 
-/** What a connection needs to know about its client and the way to the node. */
+/** The client, the node and the network path between them. */
 export interface Route {
   readonly cluster: SimulatedCluster;
   readonly clientLife: Life;
@@ -50,7 +50,7 @@ export class ClientConnection {
     return this.#route.node;
   }
 
-  /** Aborts when the node learns that the client has closed the connection. */
+  /** Aborts when the client's close reaches the node. */
   get signal(): AbortSignal {
     return this.#clientGone.signal;
   }
@@ -70,7 +70,7 @@ export class ClientConnection {
     else this.reset();
   }
 
-  /** The client closes the connection. What it has sent still arrives, if it was accepted. */
+  /** Closes the client's side. Data already sent still arrives if the connection was accepted. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -92,14 +92,14 @@ export class ClientConnection {
     this.#queues.toNode.length = 0;
   }
 
-  /** Ends the node's side at once, without an event. Only for the end of a simulation. */
+  /** Closes the node's side immediately, without an event. Used only for teardown. */
   discard(): void {
     this.#clientGone.abort();
   }
 
   #break(code: "ECONNREFUSED" | "ECONNRESET"): void {
     if (this.#isClosed) return;
-    // Nothing may be accepted after the client was told that the connection failed.
+    // The node must not accept a connection that the client has seen fail.
     this.#queues.toNode.length = 0;
     this.#send("toClient", () => {
       if (this.#isClosed) return;

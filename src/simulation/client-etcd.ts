@@ -17,7 +17,7 @@ export type EtcdResponse<Path extends MethodPath> = Message<(typeof METHODS)[Pat
 
 export interface EtcdCallOptions {
   readonly token?: string | undefined;
-  /** The deadline that the node is told, in virtual time. */
+  /** The deadline sent to the node, in virtual time. */
   readonly deadlineMs?: number;
 }
 

@@ -13,7 +13,7 @@ import { Life } from "./life";
 import type { SimulatedNode } from "./node";
 import type { Seeded } from "./seeded";
 
-/** Clients are as far from the nodes as these are from each other, up to this limit. */
+/** Clients have the same mean network delay as nodes, up to this limit. */
 const DELAY_MS_MEAN_MAX = 30;
 
 export const endpointOf = ({ id }: { readonly id: number }): string => `http://node-${id}:8080`;
@@ -36,7 +36,7 @@ export class ClientNetwork {
     });
   }
 
-  /** `name` must be unique: it seeds the host's randomness and starts its idempotency keys. */
+  /** `name` must be unique: it seeds the host's randomness and prefixes its idempotency keys. */
   addHost(name: string): ClientHost {
     const host = new ClientHost(this, name);
     this.hosts.push(host);
@@ -44,15 +44,15 @@ export class ClientNetwork {
   }
 
   /**
-   * Ends all hosts and their connections when a simulation is over. Without this, Bun keeps the
-   * cluster in memory: it never collects a pending `AbortSignal.any` signal that has a listener
-   * which refers to the signal's sources.
+   * Shuts down all hosts and their connections after a simulation. Without this, Bun keeps the
+   * cluster in memory: it never collects a pending `AbortSignal.any` signal whose listener refers
+   * to the signal's sources.
    */
   close(): void {
     for (const host of this.hosts) host.discard();
   }
 
-  /** The front ends of a running node. They are built for its first client. */
+  /** Returns the front ends of a running node, creating them on first use. */
   frontEndsOf(node: SimulatedNode): FrontEnds {
     const frontEnds = this.#frontEnds.get(node.life) ?? frontEndsOf(node, this.options);
     this.#frontEnds.set(node.life, frontEnds);
@@ -107,12 +107,12 @@ export class ClientHost {
     };
   }
 
-  /** The nodes with which it has a connection. */
+  /** The nodes to which this host is connected. */
   get peers(): readonly SimulatedNode[] {
     return [...this.#connections].map(({ node }) => node);
   }
 
-  /** The production client. By default it knows all nodes that exist now. */
+  /** Creates a production client. Its endpoints default to all current nodes. */
   createClient(options: Partial<ClientOptions> = {}): Client {
     const endpoints = this.#network.cluster.nodes.map(endpointOf);
     return createClient({ endpoints, ...options, surroundings: this.surroundings });
@@ -144,7 +144,7 @@ export class ClientHost {
     return pause(this.surroundings, ms, signal);
   }
 
-  /** Blocks the way to a node, by default in both directions. Neither side is notified. */
+  /** Blocks traffic to a node, by default in both directions. Neither side is notified. */
   cut(node: SimulatedNode, directions: readonly Direction[] = ["toNode", "toClient"]): void {
     for (const direction of directions) this.#blocked[direction].add(node);
   }
@@ -182,7 +182,7 @@ export class ClientHost {
     for (const connection of this.#connections) connection.abandon();
   }
 
-  /** Ends the process and both sides of its connections. See `ClientNetwork.close`. */
+  /** Stops the process and closes both sides of its connections. See `ClientNetwork.close`. */
   discard(): void {
     this.losePower();
     this.#discarded.abort();

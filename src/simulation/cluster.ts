@@ -1,7 +1,6 @@
 /**
- * A whole cluster from one seed: 1 to 7 production nodes in one process, on virtual time, with a
- * network and disks that fail as they are told to. The same seed and the same calls give the same
- * history to the last byte.
+ * A cluster of 1 to 7 production nodes in one process, with virtual time and fault injection for
+ * the network and disks. The same seed and the same calls produce an identical history.
  */
 
 import { defaultHistory } from "../actors/history-compactor";
@@ -28,13 +27,13 @@ import { StreamNetwork } from "./stream-network";
 import { InvariantViolation } from "./violation";
 import { VirtualClock } from "./virtual-clock";
 
-/** Fewest and most nodes of a cluster. */
+/** Limits on the cluster size. */
 export const NODES_MIN = 1;
 export const NODES_MAX = 7;
 
-/** Elections of a fast local network. Units: ms. */
+/** Raft timing for a fast local network. */
 export const simulatedTiming: RaftTiming = { electionTimeoutMs: 150, heartbeatIntervalMs: 40 };
-/** So small that a few hundred entries fill many segments. Units: bytes. */
+/** Store limits so small that a few hundred entries fill many segments. */
 export const tinyStore = {
   segmentBytesMax: 16 * 1024,
   preallocateBytes: 2 * 1024,
@@ -43,7 +42,7 @@ export const tinyStore = {
   snapshotBlockBytes: 512,
 } as const;
 
-/** Often, so that every run of some length compacts its logs. */
+/** Frequent snapshots, so that even short runs truncate their logs. */
 export const simulatedCompaction: CompactionSettings = {
   snapshotIntervalMs: 5_000,
   snapshotEntries: 200,
@@ -52,14 +51,14 @@ export const simulatedCompaction: CompactionSettings = {
 export interface ClusterOptions extends Partial<NodeRecipe> {
   readonly seed: number | string;
   readonly nodes: number;
-  /** Whether nodes talk over the production links, on byte streams; else message by message. */
+  /** Runs the production links over byte streams. By default, whole messages are delivered. */
   readonly streams?: boolean;
 }
 
 export class SimulatedCluster {
   readonly clock: VirtualClock;
   readonly network: SimulatedNetwork;
-  /** The root of all streams; fork it by label. */
+  /** The root random generator. Fork it by label. */
   readonly random: Seeded;
   readonly recipe: NodeRecipe;
   /**
@@ -70,9 +69,9 @@ export class SimulatedCluster {
   readonly #parts: ClusterParts;
   readonly #nodes: SimulatedNode[];
   readonly #observers = new Observers<SimulatedNode>();
-  /** Chains of all entries that any node has applied, from index 1 on. */
+  /** Chain hashes of all entries that any node has applied, starting at index 1. */
   readonly #appliedChains: number[] = [];
-  readonly #lastLook = new Map<SimulatedNode, RaftContext>();
+  readonly #lastContexts = new Map<SimulatedNode, RaftContext>();
   #violation: InvariantViolation | null = null;
 
   constructor({ seed, nodes, streams = false, ...recipe }: ClusterOptions) {
@@ -105,15 +104,15 @@ export class SimulatedCluster {
     this.#parts = { clock, network, random, options, observers: this.#observers, appliedChain };
     this.#nodes = ids.map((id) => new SimulatedNode(id, this.#parts));
     this.#observers.add({
-      // The first to hear of an end looks once more: a last deed counts, and may be wrong.
-      onEnded: (node) => this.#lookBack(node),
-      // A chunk may bring several messages in one event: each is a step of its own to look at.
-      onReceiving: (node) => this.#lookAt(node),
-      onApplied: (node, { index }) => this.#noteApplied(node, index),
+      // Registered first, so that a node's last action is checked before its exit is reported.
+      onEnded: (node) => this.#reportFinalChange(node),
+      // A chunk can deliver several messages in one event. Check the state between them.
+      onReceiving: (node) => this.#reportChange(node),
+      onApplied: (node, { index }) => this.#recordApplied(node, index),
     });
   }
 
-  /** All that there ever were, by id: founders, and those who came later. */
+  /** All nodes ever created, ordered by ID, including removed ones. */
   get nodes(): readonly SimulatedNode[] {
     return this.#nodes;
   }
@@ -126,7 +125,7 @@ export class SimulatedCluster {
     this.#observers.add(observer);
   }
 
-  /** One more node, not booted yet: its disk is blank, it knows the founders and is no member. */
+  /** Creates a stopped node with an empty disk. It is not a member yet. */
   addNode(): SimulatedNode {
     const id = nodeId(this.nodes.length + 1);
     assert(id <= NODES_MAX, "a cluster has at most seven nodes");
@@ -135,16 +134,16 @@ export class SimulatedCluster {
     return node;
   }
 
-  /** From its next start on the node is found here, and says so in its greetings. */
+  /** Changes the address that the node listens on and advertises after its next start. */
   rehouse(node: SimulatedNode, address: Address): void {
     node.movedTo = address;
     this.network.place(node.id, address);
   }
 
-  /** Boots every node that does not run. */
+  /** Boots every node that is not running. */
   boot(): void {
     for (const node of this.nodes) node.boot();
-    this.#look();
+    this.#notifyObservers();
   }
 
   node(id: NodeId): SimulatedNode {
@@ -153,7 +152,7 @@ export class SimulatedCluster {
     return node;
   }
 
-  /** The node that leads the highest term, or null. */
+  /** Returns the leader with the highest term, or null. */
   leader(): SimulatedNode | null {
     let highest: SimulatedNode | null = null;
     let highestTerm = 0;
@@ -166,30 +165,30 @@ export class SimulatedCluster {
     return highest;
   }
 
-  /** Something happens from outside, now: afterwards everybody looks. */
+  /** Runs an external action now, then notifies the observers. */
   act(work: () => void): void {
     work();
-    this.#look();
+    this.#notifyObservers();
   }
 
-  /** One event. False when nothing more happens until `untilMs`. Errors: `InvariantViolation`. */
+  /** Runs one event. Returns false if none is due by `untilMs`. Throws `InvariantViolation`. */
   step(untilMs: number): boolean {
     const happened = this.clock.step(untilMs);
     if (!happened) return false;
-    this.#look();
+    this.#notifyObservers();
     this.runMicrotasks();
-    for (const node of this.nodes) this.#lookAt(node);
+    for (const node of this.nodes) this.#reportChange(node);
     if (this.#violation !== null) throw this.#violation;
     return true;
   }
 
-  /** Lets `ms` of virtual time pass. Errors: `InvariantViolation`. */
+  /** Advances virtual time by `ms`. Throws `InvariantViolation`. */
   run(ms: number): void {
     const untilMs = this.clock.nowMs + ms;
     while (this.step(untilMs));
   }
 
-  /** Lets time pass until `isReached`; false when that took longer than `ms`. */
+  /** Advances time until `isReached` holds. Returns false if that takes longer than `ms`. */
   runUntil(isReached: () => boolean, ms: number): boolean {
     const untilMs = this.clock.nowMs + ms;
     while (!isReached()) {
@@ -198,35 +197,35 @@ export class SimulatedCluster {
     return true;
   }
 
-  /** For invariants. The first violation counts, whoever swallows the error on its way. */
+  /** Reports a violated invariant. The first violation is kept even if a caller catches it. */
   violate(invariant: string, detail: string): never {
     this.#violation ??= new InvariantViolation(invariant, detail);
     throw this.#violation;
   }
 
-  #noteApplied({ witness }: SimulatedNode, index: LogIndex): void {
+  #recordApplied({ witness }: SimulatedNode, index: LogIndex): void {
     if (index !== this.#appliedChains.length + 1) return;
     const chain = witness.chainAt(index);
     assert(chain !== undefined, "what is applied stands in the log");
     this.#appliedChains.push(chain);
   }
 
-  #lookBack(node: SimulatedNode): void {
-    this.#lookAt(node);
-    this.#lastLook.delete(node);
+  #reportFinalChange(node: SimulatedNode): void {
+    this.#reportChange(node);
+    this.#lastContexts.delete(node);
   }
 
-  #lookAt(node: SimulatedNode): void {
+  #reportChange(node: SimulatedNode): void {
     const after = node.running?.actor.raft.context;
     if (after === undefined) return;
-    const before = this.#lastLook.get(node);
+    const before = this.#lastContexts.get(node);
     if (before === after) return;
-    this.#lastLook.set(node, after);
+    this.#lastContexts.set(node, after);
     if (this.#violation === null) this.#observers.tell("onChanged", node, after, before ?? null);
   }
 
-  #look(): void {
-    for (const node of this.nodes) this.#lookAt(node);
+  #notifyObservers(): void {
+    for (const node of this.nodes) this.#reportChange(node);
     if (this.#violation === null) this.#observers.tell("onEvent");
     if (this.#violation !== null) throw this.#violation;
   }

@@ -1,4 +1,4 @@
-/** What a process is about to do to the disk. */
+/** A disk operation that a process is about to perform. */
 export interface DiskOperation {
   readonly kind: "create" | "read" | "write" | "sync" | "rename" | "remove" | "syncDirectory";
   /** The file's name, empty for the directory. */
@@ -6,18 +6,18 @@ export interface DiskOperation {
 }
 
 /**
- * What goes wrong with one operation. `bytesTaken` is what a write puts down before it stops; a
- * `shortWrite` then reports so many, as `write(2)` may.
+ * A fault injected into one operation. `bytesTaken` is the number of bytes written before the write
+ * stops. A `shortWrite` returns that count, as `write(2)` can.
  */
 export type DiskFault =
   | { readonly kind: "shortWrite"; readonly bytesTaken: number }
   | { readonly kind: "noSpace"; readonly bytesTaken: number }
-  /** On a sync: what it should have saved is lost although later syncs succeed. */
+  /** A failed sync loses the data it covered, even if later syncs succeed. */
   | { readonly kind: "ioError" }
   /** The process dies just before the operation. */
   | { readonly kind: "crash" };
 
-/** Thrown at a process that is dead, by whatever it still tries: nothing of it is done. */
+/** Thrown when a dead process attempts I/O. The operation has no effect. */
 export class ProcessDiedError extends Error {
   override readonly name = "ProcessDiedError";
 }

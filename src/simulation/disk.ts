@@ -1,9 +1,9 @@
 /**
- * A disk in memory that loses what real disks lose. A process mounts it, as production code opens
- * a directory; the test, or the simulator's nemesis, holds the disk itself and decides what breaks.
+ * An in-memory disk with the failure modes of a real one. A process accesses it through `mount`. A
+ * test or the fault injector holds the disk itself and injects faults.
  *
- * The same calls with the same numbers from `random` leave the same bytes: nothing here draws
- * randomness or time of its own.
+ * The disk has no randomness or clock of its own, so the same calls with the same `random` values
+ * leave the same bytes.
  */
 import type { Clock } from "../actors/clock";
 import { StartupError } from "../model/errors";
@@ -13,25 +13,25 @@ import { extremesOften, type Random, StoredFile } from "./stored-file";
 
 export type { DiskFault, DiskOperation } from "./disk-faults";
 
-/** Everything that was written to some files up to a moment. */
+/** The write counts of some files at one point in time. */
 export type DiskMark = readonly { readonly file: StoredFile; readonly written: number }[];
 
-/** A change of names that no directory sync has carried over. */
+/** A directory change that has not been synced. */
 interface NameChange {
   readonly removed: string | null;
   readonly added: { readonly name: string; readonly file: StoredFile } | null;
 }
 
 export class SimulatedDisk {
-  /** Sum of all file sizes that the disk can hold. */
+  /** Maximum total size of all files. */
   capacityBytes = Number.POSITIVE_INFINITY;
   readOnly = false;
-  /** How long a background sync takes; null hangs for ever. */
+  /** Duration of a background sync. A null result makes the sync hang forever. */
   syncDelayMs: () => number | null = () => 0;
-  /** Asked before each operation whether and how it fails. */
+  /** Called before each operation. Returns the fault to inject, or null. */
   onOperation: (operation: DiskOperation) => DiskFault | null = () => null;
 
-  /** Background and blocking syncs that have failed: what they should have saved is lost. */
+  /** Number of failed background and blocking syncs. The data they covered is lost. */
   failedSyncs = 0;
 
   #names = new Map<string, StoredFile>();
@@ -39,18 +39,18 @@ export class SimulatedDisk {
   #unsynced: NameChange[] = [];
   #mount: Mount | null = null;
 
-  /** The disk as the next process sees it, with that process's clock. One at a time may lock it. */
+  /** Returns a file system for one process. Only one mount can hold the lock at a time. */
   mount(clock: Pick<Clock, "setTimeout">): FileSystem {
     return new Mount(this, clock);
   }
 
-  /** The process dies, the machine lives: whatever was written stays to be read. */
+  /** Simulates a process crash. Unsynced writes remain readable. */
   kill(): void {
     this.#mount?.die();
     this.#mount = null;
   }
 
-  /** The power fails: what no sync has covered is kept, dropped or torn, piece by piece. */
+  /** Simulates a power loss. Each unsynced change is kept, dropped or torn. */
   crash(random: Random): void {
     this.kill();
     const keepChance = extremesOften(random);
@@ -59,22 +59,22 @@ export class SimulatedDisk {
     }
     this.#unsynced = [];
     this.#names = new Map(this.#durableNames);
-    // In order of name: equal calls must draw equal numbers.
+    // Sort by name so that random numbers are consumed in a deterministic order.
     const files = new Set([...this.#names].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, f]) => f));
     for (const file of files) file.crash(random);
   }
 
-  /** Flips one bit at rest. Units: `offset` in bytes. */
+  /** Flips one bit in the byte at `offset`. */
   flipBit(name: string, offset: number, bit = 0): void {
     this.file(name).flipBit(offset, bit);
   }
 
-  /** Cuts a file off behind `size` bytes, at rest. */
+  /** Truncates a file to `size` bytes. */
   cut(name: string, size: number): void {
     this.file(name).cut(size);
   }
 
-  /** Removes a file at rest, durably. */
+  /** Removes a file durably. */
   lose(name: string): void {
     this.#names.delete(name);
     this.#durableNames.delete(name);
@@ -84,7 +84,7 @@ export class SimulatedDisk {
     return [...this.#names.keys()].sort();
   }
 
-  /** A file as readers see it. Errors when there is none. */
+  /** Returns the named file. Throws if it does not exist. */
   file(name: string): StoredFile {
     const file = this.#names.get(name);
     if (!file) throw new Error(`no such file: ${name}`);
@@ -95,12 +95,12 @@ export class SimulatedDisk {
     return this.#names.has(name);
   }
 
-  /** A durable file as a power loss would leave it; null where it would leave none. */
+  /** Returns the file if its directory entry is durable, otherwise null. */
   durableFile(name: string): StoredFile | null {
     return this.#durableNames.get(name) ?? null;
   }
 
-  /** What waits for a sync now, in files whose names begin so. */
+  /** Records the unsynced writes of files whose names start with `prefix`. */
   mark(prefix: string): DiskMark {
     const mark: { file: StoredFile; written: number }[] = [];
     for (const [name, file] of this.#names) {
@@ -110,7 +110,7 @@ export class SimulatedDisk {
     return mark;
   }
 
-  /** The disk as a power loss would leave it that keeps nothing unsynced. */
+  /** Returns a copy of the disk without any unsynced data. */
   durableCopy(): SimulatedDisk {
     const copy = new SimulatedDisk();
     for (const [name, file] of this.#durableNames) {
@@ -128,12 +128,12 @@ export class SimulatedDisk {
     return used;
   }
 
-  /** Bytes that are still free: none where removed files came back after a power loss. */
+  /** Free space. Usage can exceed the capacity when a power loss restores deleted files. */
   get roomBytes(): number {
     return Math.max(0, this.capacityBytes - this.usedBytes);
   }
 
-  /** For the mount. */
+  /** Called by `Mount`. */
   takeLock(mount: Mount): void {
     if (this.#mount !== null) {
       throw new StartupError("data_locked", "the simulated disk is held by a running process");
@@ -141,25 +141,25 @@ export class SimulatedDisk {
     this.#mount = mount;
   }
 
-  /** For the mount. */
+  /** Called by `Mount`. */
   releaseLock(mount: Mount): void {
     if (this.#mount === mount) this.#mount = null;
   }
 
-  /** For the mount. */
+  /** Called by `Mount`. */
   change(change: NameChange): void {
     apply(this.#names, change);
     this.#unsynced.push(change);
   }
 
-  /** For the mount. */
+  /** Called by `Mount`. */
   syncNames(): void {
     for (const change of this.#unsynced) apply(this.#durableNames, change);
     this.#unsynced = [];
   }
 }
 
-/** Whether none of it waits for a sync any more. Says nothing where a sync has failed. */
+/** Whether all marked writes have been synced. Not meaningful after a failed sync. */
 export const isSettled = (mark: DiskMark): boolean =>
   mark.every(({ file, written }) => file.settled >= written);
 
@@ -174,7 +174,7 @@ const inputOutputError = (operation: DiskOperation) =>
 const syncError = ({ kind }: DiskFault, operation: DiskOperation) =>
   kind === "noSpace" ? new NoSpaceError("the simulated disk is full") : inputOutputError(operation);
 
-/** One process's view of the disk, dead after it was killed. */
+/** One process's view of the disk. It is unusable after the process is killed. */
 export class Mount implements FileSystem {
   #alive = true;
 
@@ -191,7 +191,7 @@ export class Mount implements FileSystem {
     return this.#alive;
   }
 
-  /** Lets the disk's owner interfere; returns the fault that the operation itself must act out. */
+  /** Calls the disk's fault hook. Returns the fault that the operation must simulate, if any. */
   begin(operation: DiskOperation): DiskFault | null {
     if (!this.#alive) throw new ProcessDiedError("this process has died");
     const fault = this.disk.onOperation(operation);
@@ -203,7 +203,7 @@ export class Mount implements FileSystem {
     return fault;
   }
 
-  /** An operation that works or fails as a whole. */
+  /** Applies faults to an atomic operation. */
   #perform(operation: DiskOperation): void {
     const fault = this.begin(operation);
     if (fault?.kind === "noSpace") throw new NoSpaceError("the simulated disk is full");
@@ -278,14 +278,14 @@ class OpenFile implements File {
     }
   }
 
-  /** Returns how many bytes were taken: a fault may leave some for the next operation. */
+  /** Returns the number of bytes written, which a fault can make less than requested. */
   #writePart(position: number, bytes: Uint8Array): number {
     const operation = { kind: "write", name: this.name } as const;
     const fault = this.mount.begin(operation);
     if (fault?.kind === "ioError" || this.mount.disk.readOnly) throw inputOutputError(operation);
     const limit = fault && "bytesTaken" in fault ? fault.bytesTaken : bytes.length;
-    const room = this.stored.size + this.mount.disk.roomBytes - position;
-    const taken = Math.max(0, Math.min(bytes.length, limit, room));
+    const availableBytes = this.stored.size + this.mount.disk.roomBytes - position;
+    const taken = Math.max(0, Math.min(bytes.length, limit, availableBytes));
     if (taken > 0) this.stored.write(position, bytes.subarray(0, taken));
     if (fault?.kind === "noSpace" || (taken === 0 && bytes.length > 0)) {
       throw new NoSpaceError("the simulated disk is full");

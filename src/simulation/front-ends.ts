@@ -13,7 +13,7 @@ export interface FrontEndOptions {
   readonly audit?: Audit;
   /** Called with every unexpected error of a request. */
   readonly onInternalError: (error: unknown) => void;
-  /** By default, one that sees the node's status but not its statecharts. */
+  /** The default reports the node's status but not its statecharts. */
   readonly observatory?: Observatory;
 }
 

@@ -1,18 +1,15 @@
 import type { Condition } from "./write-call";
-/**
- * What clients asked of a key-value store and what they were told: the record that the
- * linearizability checker judges.
- */
+/** A record of client requests and responses, which is the input of the linearizability checker. */
 
-/** What a client asked. Values are told apart by name: give each write its own. */
+/** A client request. Give each write a unique value, so that reads identify it. */
 export type Call =
   | { readonly kind: "get" }
   | { readonly kind: "set"; readonly value: string; readonly condition: Condition | null }
   | { readonly kind: "delete"; readonly condition: Condition | null };
 
 /**
- * What a client was told. `modRevision` is the key's, 0 where absent; `revision` is the store's own
- * count as the answer carried it. Either is null where the client does not know it.
+ * A response. `modRevision` is the key's revision, or 0 if the key is absent. `revision` is the
+ * store's revision. Either is null if the response did not include it.
  */
 export type Answer =
   | {
@@ -31,8 +28,8 @@ export type Answer =
     };
 
 /**
- * `ok`: answered. `failed`: certainly without effect. `unknown`: may have taken effect at any time
- * after it was asked, or never will.
+ * An `ok` operation has a response. A `failed` one definitely had no effect. An `unknown` one may
+ * take effect at any time after its invocation, or never.
  */
 export type OperationOutcome =
   | { readonly kind: "ok"; readonly answer: Answer }
@@ -45,7 +42,7 @@ export interface TxnPart {
   readonly branch: number;
 }
 
-/** One request on one key. Times are on one clock, in whatever unit, for the whole history. */
+/** One request on one key. All times in a history come from one clock, in any unit. */
 export interface Operation {
   /** Unique in its history. */
   readonly id: number;
@@ -56,30 +53,30 @@ export interface Operation {
   /** Invariant: `invokedAt <= returnedAt`; Infinity exactly when the outcome is unknown. */
   readonly returnedAt: number;
   readonly outcome: OperationOutcome;
-  /** Of a transaction, whose writes take effect at one revision. */
+  /** Set if the operation is part of a transaction, whose writes share one revision. */
   readonly txn?: TxnPart;
 }
 
-/** A request under way: settle it once, or never, which leaves its outcome unknown. */
+/** A request in flight. Settle it at most once. If it is never settled, its outcome is unknown. */
 export interface PendingOperation {
   succeed(answer: Answer, returnedAt: number): void;
-  /** The store said that it certainly had no effect. */
+  /** Records that the operation definitely had no effect. */
   fail(returnedAt: number): void;
 }
 
-/** Gathers a history while clients run. */
+/** Records a history while clients run. */
 export class HistoryRecorder {
   readonly #operations: Operation[] = [];
 
-  /** Everything that was begun, in the order in which it was. */
+  /** All operations in invocation order. */
   get operations(): readonly Operation[] {
     return this.#operations;
   }
 
-  begin(asked: Omit<Operation, "id" | "outcome" | "returnedAt">): PendingOperation {
+  begin(invocation: Omit<Operation, "id" | "outcome" | "returnedAt">): PendingOperation {
     const id = this.#operations.length;
     const settle = (outcome: OperationOutcome, returnedAt: number): void => {
-      this.#operations[id] = { id, ...asked, outcome, returnedAt };
+      this.#operations[id] = { id, ...invocation, outcome, returnedAt };
     };
     settle({ kind: "unknown" }, Number.POSITIVE_INFINITY);
     return {
@@ -89,7 +86,7 @@ export class HistoryRecorder {
   }
 }
 
-/** The revision that an answered mutation took effect at; null where unknown, or without effect. */
+/** Returns the revision of an acknowledged mutation, or null if it is unknown or had no effect. */
 export function mutationRevision({ outcome }: Operation): number | null {
   if (outcome.kind !== "ok") return null;
   const { answer } = outcome;
@@ -97,15 +94,15 @@ export function mutationRevision({ outcome }: Operation): number | null {
   return answer.kind === "deleted" && answer.deleted ? answer.revision : null;
 }
 
-/** The revision of the key, as this operation left it, that its answer speaks of; else null. */
+/** Returns the key's revision after this operation, if the response reports it. */
 export function revisionSpokenOf(operation: Operation): number | null {
   const { outcome } = operation;
   const isSeen = outcome.kind === "ok" && "modRevision" in outcome.answer;
-  // An absent key has no revision, though some answers say 0.
+  // An absent key has no revision, although some responses report 0.
   return isSeen ? outcome.answer.modRevision || null : mutationRevision(operation);
 }
 
-/** One operation in one line, for people. */
+/** Formats an operation as one readable line. */
 export function describeOperation(operation: Operation): string {
   const { client, call, invokedAt, returnedAt, outcome } = operation;
   const span = `[${invokedAt}, ${Number.isFinite(returnedAt) ? returnedAt : "…"}]`;
@@ -114,11 +111,11 @@ export function describeOperation(operation: Operation): string {
 
 function describeCall(call: Call): string {
   if (call.kind === "get") return "get";
-  const wish = call.kind === "set" ? `set ${call.value}` : "delete";
-  if (call.condition === null) return wish;
+  const action = call.kind === "set" ? `set ${call.value}` : "delete";
+  if (call.condition === null) return action;
   return call.condition.kind === "keyIsAbsent"
-    ? `${wish} if absent`
-    : `${wish} if at revision ${call.condition.revision}`;
+    ? `${action} if absent`
+    : `${action} if at revision ${call.condition.revision}`;
 }
 
 function describeOutcome(outcome: OperationOutcome): string {

@@ -1,5 +1,5 @@
 /** The public test kit: see the README beside this file. */
-export { Asked, NobodyAnswersError } from "./asked";
+export { Asked, NobodyAnswersError, NodeUnavailableError, PendingRequest } from "./asked";
 export { type ClientHost, ClientNetwork } from "./client-network";
 export {
   type ClusterOptions,

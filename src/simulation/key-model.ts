@@ -1,30 +1,28 @@
-/**
- * What one key must do, as a sequence of operations one after the other: the specification that a
- * history is held against.
- */
+/** The sequential specification of one key, against which histories are checked. */
 
 import type { Answer, Call, Operation } from "./history";
 import type { Condition } from "./write-call";
 
-/** One key between two operations. */
+/** The state of one key between two operations. */
 export interface KeyState {
-  /** null where the key is absent. */
+  /** Null if the key is absent. */
   readonly value: string | null;
-  /** The key's last mutation that is known by its revision; 0 before the first. */
+  /** The revision of the last mutation whose revision is known, or 0. */
   readonly revision: number;
-  /** False after a mutation that nobody was told of: the true revision is then above `revision`. */
+  /** False after a mutation with an unknown revision. The real one is then above `revision`. */
   readonly exact: boolean;
-  /** True from such a mutation until some answer shows it. */
+  /** True after an unacknowledged mutation, until a response reveals its effect. */
   readonly unseen: boolean;
 }
 
 export const ABSENT_KEY: KeyState = { value: null, revision: 0, exact: true, unseen: false };
 
 /**
- * The state after `operation`; `state` itself where it changes nothing; null where the operation
- * could not have gone, or been answered, like this now.
+ * Returns the state after `operation`, `state` itself if nothing changes, or null if the operation
+ * or its response is impossible in this state.
  *
- * An operation of unknown outcome is asked for its effect only: without one it need not be placed.
+ * An operation with an unknown outcome is accepted only if it has an effect. Otherwise it can be
+ * omitted from the order.
  */
 export function stepKey(state: KeyState, { call, outcome }: Operation): KeyState | null {
   switch (outcome.kind) {
@@ -44,23 +42,23 @@ function stepAnswered(state: KeyState, call: Call, answer: Answer): KeyState | n
     case "absent":
       return state.value === null ? seen(state) : null;
     case "preconditionFailed":
-      return call.kind === "get" ? null : refused(state, call.condition, answer);
+      return call.kind === "get" ? null : assumeConditionFailed(state, call.condition, answer);
     case "set":
       if (call.kind !== "set") return null;
-      // A mutation that nobody saw before it was overwritten might as well not have been.
+      // A mutation that is overwritten before it is observed can be omitted from the order.
       if (call.condition === null && state.unseen) return null;
-      return mutated(meeting(state, call.condition), call.value, answer.revision);
+      return mutated(assumeCondition(state, call.condition), call.value, answer.revision);
     case "deleted":
       if (call.kind !== "delete") return null;
-      return deleted(meeting(state, call.condition), answer);
+      return deleted(assumeCondition(state, call.condition), answer);
   }
 }
 
-/** Only effects that something may yet show are tried, at most one on top of the other. */
+/** Tries only effects that could still be observed, and never overwrites an unobserved one. */
 function stepUnanswered(state: KeyState, call: Call): KeyState | null {
   if (call.kind === "get") return null;
   if (state.unseen && call.condition === null) return null;
-  const before = meeting(state, call.condition);
+  const before = assumeCondition(state, call.condition);
   if (call.kind === "set") return unseen(mutated(before, call.value, null));
   return before?.value === null ? null : unseen(mutated(before, null, null));
 }
@@ -75,18 +73,18 @@ function deleted(
   return isPast ? null : seen(state);
 }
 
-/** The state where the condition holds, with what that says of the revision. */
-function meeting(state: KeyState, condition: Condition | null): KeyState | null {
+/** Returns the state refined by assuming that the condition holds, or null if it cannot. */
+function assumeCondition(state: KeyState, condition: Condition | null): KeyState | null {
   if (condition === null) return state;
   if (condition.kind === "keyIsAbsent") return state.value === null ? seen(state) : null;
   return state.value === null ? null : seenAt(state, condition.revision);
 }
 
 /**
- * The state where the condition fails and the answer is true. Lenient in one case: a refusal that
- * names no revision, of a key whose revision nobody knows, is believed.
+ * Returns the state refined by a failed condition, or null if that contradicts the state. If
+ * neither the response nor the state has the key's revision, the failure is accepted.
  */
-function refused(
+function assumeConditionFailed(
   state: KeyState,
   condition: Condition | null,
   { modRevision }: Extract<Answer, { kind: "preconditionFailed" }>,
@@ -119,7 +117,7 @@ const seen = (state: KeyState): KeyState => (state.unseen ? { ...state, unseen: 
 const unseen = (state: KeyState | null): KeyState | null =>
   state === null ? null : { ...state, unseen: true };
 
-/** The state where the present key's revision is this one, if that may be. */
+/** Returns the state refined by an observed `modRevision`, or null if it is impossible. */
 function seenAt(state: KeyState, modRevision: number | null): KeyState | null {
   if (modRevision === null) return seen(state);
   if (state.exact) return state.revision === modRevision ? seen(state) : null;

@@ -1,12 +1,13 @@
 /**
- * Looks for one order of a key's operations that the model allows and real time admits.
+ * Searches for an order of one key's operations that satisfies both the model and real time.
  *
- * Source: Wing and Gong's search with Lowe's remembered configurations, as in porcupine (Lowe,
- * "Testing for linearizability", 2017). An operation may come next when it was asked before every
- * other one that is left was answered. A configuration (what was placed, and the state after it)
- * that was met before leads nowhere new. Ours: a mutation of known revision waits for every answer
- * that speaks of a lower one; an answer that fits and changes nothing is placed without looking
- * back; operations without an answer are tried last, one of each sort, and may be left out.
+ * This is Wing and Gong's search with Lowe's memoization, as in Porcupine (Lowe, "Testing for
+ * linearizability", 2017). An operation can come next if it was invoked before any remaining
+ * operation returned. A configuration (the placed operations and the resulting state) is explored
+ * only once. Three optimizations are added:
+ * - A mutation with a known revision comes after all responses that report a lower one.
+ * - A valid operation that does not change the state is placed without backtracking.
+ * - Unanswered operations are optional and tried last, one per equivalence class.
  */
 import { assert } from "../base/assert";
 import { mutationRevision, type Operation, revisionSpokenOf } from "./history";
@@ -18,10 +19,10 @@ export type SearchResult =
   | ({ readonly kind: "impossible"; readonly steps: number } & DeadEnd)
   | { readonly kind: "exhausted"; readonly steps: number };
 
-/** The longest order that led nowhere. */
+/** The longest partial order that could not be extended. */
 export interface DeadEnd {
   readonly placed: readonly Operation[];
-  /** At the end of it. */
+  /** The state after the placed operations. */
   readonly state: KeyState;
   /** One of these had to come next. */
   readonly stuck: readonly StuckOperation[];
@@ -29,38 +30,38 @@ export interface DeadEnd {
 
 export interface StuckOperation {
   readonly operation: Operation;
-  /** One that is left and speaks of a lower revision of the key, so that it has to come before. */
+  /** A remaining operation that reports a lower revision and so must come first. */
   readonly waitsFor: Operation | null;
 }
 
-/** What precedes an operation in the list of those that are left: another one, or the head. */
+/** A node or the head of the linked list of remaining operations. */
 interface Link {
   next: Answered | null;
 }
 
-/** An answered operation: it must be placed. */
+/** An operation with a response. It must appear in the order. */
 interface Answered extends Link {
   readonly operation: Operation;
-  /** By when it was asked. */
+  /** Position in invocation order. */
   readonly rank: number;
-  /** Whether the answer speaks of a revision of the key. */
+  /** Whether the response reports a revision of the key. */
   readonly isDated: boolean;
-  /** For a mutation of known revision, how many answers speak of a lower one; else null. */
+  /** For a mutation with a known revision, the number of responses that report a lower one. */
   readonly datedBefore: number | null;
   previous: Link;
 }
 
-/** Operations without an answer that are as good as each other: used in the order of asking. */
-interface Spares {
+/** Interchangeable unanswered operations. They are used in invocation order. */
+interface UnansweredGroup {
   readonly operations: readonly Operation[];
   used: number;
 }
 
-type Candidate = Answered | Spares;
+type Candidate = Answered | UnansweredGroup;
 
-/** A point of the search. */
+/** One level of the depth-first search. */
 interface Frame {
-  /** What was placed last; null at the start. */
+  /** The operation placed last, or null at the root. */
   readonly placed: { readonly operation: Operation; readonly from: Candidate } | null;
   readonly state: KeyState;
   /** The highest rank placed so far. */
@@ -70,13 +71,13 @@ interface Frame {
   tried: number;
 }
 
-/** Whether the store has counted a mutation between two that no answer speaks of. */
+/** Whether a revision between `after` and `before` is missing from all responses. */
 export type HasGap = (after: number, before: number) => boolean;
 
 /**
- * Tries at most `stepsMax` placements. `operations` are of one key, and none of them failed.
- * Operations without an answer are tried only where `hasGap`: what is found so is an order like any
- * other, but where nothing is, nothing is said.
+ * Searches for a valid order, trying at most `stepsMax` placements. `operations` must belong to one
+ * key and exclude failed ones. Unanswered operations are tried only where `hasGap` holds. With a
+ * custom `hasGap`, a found order is valid, but a failed search proves nothing.
  */
 export function searchOrder(
   operations: readonly Operation[],
@@ -89,13 +90,13 @@ export function searchOrder(
 class KeySearch {
   readonly #head: Link = { next: null };
   #answeredLeft: number;
-  /** Of the answered mutations, in order, and how many of these are placed. */
+  /** Sorted revisions of the acknowledged mutations. */
   readonly #revisions: readonly number[];
   #revisionsPlaced = 0;
   #datedPlaced = 0;
-  readonly #spares: readonly Spares[];
+  readonly #unansweredGroups: readonly UnansweredGroup[];
   readonly #frames: Frame[] = [];
-  readonly #met = new Set<string>();
+  readonly #visited = new Set<string>();
   #deadEnd: DeadEnd | null = null;
 
   constructor(
@@ -105,7 +106,10 @@ class KeySearch {
     const byInvocation = operations.toSorted((one, other) => one.invokedAt - other.invokedAt);
     const answered = byInvocation.filter(isAnswered);
     this.#answeredLeft = answered.length;
-    this.#spares = sortUnanswered(byInvocation).map((alike) => ({ operations: alike, used: 0 }));
+    this.#unansweredGroups = sortUnanswered(byInvocation).map((alike) => ({
+      operations: alike,
+      used: 0,
+    }));
     this.#revisions = sorted(answered.map(mutationRevision));
     link(this.#head, answered);
   }
@@ -130,7 +134,7 @@ class KeySearch {
     if ("used" in from) {
       const operation = from.operations[from.used];
       assert(operation !== undefined, "a candidate has an operation left");
-      const state = this.#isMissed(frame.state) ? stepKey(frame.state, operation) : null;
+      const state = this.#hasRevisionGap(frame.state) ? stepKey(frame.state, operation) : null;
       if (state !== null) this.#place({ operation, from }, state, frame.reach);
       return;
     }
@@ -138,13 +142,13 @@ class KeySearch {
     if (datedBefore !== null && datedBefore !== this.#datedPlaced) return;
     const state = stepKey(frame.state, operation);
     if (state === null) return;
-    // What changes nothing now could be moved to this place from any later one.
+    // An operation that changes nothing can always go first, so skip the alternatives.
     if (state === frame.state) frame.tried = frame.candidates.length;
     this.#place({ operation, from }, state, Math.max(frame.reach, rank));
   }
 
-  /** Whether a mutation without an answer may come next: each has a revision of its own. */
-  #isMissed({ revision }: KeyState): boolean {
+  /** Whether an unused revision leaves a gap for an unanswered mutation. */
+  #hasRevisionGap({ revision }: KeyState): boolean {
     const next = this.#revisions[this.#revisionsPlaced] ?? Number.POSITIVE_INFINITY;
     return this.hasGap(revision, next);
   }
@@ -153,14 +157,14 @@ class KeySearch {
     this.#take(placed.from);
     const nextRevision = this.#revisions[this.#revisionsPlaced];
     if (nextRevision !== undefined && nextRevision <= state.revision) {
-      this.#giveBack(placed.from);
+      this.#undoTake(placed.from);
       return;
     }
     const configuration = this.#configuration(state, reach);
-    if (this.#met.has(configuration)) {
-      this.#giveBack(placed.from);
+    if (this.#visited.has(configuration)) {
+      this.#undoTake(placed.from);
     } else {
-      this.#met.add(configuration);
+      this.#visited.add(configuration);
       this.#push(placed, state, reach);
     }
   }
@@ -170,7 +174,7 @@ class KeySearch {
   }
 
   #backtrack(frame: Frame): void {
-    // The frames are the start and one for each operation placed.
+    // There is one root frame and one frame per placed operation.
     if (this.#deadEnd === null || this.#frames.length - 1 > this.#deadEnd.placed.length) {
       this.#deadEnd = {
         placed: this.#frames.flatMap(({ placed }) => placed?.operation ?? []),
@@ -179,7 +183,7 @@ class KeySearch {
       };
     }
     this.#frames.pop();
-    if (frame.placed !== null) this.#giveBack(frame.placed.from);
+    if (frame.placed !== null) this.#undoTake(frame.placed.from);
   }
 
   #stuck({ operation, datedBefore }: Answered): StuckOperation {
@@ -193,7 +197,7 @@ class KeySearch {
     return { operation, waitsFor: left === null ? null : left.operation };
   }
 
-  /** Whatever was asked before any operation that is left was answered. */
+  /** Returns the operations that were invoked before any remaining operation returned. */
   #candidates(): readonly Candidate[] {
     const candidates: Candidate[] = [];
     let firstAnswer = Number.POSITIVE_INFINITY;
@@ -202,22 +206,22 @@ class KeySearch {
       firstAnswer = Math.min(firstAnswer, node.operation.returnedAt);
       candidates.push(node);
     }
-    for (const spares of this.#spares) {
-      const next = spares.operations[spares.used];
-      if (next !== undefined && next.invokedAt <= firstAnswer) candidates.push(spares);
+    for (const group of this.#unansweredGroups) {
+      const next = group.operations[group.used];
+      if (next !== undefined && next.invokedAt <= firstAnswer) candidates.push(group);
     }
     return candidates;
   }
 
-  /** Names what was placed, whatever the order, and the state after it. */
+  /** Returns the memoization key for the set of placed operations and the resulting state. */
   #configuration({ value, revision, exact, unseen }: KeyState, reach: number): string {
     let left = "";
     for (let node = this.#head.next; node !== null && node.rank < reach; node = node.next) {
       left += `,${node.rank}`;
     }
     let used = "";
-    for (const [sort, spares] of this.#spares.entries()) {
-      if (spares.used > 0) used += `,${sort}x${spares.used}`;
+    for (const [sort, group] of this.#unansweredGroups.entries()) {
+      if (group.used > 0) used += `,${sort}x${group.used}`;
     }
     return `${reach}-${left}+${used}|${revision},${exact},${unseen},${value === null}:${value}`;
   }
@@ -234,8 +238,8 @@ class KeySearch {
     if (from.datedBefore !== null) this.#revisionsPlaced++;
   }
 
-  /** Undoes the last `take` that was not undone, which was of this one. */
-  #giveBack(from: Candidate): void {
+  /** Undoes the most recent `#take`, which must have been for `from`. */
+  #undoTake(from: Candidate): void {
     if ("used" in from) {
       from.used--;
       return;
@@ -248,7 +252,7 @@ class KeySearch {
   }
 }
 
-/** Hangs the operations behind the head, in their order. */
+/** Links the operations after `head`, in order. */
 function link(head: Link, operations: readonly Operation[]): void {
   const dates = sorted(operations.map(revisionSpokenOf));
   const before = new Map<number, number>();

@@ -1,25 +1,25 @@
-/** One future event. */
+/** A scheduled event. */
 export interface Scheduled {
   dueUs: number;
   readonly tieBreak: number;
   readonly sequence: number;
   readonly fire: () => void;
-  /** The process it happens to; null for the world outside. */
+  /** The process that owns the event, or null for an external event. */
   readonly life: Life | null;
   isCancelled: boolean;
 }
 
 /**
- * One process, from its start to its end. Whatever is scheduled for it waits while it is paused and
- * never happens once it is over: a dead process has no timers, completions or messages.
+ * One run of a process, from start to exit. Its events are postponed while it is paused and dropped
+ * after it exits.
  */
 export class Life {
   #isOver = false;
   #isPaused = false;
-  /** What fell due while it was paused, in that order. */
+  /** Events that became due during a pause, in order. */
   readonly postponed: Scheduled[] = [];
 
-  /** `onThrow` hears what the process failed to catch: the process does not survive it. */
+  /** `onThrow` receives uncaught errors, which are fatal to the process. */
   constructor(private readonly onThrow: (error: unknown) => void) {}
 
   get isOver(): boolean {
@@ -32,18 +32,18 @@ export class Life {
     return !this.#isOver && !this.#isPaused;
   }
 
-  /** Does something as this process, in the middle of the present event. */
+  /** Runs `work` as this process, within the current event. */
   run(work: () => void): void {
     if (this.#isOver) return;
     try {
       work();
     } catch (error) {
-      // What a process throws on its way down has been told already.
+      // Ignore errors thrown after the exit, which has already been reported.
       if (!this.#isOver) this.onThrow(error);
     }
   }
 
-  /** SIGSTOP. The clock knows how to wake it (`VirtualClock.resume`). */
+  /** Simulates SIGSTOP. `VirtualClock.resume` resumes the process. */
   pause(): void {
     this.#isPaused = true;
   }

@@ -1,11 +1,10 @@
 /**
- * Judges a history of one key-value store: is there one order of all operations, each between its
- * question and its answer, in which every answer is true?
+ * Checks that a history is linearizable: some order of all operations, each placed between its
+ * invocation and its response, must explain every response.
  *
- * A store of independent keys is linearizable exactly when each key is (Herlihy and Wing 1990,
- * locality), so each key is searched alone. What binds keys together is checked over all of them:
- * the revision, which also tells the order of transactions. A search that ran out of steps is
- * `unknown` and never a pass.
+ * A store of independent keys is linearizable if and only if each key is (Herlihy and Wing 1990,
+ * locality), so keys are searched separately. The store's revision, which also orders transactions,
+ * is checked across all keys. A search that runs out of steps yields `unknown`, never a pass.
  */
 import { describeOperation, mutationRevision, type Operation } from "./history";
 import type { KeyState } from "./key-model";
@@ -14,7 +13,7 @@ import { revisionOrderViolation } from "./revision-order";
 import { answerByReaders, answerByTxns } from "./unanswered";
 
 export interface CheckOptions {
-  /** How many placements are tried for each key, twice, before the answer is `unknown`. */
+  /** Maximum placements in each of the two searches per key before the result is `unknown`. */
   readonly stepsPerKeyMax: number;
 }
 
@@ -25,7 +24,7 @@ export type Verdict =
   | {
       readonly kind: "violation";
       readonly steps: number;
-      /** null where the contradiction lies in the revisions of several keys. */
+      /** Null if the violation involves the revisions of several keys. */
       readonly key: string | null;
       readonly explanation: string;
     }
@@ -36,10 +35,10 @@ export type Verdict =
       readonly keys: readonly string[];
     };
 
-/** How much of the order before a contradiction is shown. */
+/** Number of operations shown before a violation. */
 const SHOWN_BEFORE = 10;
 
-/** The verdict on a whole history. A violation found outweighs a search that ran out of steps. */
+/** Checks a whole history. A violation takes precedence over an exhausted search. */
 export function checkLinearizability(
   recorded: readonly Operation[],
   options: CheckOptions = CHECK_DEFAULTS,
@@ -52,7 +51,7 @@ export function checkLinearizability(
     const result = searchOrder(operations, options.stepsPerKeyMax);
     steps += result.steps;
     if (result.kind === "exhausted") {
-      // There are far fewer places where the store has counted what nobody was told of.
+      // Retry with unanswered mutations only at gaps in the revisions, a much smaller search.
       const guided = searchOrder(operations, options.stepsPerKeyMax, hasGap);
       steps += guided.steps;
       if (guided.kind !== "found") exhausted.push(key);
@@ -69,17 +68,17 @@ export function checkLinearizability(
   return { kind: "linearizable", steps };
 }
 
-/** A store counts every mutation: a revision that no answer speaks of was taken by one, too. */
+/** Revisions are consecutive, so one that no response reports belongs to an unanswered write. */
 function gapsIn(history: readonly Operation[]): HasGap {
-  const told = [...new Set(history.map(mutationRevision))]
+  const reported = [...new Set(history.map(mutationRevision))]
     .filter((revision) => revision !== null)
     .sort((one, other) => one - other);
-  /** How many of them are below. */
+  /** Counts the reported revisions below `revision`. */
   const countBelow = (revision: number): number => {
     let low = 0;
-    for (let high = told.length; low < high; ) {
+    for (let high = reported.length; low < high; ) {
       const middle = (low + high) >> 1;
-      if ((told[middle] ?? 0) < revision) low = middle + 1;
+      if ((reported[middle] ?? 0) < revision) low = middle + 1;
       else high = middle;
     }
     return low;
@@ -87,7 +86,7 @@ function gapsIn(history: readonly Operation[]): HasGap {
   return (after, before) => before - after - 1 > countBelow(before) - countBelow(after + 1);
 }
 
-/** Operations without effect or answer say nothing, and are left out. */
+/** Groups operations by key, omitting failed operations and unanswered reads. */
 function byKey(history: readonly Operation[]): Map<string, Operation[]> {
   const keys = new Map<string, Operation[]>();
   for (const operation of history) {

@@ -1,12 +1,10 @@
 /**
- * What one node's log truly holds, and how much of it its disk truly holds. The witness stands
- * between node and store and believes neither: an entry is durable when the disk has carried over
- * every byte of it and of all before it.
+ * Tracks the contents of one node's log and how much of it is durable, without trusting the node or
+ * the store. An entry is durable once the disk has synced it and all earlier entries.
  *
- * Each index has a *chain*: a hash of its record and of all records before it. Two logs with the
- * same chain at an index are the same up to there. Of what a snapshot stands for the witness has
- * seen no record: there the chain is that of the committed log, which whoever watches all nodes
- * knows.
+ * Each index has a chain hash, which covers its record and all earlier records. Two logs with the
+ * same chain hash at an index are identical up to that index. For entries covered by a snapshot,
+ * the cluster supplies the chain hash of the committed log.
  */
 
 import { viewOf } from "../codec/byte-reader";
@@ -23,31 +21,31 @@ import type { SnapshotReceiving, SnapshotStore } from "../store/snapshots/snapsh
 import { type DiskMark, isSettled, type SimulatedDisk } from "./disk";
 import { overriding } from "./overriding";
 
-/** Files of the log begin so. */
+/** File name prefix of log segments. */
 const SEGMENT_PREFIX = "log-";
-/** Where a record keeps its checksum (`ByteWriter.endRecord`). Units: bytes. */
+/** Byte offset of a record's checksum. See `ByteWriter.endRecord`. */
 const CHECKSUM_OFFSET = 4;
 
-/** The chain of a log that ends with `entry`, behind a log whose chain is `before`. */
+/** Extends the chain hash `before` with one entry. */
 export function chainOf(before: number, { record, term }: LogEntry): number {
   const checksum = viewOf(record).getUint32(CHECKSUM_OFFSET);
   const mixed = Math.imul(before ^ checksum ^ (before >>> 15), 0x9e3779b1);
   return Math.imul(mixed ^ (mixed >>> 13) ^ term, 0x85ebca6b) ^ (mixed >>> 16);
 }
 
-/** The chain of the committed log at an index; undefined where nothing is known committed. */
+/** Returns the committed log's chain hash, or undefined if the index is not known committed. */
 export type CommittedChain = (index: LogIndex) => number | undefined;
 
-const chainOfNothing: CommittedChain = (index) => (index === 0 ? 0 : undefined);
+const emptyChain: CommittedChain = (index) => (index === 0 ? 0 : undefined);
 
-interface Ending {
+interface LogPosition {
   readonly index: LogIndex;
   readonly term: Term;
 }
 
 interface PendingBatch {
   lastIndex: LogIndex;
-  /** null until the batch has been given to the disk. */
+  /** Null until the batch is written to the disk. */
   mark: DiskMark | null;
 }
 
@@ -55,22 +53,22 @@ export class LogWitness {
   readonly #disk: SimulatedDisk;
   readonly #failedSyncs: number;
   readonly #committedChain: CommittedChain;
-  /** The entry before the first that the witness has seen; a snapshot stands for it. */
-  #base: Ending;
+  /** The entry before the first tracked one. A snapshot covers it. */
+  #base: LogPosition;
   #terms: Term[] = [];
   #chains: number[] = [];
   #pending: PendingBatch[] = [];
   #durableIndex = logIndex(0);
-  /** What an installed snapshot holds is durable, whatever the log has written of it. */
+  /** Entries covered by an installed snapshot are durable regardless of the log. */
   #snapshotIndex = logIndex(0);
   #isFrozen = false;
 
-  /** Begins with a log that recovery has found, all of it durable. */
+  /** Starts from the recovered log, all of which is durable. */
   constructor(
     disk: SimulatedDisk,
     recovered: readonly LogEntry[],
-    base: Ending = { index: logIndex(0), term: term(0) },
-    committedChain: CommittedChain = chainOfNothing,
+    base: LogPosition = { index: logIndex(0), term: term(0) },
+    committedChain: CommittedChain = emptyChain,
   ) {
     this.#disk = disk;
     this.#failedSyncs = disk.failedSyncs;
@@ -84,33 +82,33 @@ export class LogWitness {
     return logIndex(this.#base.index + this.#terms.length);
   }
 
-  /** Up to where a power loss now would leave this very log. Never above `lastIndex`. */
+  /** The last index that would survive a power loss now. Never above `lastIndex`. */
   get durableIndex(): LogIndex {
     this.#advance();
     return logIndex(Math.max(this.#durableIndex, this.#snapshotIndex));
   }
 
-  /** 0 for an index that the log does not hold. */
+  /** Returns 0 if the log does not contain the index. */
   termAt(index: LogIndex): Term {
     if (index === this.#base.index) return this.#base.term;
     return this.#terms[index - this.#base.index - 1] ?? term(0);
   }
 
-  /** Of everything up to `index`; undefined where the log does not reach. */
+  /** Returns the chain hash at `index`, or undefined if the log does not reach it. */
   chainAt(index: LogIndex): number | undefined {
     if (index <= this.#base.index) return this.#committedChain(index);
     return this.#chains[index - this.#base.index - 1];
   }
 
-  /** The process is gone: from now on the disk changes behind the witness's back. */
+  /** Stops tracking when the process exits, because later disk changes are not its own. */
   freeze(): void {
     this.#advance();
     this.#isFrozen = true;
   }
 
   /**
-   * The log as the node uses it; `onAppended` hears of every append before the store does, and how
-   * many entries it replaced.
+   * Wraps the log that the node uses. `onAppended` is called before each append reaches the store,
+   * with the number of entries that it replaces.
    */
   watchNode(
     log: LogStore,
@@ -119,7 +117,7 @@ export class LogWitness {
     return overriding(log, {
       append: (entries, options) => {
         const before = this.lastIndex;
-        this.#note(entries);
+        this.#recordAppend(entries);
         onAppended(entries, before + entries.length - this.lastIndex);
         log.append(entries, options);
       },
@@ -131,17 +129,17 @@ export class LogWitness {
     });
   }
 
-  /** The log as the disk gets it, batch after batch in the node's order. */
+  /** Wraps the log that writes to the disk. Batches arrive in the order of the node's appends. */
   watchDisk(log: LogStore): LogStore {
     return overriding(log, {
       append: (entries, options) => {
         log.append(entries, options);
-        this.#noteWritten();
+        this.#recordWrite();
       },
     });
   }
 
-  /** The snapshots as the node uses them: one that is installed stands for a part of the log. */
+  /** Wraps the snapshot store, because an installed snapshot replaces part of the log. */
   watchSnapshots(snapshots: SnapshotStore): SnapshotStore {
     return overriding(snapshots, {
       receive: (info) => {
@@ -151,8 +149,8 @@ export class LogWitness {
     });
   }
 
-  #note(entries: readonly LogEntry[]): void {
-    const first = entries[0]?.index ?? indexBehind(this.lastIndex);
+  #recordAppend(entries: readonly LogEntry[]): void {
+    const first = entries[0]?.index ?? indexAfter(this.lastIndex);
     const kept = logIndex(first - 1);
     if (kept < this.lastIndex) {
       this.#advance();
@@ -165,7 +163,7 @@ export class LogWitness {
     this.#pending.push({ lastIndex: this.lastIndex, mark: null });
   }
 
-  /** Where the log holds the snapshot's last entry it stays, durable up to there at least. */
+  /** Keeps the log if it contains the snapshot's last entry. It is then durable up to there. */
   #install(receiving: SnapshotReceiving): SnapshotInfo {
     const { lastIndex: index, lastTerm } = receiving.info;
     const isKept = this.chainAt(index) === this.#committedChain(index);
@@ -175,8 +173,8 @@ export class LogWitness {
     return info;
   }
 
-  /** A crash in the middle may leave the log or the snapshot: both hold what they share. */
-  #beginReset({ index }: Ending): void {
+  /** A crash during a reset leaves the log or the snapshot, so only their common prefix is safe. */
+  #beginReset({ index }: LogPosition): void {
     this.#advance();
     let shared = Math.min(this.#durableIndex, index);
     while (this.chainAt(logIndex(shared)) !== this.#committedChain(logIndex(shared))) shared--;
@@ -184,7 +182,7 @@ export class LogWitness {
     this.#pending = [];
   }
 
-  #endReset(last: Ending): void {
+  #endReset(last: LogPosition): void {
     this.#base = last;
     this.#terms = [];
     this.#chains = [];
@@ -196,7 +194,7 @@ export class LogWitness {
     this.#terms.push(entry.term);
   }
 
-  #noteWritten(): void {
+  #recordWrite(): void {
     const batch = this.#pending.find(({ mark }) => mark === null);
     if (batch) batch.mark = this.#disk.mark(SEGMENT_PREFIX);
   }
@@ -211,4 +209,4 @@ export class LogWitness {
   }
 }
 
-const indexBehind = (index: LogIndex): LogIndex => logIndex(index + 1);
+const indexAfter = (index: LogIndex): LogIndex => logIndex(index + 1);

@@ -1,8 +1,7 @@
 /**
- * A network of messages: one directed link for each pair, on which encoded messages are delayed,
- * dropped, repeated and reordered. A link's greeting is exchanged when it opens, as on the real
- * one; a cut is noticed only by silence. It stands in for the production links, so that messages
- * may also suffer what no stream would do to them.
+ * A message-level network with one directed link per pair of nodes. It delays, drops, duplicates
+ * and reorders encoded messages. Links perform a handshake when they open, and detect a partition
+ * only by timeout. It replaces the production links in order to inject faults that TCP would hide.
  */
 import type { LinkStatus, Peer, Transport } from "../actors/links/transport";
 import { assert } from "../base/assert";
@@ -11,17 +10,17 @@ import type { NodeId } from "../model/types";
 import type { Life } from "./life";
 import { type Endpoint, RESET_DELAY_MS, SimulatedNetwork } from "./network";
 
-/** How long a link takes to open, and how often it is tried. Units: ms. */
+/** Time to open a link, and the retry interval. */
 const OPEN_DELAY_MS = 2;
 const RETRY_DELAY_MS = 100;
-/** What keeps two moments apart. Units: ms. */
+/** Resolution of the virtual clock. */
 const TICK_MS = 0.001;
 
-/** One node's port, for one life. */
+/** The network endpoint of one process. */
 interface Port extends Endpoint {
-  /** Whom it dials: one object of our own for as long as nothing about it changes. */
+  /** Peers to dial. A peer keeps its object identity until its address changes. */
   readonly peers: Map<NodeId, Peer>;
-  /** Links out of this node, to peers of it, that it believes to be open. */
+  /** Outgoing links that this node considers open. */
   readonly open: Map<NodeId, Link>;
 }
 
@@ -29,19 +28,19 @@ interface Link {
   readonly from: Port;
   readonly peer: Peer;
   readonly to: Port;
-  /** The greeting given when it opened. */
+  /** The handshake sent when the link opened. */
   readonly hello: Hello;
   /** When the last message is delivered. */
   lastDueMs: number;
 }
 
 export class MessageNetwork extends SimulatedNetwork<Port> {
-  /** Cuts the direction `from → to`: nothing arrives any more, nobody is told. */
+  /** Silently drops all traffic in the direction `from → to`. */
   override cut(from: NodeId, to: NodeId): void {
     super.cut(from, to);
     const link = this.endpoints.get(from)?.open.get(to);
     if (link) this.#breakLater(link, "no sign of life");
-    // The answers to its own pings are lost with the direction back.
+    // The reverse link fails too, because the replies to its pings are lost.
     const back = this.endpoints.get(to)?.open.get(from);
     if (back) this.#breakLater(back, "no sign of life");
   }
@@ -51,7 +50,7 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
     if (handlers) onAnswer(handlers.judge(hello));
   }
 
-  /** Both ends hear of it, and it is dialled again. */
+  /** Resets a link. Both ends are notified, and the sender reconnects. */
   reset(from: NodeId, to: NodeId): void {
     const link = this.endpoints.get(from)?.open.get(to);
     if (link) this.#break(link, "connection reset");
@@ -99,7 +98,7 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
     }
   }
 
-  /** The ends are told last, as by the production links: whoever hears may ask for more. */
+  /** Notifies handlers last, as the production links do, because they may call back in. */
   #setPeers(from: Port, peers: readonly Peer[]): void {
     assert(from.handlers !== null, "a transport dials only once it has started");
     const addresses = new Map(peers.map(({ id, address }) => [id, address]));
@@ -117,18 +116,18 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
       from.peers.set(id, peer);
       this.#dial(from, peer, OPEN_DELAY_MS);
     }
-    for (const link of ended) this.#tellEnd(link, "dialled no more, or elsewhere");
+    for (const link of ended) this.#notifyClosed(link, "dialled no more, or elsewhere");
   }
 
   #dial(from: Port, peer: Peer, delayMs: number): void {
-    this.clock.schedule(delayMs, () => this.#greet(from, peer), from.life);
+    this.clock.schedule(delayMs, () => this.#connect(from, peer), from.life);
   }
 
-  /** Greets, or tries again later. A greeting needs both directions and two that are awake. */
-  #greet(from: Port, peer: Peer): void {
+  /** Performs the handshake or retries later. It needs both directions and both nodes running. */
+  #connect(from: Port, peer: Peer): void {
     if (from.peers.get(peer.id) !== peer) return;
     const to = this.nodeAt(peer.address) === peer.id ? this.endpoints.get(peer.id) : undefined;
-    const isOpen = to !== undefined && this.#isHealthy(from, to) && this.#introduce(from, to, peer);
+    const isOpen = to !== undefined && this.#isHealthy(from, to) && this.#handshake(from, to, peer);
     if (!isOpen) this.#dial(from, peer, RETRY_DELAY_MS);
   }
 
@@ -136,7 +135,7 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
     return to.life.isRunning && !this.isCut(from.id, to.id) && !this.isCut(to.id, from.id);
   }
 
-  #introduce(from: Port, to: Port, peer: Peer): boolean {
+  #handshake(from: Port, to: Port, peer: Peer): boolean {
     if (from.handlers === null || to.handlers === null) return false;
     const { handlers } = to;
     const hello = from.handlers.hello();
@@ -179,7 +178,7 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
     this.clock.schedule(Math.max(delayMs, this.clogMs(from.id, to.id)), arrive);
   }
 
-  /** A stream leads to one process: the next one under its address knows nothing of it. */
+  /** A connection belongs to one process. A restarted node resets it. */
   #arrive(link: Link, message: Uint8Array): void {
     const { from, hello, to } = link;
     if (!to.life.isOver) this.#deliver(hello, to.id, message);
@@ -188,7 +187,7 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
     }
   }
 
-  /** A repeated message reaches whoever lives there by then, as a replayed packet would. */
+  /** A duplicate reaches the node's current process, even after a restart. */
   #deliver(hello: Hello, to: NodeId, message: Uint8Array): void {
     const endpoint = this.endpoints.get(to);
     if (!endpoint || endpoint.life.isOver || this.isCut(hello.nodeId, to)) return;
@@ -205,18 +204,18 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
     this.clock.schedule(delayMs, () => this.#break(link, reason), link.from.life);
   }
 
-  /** Both ends learn that the link is gone, unless the sender has another one by now. */
+  /** Closes the link and notifies both ends, unless the sender has already replaced it. */
   #break(link: Link, reason: string): void {
     const { from, peer, to } = link;
     if (from.life.isOver || from.open.get(to.id) !== link) return;
-    // A direction that works again before anyone noticed was only slow.
+    // A link that recovers before the timeout stays open.
     if (this.#isHealthy(from, to) && reason === "no sign of life") return;
     from.open.delete(to.id);
-    this.#tellEnd(link, reason);
+    this.#notifyClosed(link, reason);
     this.#dial(from, peer, RETRY_DELAY_MS);
   }
 
-  #tellEnd({ from, to }: Link, reason: string): void {
+  #notifyClosed({ from, to }: Link, reason: string): void {
     from.life.run(() => from.handlers?.onLost(to.id, reason));
     this.clock.schedule(0, () => to.handlers?.onUnheard?.(from.id), to.life);
   }

@@ -1,7 +1,6 @@
 /**
- * The network between simulated nodes: what is common to both kinds of it. `MessageNetwork` carries
- * whole messages, which it may also drop, repeat and reorder; `StreamNetwork` carries bytes, under
- * the production links.
+ * Base class of the two simulated networks. `MessageNetwork` carries whole messages and can drop,
+ * duplicate and reorder them. `StreamNetwork` carries bytes for the production links.
  */
 import type { Transport, TransportHandlers } from "../actors/links/transport";
 import { assert } from "../base/assert";
@@ -12,22 +11,22 @@ import { Reachability } from "./reachability";
 import type { Seeded } from "./seeded";
 import type { VirtualClock } from "./virtual-clock";
 
-/** How bad the network is. Probabilities are per message, on streams per chunk. */
+/** Network fault settings. Probabilities apply per message, or per chunk on streams. */
 export interface NetworkFaults {
   readonly delayMsMean: number;
-  /** A stream sends again what was lost: there it only comes late. */
+  /** Streams retransmit, so a drop only delays them. */
   readonly dropProbability: number;
-  /** Only of Raft's own messages: requests travel at most once, as their streams promise. */
+  /** Only Raft messages are duplicated. Forwarded requests are delivered at most once. */
   readonly repeatProbability: number;
-  /** How late a repeated message may come: into other terms, other lives. */
+  /** Maximum delay of a duplicate. It can arrive in a later term or after a restart. */
   readonly repeatDelayMsMax: number;
-  /** Whether a link delivers in the order of sending. Streams always do. */
+  /** Whether messages arrive in order. Streams always preserve order. */
   readonly keepsOrder: boolean;
-  /** How long an end of a broken link may go on believing in it; streams ask the links. */
+  /** Maximum time to detect a broken link. Streams use the production timeouts instead. */
   readonly silenceMsMax: number;
-  /** Of streams only: the most that arrives at once. Units: bytes. */
+  /** Maximum size of one delivered chunk. Applies only to streams. */
   readonly chunkBytesMax: number;
-  /** Of streams only: what a stream holds before it takes no more. Units: bytes. */
+  /** Size of the send buffer. Applies only to streams. */
   readonly sendBufferBytesMax: number;
 }
 export const calmNetwork: NetworkFaults = {
@@ -41,18 +40,18 @@ export const calmNetwork: NetworkFaults = {
   sendBufferBytesMax: 256 * 1024,
 };
 
-/** Where a node is placed when it is made. */
+/** Returns a node's initial address. */
 export const homeOf = (id: NodeId): Address => `node-${id}:9080`;
 
-/** How soon a reset is heard where the way is free. Units: ms. */
+/** Time for a reset to reach a reachable peer. */
 export const RESET_DELAY_MS = 1;
 
-/** What the network is asked to carry, before it decides anything. */
+/** An outgoing message, before faults are applied. */
 export interface Sending {
   readonly from: NodeId;
   readonly to: NodeId;
   readonly message: Uint8Array;
-  /** The connection that carries it; null where there are only messages. */
+  /** The connection number, or null on a `MessageNetwork`. */
   readonly connection: number | null;
 }
 
@@ -61,25 +60,27 @@ export interface NetworkOptions {
   readonly random: Seeded;
   /** Whether a message may arrive twice. */
   isRepeatable(message: Uint8Array): boolean;
-  /** May throw: the sender dies in the middle of sending. */
+  /** Throws if the sender crashes while sending. */
   onSend(sending: Sending): void;
 }
 
-/** The number of nobody: whom a dial reaches where no node is, and as whom strangers dial. */
+/** The node ID of an unused address, and of callers from outside the cluster. */
 export const NOBODY = nodeId(0);
 
-/** One process on the network, for one life. */
+/** The network endpoint of one process. */
 export interface Endpoint {
   readonly id: NodeId;
   readonly life: Life;
   handlers: TransportHandlers | null;
 }
 
-export abstract class SimulatedNetwork<Place extends Endpoint = Endpoint> extends Reachability {
+export abstract class SimulatedNetwork<
+  NodeEndpoint extends Endpoint = Endpoint,
+> extends Reachability {
   faults: NetworkFaults = calmNetwork;
-  /** The last life of every node. */
-  protected readonly endpoints = new Map<NodeId, Place>();
-  /** Where each node is, and the other way round. */
+  /** The endpoint of each node's latest process. */
+  protected readonly endpoints = new Map<NodeId, NodeEndpoint>();
+  /** Maps node IDs to addresses and back. */
   readonly #addresses = new Map<NodeId, Address>();
   readonly #nodes = new Map<Address, NodeId>();
 
@@ -87,7 +88,7 @@ export abstract class SimulatedNetwork<Place extends Endpoint = Endpoint> extend
     super(options.clock);
   }
 
-  /** From now on the node is found here, and where it was before nobody is. */
+  /** Moves a node to this address and frees its previous one. */
   place(id: NodeId, address: Address): void {
     const before = this.#addresses.get(id);
     if (before !== undefined && this.#nodes.get(before) === id) this.#nodes.delete(before);
@@ -95,51 +96,51 @@ export abstract class SimulatedNetwork<Place extends Endpoint = Endpoint> extend
     this.#nodes.set(address, id);
   }
 
-  /** Whom a dial to this address reaches. */
+  /** Returns the node at this address. */
   protected nodeAt(address: Address): NodeId {
     return this.#nodes.get(address) ?? NOBODY;
   }
 
-  /** Where it is now. */
+  /** Returns the node's current address. */
   addressOf(id: NodeId): Address {
     const address = this.#addresses.get(id);
     assert(address !== undefined, `node ${id} has a place on the network`);
     return address;
   }
 
-  /** A port to this network for one life of a node that has a place on it. */
+  /** Creates the transport for one process of a node that has an address. */
   abstract transportOf(id: NodeId, life: Life): Transport;
 
-  /** Breaks the link `from → to` for once. */
+  /** Resets the link `from → to` once. */
   abstract reset(from: NodeId, to: NodeId): void;
 
   /**
-   * The open link by which `from` reaches the process that `to` is now: another object each time
-   * it is opened. null while there is none, though `from` may believe in one.
+   * Returns the open link from `from` to the current process of `to`, or null if there is none or
+   * it is half-open. Each reconnect yields a new object.
    */
   abstract linkOf(from: NodeId, to: NodeId): object | null;
 
-  /** The connection that a node reads just now; null where there are only messages. */
+  /** Returns the connection that a node is reading, or null on a `MessageNetwork`. */
   abstract readingOf(id: NodeId): number | null;
 
-  /** A stranger greets a node and hears its answer, if it gives one. null lets the stranger in. */
+  /** Sends a handshake from outside the cluster. `onAnswer` receives null if it is accepted. */
   abstract knock(to: NodeId, hello: Hello, onAnswer: (refusal: Refusal | null) => void): void;
 
-  /** The process is gone. A dead machine, other than a dead process, resets nothing. */
+  /** Handles a process exit. A kill resets its connections, but a power loss does not. */
   abstract onProcessGone(id: NodeId, how: "killed" | "powerLost"): void;
 
-  /** How `id` greets, or null while it does not run. */
+  /** Returns a node's handshake, or null if it is not running. */
   helloOf(id: NodeId): Hello | null {
     return this.handlersOf(id)?.hello() ?? null;
   }
 
-  /** Of the process under this id; null while it does not run. */
+  /** Returns a node's handlers, or null if it is not running. */
   protected handlersOf(id: NodeId): TransportHandlers | null {
     const endpoint = this.endpoints.get(id);
     return endpoint?.life.isRunning ? endpoint.handlers : null;
   }
 
-  /** Does something to a process, in this event; one that is paused finds it when it goes on. */
+  /** Runs `work` in a process now, or when it resumes if it is paused. */
   happenTo(life: Life, work: () => void): void {
     if (life.isPaused) this.clock.schedule(0, work, life);
     else life.run(work);

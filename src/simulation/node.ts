@@ -1,7 +1,6 @@
 /**
- * One simulated node: the production node actor, store and projection on a simulated disk, clock
- * and network. It can be booted, killed, paused, cut off from power and wiped; the disk outlives
- * it.
+ * A simulated node: the production node actor, store and projection on a simulated disk, clock and
+ * network. It can be booted, killed, paused, powered off and wiped. Its disk survives restarts.
  */
 
 import type { Clock } from "../actors/clock";
@@ -45,10 +44,10 @@ import type { VirtualClock } from "./virtual-clock";
 import { watchProjection } from "./watched-projection";
 import { watchTransport } from "./watched-transport";
 
-/** How long a node that was removed stays to say so. Units: ms. */
-const FAREWELL_MS = 500;
+/** How long a removed node keeps running to report its removal. */
+const REMOVAL_GRACE_MS = 500;
 
-/** What exists only while the process does. */
+/** State that exists only while the process runs. */
 export interface Running {
   readonly actor: NodeActor;
   /** Its timers wait while the process is paused, and die with it. */
@@ -62,11 +61,11 @@ export interface Running {
 
 export class SimulatedNode {
   readonly disk = new SimulatedDisk();
-  /** How wrong its wall clock is. Units: ms. */
+  /** Skew of the node's wall clock. */
   wallOffsetMs = 0;
-  /** Asked before each disk operation; may name a fault. */
+  /** Called before each disk operation. Returns the fault to inject, or null. */
   diskFault: (operation: DiskOperation) => DiskFault | null = () => null;
-  /** Asked before each message it sends; true kills it there. */
+  /** Called before each message is sent. Returning true cuts the node's power. */
   diesBeforeSend: () => boolean = () => false;
 
   readonly #parts: ClusterParts;
@@ -76,15 +75,15 @@ export class SimulatedNode {
   #witness: LogWitness;
   #hardState: DurableHardState;
   #end: LifeEnd | null = null;
-  /** Where it says that it is from its next start on; null where the configuration knows. */
+  /** The address advertised after the next start, or null to use the configured one. */
   movedTo: Address | null = null;
   /** Part of every disk id. Disk ids seed the election timers, so they must vary with the seed. */
   readonly #diskSeries: string;
   #disks = 0;
-  /** Called when the process is gone: whoever waits for an answer hears nothing more. */
+  /** Callbacks that fail the pending requests when the process exits. */
   readonly #callers = new Set<() => void>();
-  /** Those whose questions still lie in the socket of a paused process. */
-  readonly #unheard = new Set<() => void>();
+  /** Requests that a paused process has not read yet. */
+  readonly #unread = new Set<() => void>();
 
   constructor(
     readonly id: NodeId,
@@ -101,13 +100,13 @@ export class SimulatedNode {
     this.disk.onOperation = (operation) => this.#beginOperation(operation);
   }
 
-  /** null while no process runs. */
+  /** Null while the node is down. */
   get running(): Running | null {
     return this.#running;
   }
-  /** How many have asked what the process has not heard. */
+  /** Number of requests that the paused process has not read yet. */
   get unheardCallers(): number {
-    return this.#unheard.size;
+    return this.#unread.size;
   }
   get isPaused(): boolean {
     return this.#life.isPaused && !this.#life.isOver;
@@ -115,23 +114,23 @@ export class SimulatedNode {
   get life(): Life {
     return this.#life;
   }
-  /** Of the present life, or of the last one. */
+  /** The log tracker of the current or most recent process. */
   get witness(): LogWitness {
     return this.#witness;
   }
-  /** What its wall clock says. */
+  /** The node's wall-clock time. */
   get wallMs(): number {
     return this.#parts.clock.clockOf(this.#life, () => this.wallOffsetMs).wallMs();
   }
   get durableHardState() {
     return this.#hardState.get();
   }
-  /** How the last life ended; null while it lasts and before the first. */
+  /** How the last process exited. Null while it runs and before the first boot. */
   get end(): LifeEnd | null {
     return this.#end;
   }
 
-  /** Starts the process, unless it runs. It may die in the attempt: see `running` and `end`. */
+  /** Starts the process if it is down. Startup can fail: check `running` and `end`. */
   boot(): void {
     if (!this.#life.isOver) return;
     const life = new Life((error) => this.#finish({ kind: "stopped", reason: error }));
@@ -140,24 +139,24 @@ export class SimulatedNode {
     life.run(() => this.#start(life));
   }
 
-  /** The process dies, the machine lives: what it wrote can be read. */
+  /** Kills the process. Unsynced writes remain readable. */
   kill(): void {
     this.#finish({ kind: "killed" });
   }
 
-  /** The machine dies: what no sync has covered is kept, lost or torn as the seed decides. */
+  /** Cuts the power. The seed determines whether unsynced writes are kept, lost or torn. */
   losePower(): void {
     this.#finish({ kind: "powerLost" });
     this.disk.crash(this.#random.next);
   }
 
-  /** The process dies and its disk is replaced by an empty one. */
+  /** Kills the process and erases its disk. */
   wipe(): void {
     this.#finish({ kind: "wiped" });
     for (const name of this.disk.list()) this.disk.lose(name);
   }
 
-  /** SIGSTOP and SIGCONT: time goes on without the process. */
+  /** Simulates SIGSTOP. Virtual time keeps advancing. */
   pause(): void {
     this.#life.pause();
   }
@@ -165,10 +164,13 @@ export class SimulatedNode {
     if (this.isPaused) this.#parts.clock.resume(this.#life);
   }
 
-  /** Asks something of the node; `settle` hears the answer, or that nobody is left to give one. */
+  /**
+   * Sends a request. `settle` gets the response, "refused" if the node is down, or "lost" if it
+   * exits first.
+   */
   ask<Answer>(
     settle: (end: Answer | "refused" | "lost") => void,
-    question: (actor: NodeActor, answer: (end: Answer) => void) => void,
+    request: (actor: NodeActor, answer: (end: Answer) => void) => void,
   ): void {
     const { clock } = this.#parts;
     const { actor } = this.#running ?? {};
@@ -178,10 +180,10 @@ export class SimulatedNode {
     }
     const lost = () => settle("lost");
     this.#callers.add(lost);
-    if (this.isPaused) this.#unheard.add(lost);
+    if (this.isPaused) this.#unread.add(lost);
     const arrive = () => {
-      this.#unheard.delete(lost);
-      question(actor, (end) => {
+      this.#unread.delete(lost);
+      request(actor, (end) => {
         if (this.#callers.delete(lost)) settle(end);
       });
     };
@@ -223,12 +225,13 @@ export class SimulatedNode {
       ...(options.watch && { watch: options.watch(this, { ...opened, clock: ownClock }) }),
       peerAddress: this.movedTo,
       onFailure: (reason) => this.#finish({ kind: "stopped", reason }),
-      onRemoved: () => clock.schedule(FAREWELL_MS, () => this.#finish({ kind: "removed" }), life),
+      onRemoved: () =>
+        clock.schedule(REMOVAL_GRACE_MS, () => this.#finish({ kind: "removed" }), life),
     });
     options.changeActor?.(actor, projection);
     this.#running = { actor, clock: ownClock, identity, recovered, projection, log, snapshots };
     observers.tell("onBooted", this);
-    // Synchronous up to the transport's start, whose promise tells nothing here.
+    // Startup is synchronous except for the transport's promise, which is not needed here.
     void actor.start();
   }
 
@@ -247,7 +250,7 @@ export class SimulatedNode {
         this.#running?.actor.onLogDurable(lastIndex, generation),
       onReserveSpent: () => this.#running?.actor.onReserveSpent(),
       onFatal: (reason) => {
-        // A process that was killed while it closed its files ends only once.
+        // Ignore errors from a process that was killed while closing its files.
         if (!life.isOver) this.#finish({ kind: "stopped", reason });
       },
       limits: options.storeLimits,
@@ -272,7 +275,7 @@ export class SimulatedNode {
     return fault;
   }
 
-  /** For the cluster: a message is about to leave. */
+  /** Called by the cluster before a message is sent. */
   beginSend(): void {
     if (!this.diesBeforeSend()) return;
     this.losePower();
@@ -286,16 +289,16 @@ export class SimulatedNode {
     this.#witness.freeze();
     this.#end = end;
     this.disk.kill();
-    this.#tellEnd(end);
+    this.#notifyExit(end);
     this.#running = null;
     network.onProcessGone(this.id, end.kind === "powerLost" ? "powerLost" : "killed");
     for (const lost of this.#callers) clock.schedule(0, lost);
     this.#callers.clear();
-    this.#unheard.clear();
+    this.#unread.clear();
   }
 
-  /** A violation is remembered by the cluster: thrown from here it would end in XState's hands. */
-  #tellEnd(end: LifeEnd): void {
+  /** The cluster records violations. Rethrowing one here would pass it to XState. */
+  #notifyExit(end: LifeEnd): void {
     try {
       this.#parts.observers.tell("onEnded", this, end);
     } catch (error) {
@@ -312,42 +315,42 @@ function entriesOf({ store }: OpenedStore): readonly LogEntry[] {
   return entries;
 }
 
-/** How every node of a cluster is made. */
+/** Settings for every node of a cluster. */
 export interface NodeRecipe {
   readonly clusterId: ClusterId;
   readonly founders: Configuration;
   readonly timing: RaftTiming;
   readonly limits: NodeLimits;
-  /** What is otherwise on some nodes. */
+  /** Per-node overrides of `limits`. */
   readonly limitsOf?: (node: SimulatedNode) => Partial<NodeLimits>;
   readonly storeLimits: Partial<StoreLimits>;
   readonly compaction: CompactionSettings;
-  /** How long answers are kept for retries: less than in production, or nobody lives to see it. */
+  /** Retention of results for retries. Lower it so that short runs reach the limits. */
   readonly idempotencyLimits: IdempotencyLimits;
-  /** How much of the past a leader keeps. */
+  /** How much key history the leader retains. */
   readonly history: HistorySettings;
-  /** Another state machine, for mutants. */
+  /** Replaces the projection, for mutants. */
   readonly makeProjection?: (limits: IdempotencyLimits) => KvProjection;
-  /** Other rules, by name, for mutants. */
+  /** Replaces the Raft machine, for mutants. */
   readonly machine?: typeof raftMachine;
-  /** Another log in front of the real one, for mutants. */
+  /** Wraps the log, for mutants. */
   readonly wrapLog?: (log: LogStore, node: SimulatedNode) => LogStore;
-  /** Other snapshots in front of the real ones, for mutants. */
+  /** Wraps the snapshot store, for mutants. */
   readonly wrapSnapshots?: (snapshots: SnapshotStore, node: SimulatedNode) => SnapshotStore;
-  /** Another way to the network, for mutants. */
+  /** Wraps the transport, for mutants. */
   readonly wrapTransport?: (transport: Transport, node: SimulatedNode) => Transport;
-  /** Another way to the disk, for mutants. */
+  /** Wraps the file system, for mutants. */
   readonly wrapFiles?: (files: FileSystem, node: SimulatedNode) => FileSystem;
-  /** Something else for what a start has found on the disk, for mutants. */
+  /** Modifies the recovered store, for mutants. */
   readonly wrapOpened?: (opened: OpenedStore, node: SimulatedNode) => OpenedStore;
   /** Changes a node that is about to start, for mutants. */
   readonly changeActor?: (actor: NodeActor, projection: KvProjection) => void;
-  /** Who watches a node's machines, in each of its lives anew. */
+  /** Creates an observer of a node's state machines at each boot. */
   readonly watch?: (
     node: SimulatedNode,
     found: Pick<OpenedStore, "identity" | "recovered"> & { readonly clock: Clock },
   ) => MachineWatch;
-  /** What nodes tell people. */
+  /** Receives the nodes' log lines. */
   readonly onLogLine?: (
     node: SimulatedNode,
     level: LogLevel,
@@ -363,7 +366,7 @@ export interface ClusterParts {
   readonly random: Seeded;
   readonly observers: Observers<SimulatedNode>;
   readonly options: NodeRecipe;
-  /** Of what any node has applied: see `LogWitness`. */
+  /** Chain hashes of the entries that any node has applied. */
   readonly appliedChain: CommittedChain;
 }
 

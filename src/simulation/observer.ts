@@ -1,4 +1,4 @@
-/** What can be watched of a simulated cluster: the ground for invariants, traces and statistics. */
+/** Hooks into a simulated cluster, used by invariants, traces and statistics. */
 import { decodePeerMessage, isOfRaft, kindOf } from "../codec/messages";
 import type { RaftContext } from "../machines/raft/types";
 import type { CommandResult } from "../model/command";
@@ -6,7 +6,7 @@ import type { Hello, PeerMessage } from "../model/messages";
 import type { LogEntry, NodeId } from "../model/types";
 import type { DiskOperation } from "./disk-faults";
 
-/** A message on its way; decoded only for those who want to know. */
+/** A message in flight. It is decoded lazily. */
 export class SentMessage {
   #decoded: PeerMessage | null = null;
 
@@ -14,11 +14,11 @@ export class SentMessage {
     readonly from: NodeId,
     readonly to: NodeId,
     readonly bytes: Uint8Array,
-    /** The number of the connection that carries it; null where there are only messages. */
+    /** The connection number, or null on a `MessageNetwork`. */
     readonly connection: number | null,
   ) {}
 
-  /** The codec's number for the kind of message; 0 where it cannot be seen without decoding. */
+  /** The codec's number for the message type, or 0 if it requires decoding. */
   get kind(): number {
     return kindOf(this.bytes);
   }
@@ -29,52 +29,52 @@ export class SentMessage {
   }
 }
 
-/** Whether bytes are one of Raft's own messages, which may arrive any number of times. */
+/** Whether the bytes are a Raft message, which is safe to deliver more than once. */
 export const isRaftMessage = (bytes: Uint8Array): boolean => isOfRaft(kindOf(bytes));
 
-/** How a process came to its end. */
+/** How a process exited. */
 export type LifeEnd =
-  /** `removed`: the cluster goes on without it, and it has said its farewell. */
+  /** `removed` means that it shut down after its removal from the cluster. */
   | { readonly kind: "killed" | "powerLost" | "wiped" | "removed" }
-  /** It stopped itself, or failed to catch an error. */
+  /** The process stopped itself or had an uncaught error. */
   | { readonly kind: "stopped"; readonly reason: unknown };
 
 /**
- * Hooks are called in the middle of the event they tell of, but for `onEvent`, which comes after
- * it, and `onChanged`, which comes after it and between the messages of one chunk. All optional.
+ * Optional hooks, called during the event that they report. The exceptions are `onEvent` and
+ * `onChanged`, which run after each event. `onChanged` also runs between the messages of one chunk.
  */
 export interface Observer<Node> {
   onBooted?(node: Node): void;
-  /** The last look at a process: what it did in its last event has been seen. */
+  /** A process has exited. Its last state change has already been reported. */
   onEnded?(node: Node, end: LifeEnd): void;
-  /** Before the store gets them; the witness has them already. `replaced` entries went. */
+  /** Called before the store receives the entries. `replaced` counts overwritten entries. */
   onAppended?(node: Node, entries: readonly LogEntry[], replaced: number): void;
   onApplied?(node: Node, entry: LogEntry, result: CommandResult | null): void;
   onSent?(sender: Node, message: SentMessage): void;
-  /** A process is about to do this to its disk. */
+  /** A process is about to perform a disk operation. */
   onDiskOperation?(node: Node, operation: DiskOperation): void;
-  /** A peer's greeting was accepted, on either link between the two. */
+  /** A handshake with a peer succeeded, in either direction. */
   onMet?(node: Node, hello: Hello): void;
-  /** The node's own link to a peer closed. */
+  /** The outgoing link to a peer closed. */
   onLost?(node: Node, peer: NodeId, reason: string): void;
-  /** The link on which the node heard a peer closed, or another took its place. */
+  /** The incoming link from a peer closed or was replaced. */
   onUnheard?(node: Node, peer: NodeId): void;
-  /** The node closed a connection for a fault at its other end. */
+  /** The node closed a connection because the peer misbehaved. */
   onFault?(node: Node, reason: string): void;
-  /** A message reaches a node, which has not looked at it yet. */
+  /** Called before the node handles a message. */
   onReceiving?(node: Node, from: Hello, message: Uint8Array): void;
-  /** The node has dealt with that message. */
+  /** Called after the node has handled a message. */
   onReceived?(node: Node, from: Hello, message: Uint8Array): void;
-  /** The chart has moved; `before` is null for the first look at a new life. */
+  /** The Raft context changed. `before` is null on the first call after a boot. */
   onChanged?(node: Node, after: RaftContext, before: RaftContext | null): void;
   onEvent?(): void;
 }
 
 type Hooks<Node> = Required<Observer<Node>>;
 
-/** Calls everyone who wants to be called, in the order in which they came. */
+/** Dispatches hooks to observers in registration order. */
 export class Observers<Node> {
-  /** Who wants which: asked several times in each event, so a property and not a map's entry. */
+  /** Observers by hook. A plain object is faster than a Map on this hot path. */
   readonly #hooks: Readonly<Record<keyof Hooks<Node>, Observer<Node>[]>> = {
     onBooted: [],
     onEnded: [],
@@ -93,8 +93,8 @@ export class Observers<Node> {
   };
 
   add(observer: Observer<Node>): void {
-    for (const [name, wanting] of Object.entries(this.#hooks)) {
-      if (name in observer) wanting.push(observer);
+    for (const [name, subscribers] of Object.entries(this.#hooks)) {
+      if (name in observer) subscribers.push(observer);
     }
   }
 
@@ -102,11 +102,11 @@ export class Observers<Node> {
     return this.#hooks[name].length > 0;
   }
 
-  /** Calls the hook of all who have it. */
-  tell<Name extends keyof Hooks<Node>>(name: Name, ...facts: Parameters<Hooks<Node>[Name]>): void {
+  /** Calls the hook on every observer that defines it. */
+  tell<Name extends keyof Hooks<Node>>(name: Name, ...args: Parameters<Hooks<Node>[Name]>): void {
     for (const observer of this.#hooks[name]) {
-      const hook = observer[name] as (...facts: Parameters<Hooks<Node>[Name]>) => void;
-      hook.apply(observer, facts);
+      const hook = observer[name] as (...args: Parameters<Hooks<Node>[Name]>) => void;
+      hook.apply(observer, args);
     }
   }
 }

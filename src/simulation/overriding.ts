@@ -1,4 +1,4 @@
-/** The same object, but for what `changes` says: to watch some of its calls, or to change them. */
+/** Returns a proxy of `original` in which `changes` overrides some members. */
 export const overriding = <T extends object>(original: T, changes: Partial<T>): T =>
   new Proxy(original, {
     get(_, name) {

@@ -1,14 +1,14 @@
-/** Who reaches whom: a cut direction carries nothing, a clogged one only gathers. */
+/** Connectivity between nodes. A cut direction drops traffic, and a clogged one delays it. */
 import type { NodeId } from "../model/types";
 import type { VirtualClock } from "./virtual-clock";
 
-/** The clock's. Units: ms. */
+/** Resolution of the virtual clock. */
 const TICK_MS = 0.001;
 
 export class Reachability {
-  /** Directions that carry nothing, as `from * 1000 + to`. */
+  /** Cut directions, encoded as `from * 1000 + to`. */
   readonly #cut = new Set<number>();
-  /** When clogged directions flow again. Units: ms. */
+  /** The virtual time at which each clog clears. */
   readonly #cloggedUntil = new Map<number, number>();
 
   constructor(readonly clock: VirtualClock) {}
@@ -17,12 +17,12 @@ export class Reachability {
     return this.#cut.has(directionOf(from, to));
   }
 
-  /** Cuts the direction `from → to`: nothing arrives any more, nobody is told. */
+  /** Silently drops all traffic in the direction `from → to`. */
   cut(from: NodeId, to: NodeId): void {
     this.#cut.add(directionOf(from, to));
   }
 
-  /** Opens every direction again, clogged ones too. */
+  /** Removes all cuts and clogs. */
   heal(): void {
     this.#cut.clear();
     this.#cloggedUntil.clear();
@@ -45,15 +45,15 @@ export class Reachability {
     }
   }
 
-  /** For a while the direction `from → to` only gathers what is sent. */
+  /** Holds back traffic in the direction `from → to` for `ms`. */
   clog(from: NodeId, to: NodeId, ms: number): void {
     this.#cloggedUntil.set(directionOf(from, to), this.clock.nowMs + ms);
   }
 
-  /** How much longer it only gathers. Units: ms, whole ticks of the clock; 0 where it flows. */
+  /** Returns the remaining time of a clog, rounded to clock ticks, or 0. */
   clogMs(from: NodeId, to: NodeId): number {
     const leftMs = (this.#cloggedUntil.get(directionOf(from, to)) ?? 0) - this.clock.nowMs;
-    // Less than a tick is an error of arithmetic: whoever waited for it would wait for ever.
+    // A remainder below one tick is a rounding error. Waiting for it would loop forever.
     return Math.max(0, Math.round(leftMs / TICK_MS) * TICK_MS);
   }
 }

@@ -1,9 +1,8 @@
 /**
- * The store's revision over all keys: one count, which grows by one with each mutation, or with all
- * of a transaction. So revisions tell the order of all mutations, and a transaction of several keys
- * has one place in it. Every answer must be true at some revision that is not below any that had
- * been reached, on whichever key, when it was asked for. One sweep in the order of asking, which
- * gives each operation the lowest such place: O(n log n).
+ * Checks revisions across all keys. The store's revision increases by one per mutation or
+ * transaction, so it totally orders all writes. Every response must be valid at some revision no
+ * lower than any that was observed, on any key, before its request began. One sweep in invocation
+ * order assigns each operation the lowest such revision, in O(n log n).
  */
 import {
   describeOperation,
@@ -12,10 +11,10 @@ import {
   type OperationOutcome,
 } from "./history";
 
-/** What is known of one key: its mutations of known revision, from the lowest on. */
+/** One key's mutations with known revisions, in ascending order. */
 interface KnownKey {
   readonly mutations: Mutation[];
-  /** Of some delete nobody knows when it was, or whether. */
+  /** Whether a delete may have taken effect at an unknown revision. */
   hasLostDelete: boolean;
 }
 interface Mutation {
@@ -23,33 +22,33 @@ interface Mutation {
   readonly revision: number;
 }
 
-/** What an answer tells beside a value; null where it does not. */
-interface Told {
-  /** The key's own revision, 0 where it was absent. */
+/** The revisions that a response reports. Missing ones are null. */
+interface ReportedRevisions {
+  /** The key's revision, or 0 if it was absent. */
   readonly modRevision: number | null;
-  /** The store's. */
+  /** The store's revision. */
   readonly revision: number | null;
 }
 
-/** What contradicts the one count, in words; null where nothing does. */
+/** Returns a description of the first violation, or null. */
 export function revisionOrderViolation(history: readonly Operation[]): string | null {
   const answered = history.filter(({ outcome }) => outcome.kind === "ok");
   const keys = knownKeys(history);
   const byReturn = answered.toSorted((a, b) => a.returnedAt - b.returnedAt);
-  const places = new Map<Operation, number>();
+  const positions = new Map<Operation, number>();
   let reached: Mutation | null = null;
   let returned = 0;
   for (const operation of answered.toSorted((a, b) => a.invokedAt - b.invokedAt)) {
     for (let earlier = byReturn[returned]; earlier !== undefined; earlier = byReturn[++returned]) {
       if (earlier.returnedAt >= operation.invokedAt) break;
-      const revision = places.get(earlier) ?? 0;
+      const revision = positions.get(earlier) ?? 0;
       if (revision > (reached?.revision ?? 0)) reached = { operation: earlier, revision };
     }
-    const place = placeOf(operation, reached, keys.get(operation.key));
-    if (typeof place === "string") return place;
-    places.set(operation, place);
+    const position = lowestValidRevision(operation, reached, keys.get(operation.key));
+    if (typeof position === "string") return position;
+    positions.set(operation, position);
   }
-  return takenTwice(answered);
+  return findDuplicateRevision(answered);
 }
 
 function knownKeys(history: readonly Operation[]): Map<string, KnownKey> {
@@ -71,15 +70,15 @@ const mayHaveDeleted = (outcome: OperationOutcome): boolean =>
     ? outcome.answer.kind === "deleted" && outcome.answer.deleted
     : outcome.kind === "unknown";
 
-/** The lowest revision at which the answer is true; in words why there is none. */
-function placeOf(
+/** Returns the lowest revision at which the response is valid, or an explanation if none is. */
+function lowestValidRevision(
   operation: Operation,
   reached: Mutation | null,
   known: KnownKey | undefined,
 ): number | string {
   const least = reached?.revision ?? 0;
   const taken = mutationRevision(operation);
-  const { modRevision, revision } = toldBy(operation);
+  const { modRevision, revision } = reportedRevisions(operation);
   const own = taken ?? revision;
   if (reached !== null && own !== null && own < least + (taken === null ? 0 : 1)) {
     return explain(`revision ${own} came after revision ${least}`, reached.operation, operation);
@@ -100,7 +99,7 @@ function placeOf(
   return end?.revision ?? explain(`the key was there at revision ${at}`, last.operation, operation);
 }
 
-function toldBy({ outcome }: Operation): Told {
+function reportedRevisions({ outcome }: Operation): ReportedRevisions {
   const answer = outcome.kind === "ok" ? outcome.answer : null;
   const revision = answer !== null && "revision" in answer ? (answer.revision ?? null) : null;
   const isAbsent = answer?.kind === "absent" || (answer?.kind === "deleted" && !answer.deleted);
@@ -111,7 +110,7 @@ function toldBy({ outcome }: Operation): Told {
 
 const isDelete = ({ operation }: Mutation): boolean => operation.call.kind === "delete";
 
-/** How many have at most this revision. */
+/** Counts the mutations at or below `revision`. */
 function countUpTo(mutations: readonly Mutation[], revision: number): number {
   let low = 0;
   for (let high = mutations.length; low < high; ) {
@@ -122,16 +121,16 @@ function countUpTo(mutations: readonly Mutation[], revision: number): number {
   return low;
 }
 
-function takenTwice(answered: readonly Operation[]): string | null {
-  const takers = new Map<number, Operation>();
+function findDuplicateRevision(answered: readonly Operation[]): string | null {
+  const writers = new Map<number, Operation>();
   for (const operation of answered) {
     const revision = mutationRevision(operation);
     if (revision === null) continue;
-    const other = takers.get(revision);
+    const other = writers.get(revision);
     if (other !== undefined && (other.txn === undefined || other.txn.id !== operation.txn?.id)) {
       return explain(`two mutations took revision ${revision}`, other, operation);
     }
-    takers.set(revision, operation);
+    writers.set(revision, operation);
   }
   return null;
 }

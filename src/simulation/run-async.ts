@@ -3,7 +3,7 @@ import type { SimulatedCluster } from "./cluster";
 
 const WAIT_MS_MAX = 60_000;
 
-/** Browsers lack it. */
+/** Undefined in browsers. */
 const { setImmediate } = globalThis as { setImmediate?: (callback: () => void) => void };
 
 /** Resolves in a later task of the real event loop, and so after all pending microtasks. */

@@ -1,7 +1,7 @@
 /**
- * Randomness by label: each user has a stream of its own, so that taking one event away never
- * shifts another's. The generator is the machines' (sfc32), but it steps in place: a simulation
- * draws millions of numbers.
+ * Seeded random numbers. Each user forks its own stream by label, so removing one event does not
+ * shift the numbers of others. The generator is the state machines' sfc32, but mutable, because a
+ * simulation draws millions of numbers.
  */
 import { seedRandom } from "../machines/random";
 
@@ -15,12 +15,12 @@ export class Seeded {
     [this.#a, this.#b, this.#c, this.#counter] = seedRandom(seed);
   }
 
-  /** A stream of its own for `label`. */
+  /** Returns an independent stream for `label`. */
   fork(label: string): Seeded {
     return new Seeded(`${this.seed}/${label}`);
   }
 
-  /** A whole number in [0, 2^32). */
+  /** Returns an integer in [0, 2^32). */
   word(): number {
     const sum = (this.#a + this.#b + this.#counter) >>> 0;
     this.#a = (this.#b ^ (this.#b >>> 9)) >>> 0;
@@ -30,14 +30,14 @@ export class Seeded {
     return sum;
   }
 
-  /** In [0, 1). A field, so that it can be handed on as a plain generator. */
+  /** Returns a number in [0, 1). It is bound, so it can be passed as a function. */
   readonly next = (): number => this.word() / 4294967296;
 
   chance(probability: number): boolean {
     return this.next() < probability;
   }
 
-  /** A whole number in [least, most]. */
+  /** Returns an integer in [least, most]. */
   whole(least: number, most: number): number {
     return least + Math.floor(this.next() * (most - least + 1));
   }
@@ -48,9 +48,9 @@ export class Seeded {
   }
 
   /**
-   * Exponentially distributed with this mean. Compares and never takes a logarithm, whose last bit
-   * differs between machines. Source: von Neumann 1951, "Various techniques used in connection with
-   * random digits".
+   * Samples an exponential distribution. It uses comparisons instead of a logarithm, whose last bit
+   * differs between platforms (von Neumann 1951, "Various techniques used in connection with random
+   * digits").
    */
   exponential(mean: number): number {
     for (let whole = 0; ; whole++) {

@@ -1,6 +1,6 @@
 /**
- * The test kit: a whole cluster in one process, on virtual time. Nothing happens between two calls;
- * every call either does something at once or lets time pass.
+ * The test kit: a whole cluster in one process, on virtual time. Nothing happens between calls.
+ * Each call either acts immediately or advances time.
  */
 
 import type { ChangeAnswer } from "../model/cluster-status";
@@ -15,19 +15,18 @@ import {
   nodeId,
   type SnapshotInfo,
 } from "../model/types";
-import { Asked, NobodyAnswersError, trusted } from "./asked";
+import { NodeUnavailableError, PendingRequest, trusted } from "./asked";
 import { type ClusterOptions, SimulatedCluster, simulatedCompaction } from "./cluster";
 import type { SimulatedNode } from "./node";
 import { type Condition, toCommand, type WriteCall } from "./write-call";
 
-/** How long a request waits by default. Units: ms of virtual time. */
+/** Default request timeout, in virtual time. */
 const REQUEST_TIMEOUT_MS = 2000;
-/** How long an election may take by default. Units: ms of virtual time. */
+/** Default time to wait for an election, in virtual time. */
 const ELECTION_MS_MAX = 10_000;
 
-/** Of one request. */
 export interface RequestOptions {
-  /** The node that is asked; else the leader, or the first node that runs. */
+  /** The target node. Defaults to the leader, or else the first running node. */
   readonly on?: NodeRef;
   readonly timeoutMs?: number;
 }
@@ -37,15 +36,15 @@ export interface WriteOptions extends RequestOptions {
   readonly idempotencyKey?: string;
 }
 
-/** A node, or its number from 1 on. */
+/** A node or its 1-based ID. */
 export type NodeRef = SimulatedNode | number;
 
 export interface SimulationOptions extends ClusterOptions {
-  /** Each node takes a snapshot after so many applied entries, and cuts its log behind the last. */
+  /** Number of applied entries after which a node takes a snapshot and truncates its log. */
   readonly snapshotEntries?: number;
 }
 
-/** Starts a cluster of `nodes` nodes, to which `seed` decides all that chance decides. */
+/** Starts a cluster of `nodes` nodes. `seed` determines all random choices. */
 export function simulate({ snapshotEntries, ...options }: SimulationOptions): Simulation {
   const { compaction = simulatedCompaction } = options;
   const settings = snapshotEntries === undefined ? compaction : { ...compaction, snapshotEntries };
@@ -60,7 +59,7 @@ export class Simulation {
   get nodes(): readonly SimulatedNode[] {
     return this.cluster.nodes;
   }
-  /** Virtual time since the start. Units: ms. */
+  /** Virtual time since the start. */
   get nowMs(): number {
     return this.cluster.clock.nowMs;
   }
@@ -69,61 +68,61 @@ export class Simulation {
     return typeof ref === "number" ? this.cluster.node(nodeId(ref)) : ref;
   }
 
-  /** Lets `ms` of virtual time pass. */
+  /** Advances virtual time by `ms`. */
   run(ms: number): void {
     this.cluster.run(ms);
   }
 
-  /** Lets time pass until it is so. Errors: when it is not within `ms`. */
-  until(isSo: () => boolean, ms: number = ELECTION_MS_MAX): void {
-    if (!this.cluster.runUntil(isSo, ms)) throw new Error(`not within ${ms} ms: ${isSo}`);
+  /** Advances time until `condition` holds. Throws if that takes longer than `ms`. */
+  until(condition: () => boolean, ms: number = ELECTION_MS_MAX): void {
+    if (!this.cluster.runUntil(condition, ms)) throw new Error(`not within ${ms} ms: ${condition}`);
   }
 
-  /** The leader, as soon as there is one, but none of `except`. Errors: when none is elected. */
+  /** Waits for a leader that is not in `except` and returns it. Throws if none is elected. */
   leader({ except = [] }: { readonly except?: readonly NodeRef[] } = {}): SimulatedNode {
-    const barred = except.map((ref) => this.node(ref));
+    const excluded = except.map((ref) => this.node(ref));
     const leaderNow = () => {
       const leader = this.cluster.leader();
-      return leader !== null && !barred.includes(leader) ? leader : null;
+      return leader !== null && !excluded.includes(leader) ? leader : null;
     };
     this.until(() => leaderNow() !== null);
     const leader = leaderNow();
-    if (leader === null) throw new Error("nobody leads");
+    if (leader === null) throw new Error("no leader was elected");
     return leader;
   }
 
-  /** All nodes but these. */
+  /** Returns all nodes except the given ones. */
   others(...refs: readonly NodeRef[]): readonly SimulatedNode[] {
     const given = refs.map((ref) => this.node(ref));
     return this.nodes.filter((node) => !given.includes(node));
   }
 
-  /** Sets a key to a text. */
-  set(key: string, text: string, options: WriteOptions = {}): Asked<CommandResult> {
+  /** Sets a key to a text value. */
+  set(key: string, text: string, options: WriteOptions = {}): PendingRequest<CommandResult> {
     return this.submit(
       { op: "set", value: { kind: "text", text }, ...written(key, options) },
       options,
     );
   }
 
-  delete(key: string, options: WriteOptions = {}): Asked<CommandResult> {
+  delete(key: string, options: WriteOptions = {}): PendingRequest<CommandResult> {
     return this.submit({ op: "delete", ...written(key, options) }, options);
   }
 
-  submit(written: WrittenCommand, options: RequestOptions = {}): Asked<CommandResult> {
+  submit(written: WrittenCommand, options: RequestOptions = {}): PendingRequest<CommandResult> {
     const { timeoutMs = REQUEST_TIMEOUT_MS } = options;
     const command = toCommand({ ...written, key: keyOfText(written.key) });
-    return this.#ask<CommandResult>(options, (node, settle) =>
+    return this.#request<CommandResult>(options, (node, settle) =>
       node.ask<CommandResult | RequestError>(settle, (actor, answer) =>
         actor.parts.proposals.propose(command, trusted(timeoutMs), answer),
       ),
     );
   }
 
-  /** A linearizable read; null where the key is absent. */
-  get(key: string, options: RequestOptions = {}): Asked<FoundItem | null> {
+  /** Performs a linearizable read. The result is null if the key is absent. */
+  get(key: string, options: RequestOptions = {}): PendingRequest<FoundItem | null> {
     const { timeoutMs = REQUEST_TIMEOUT_MS } = options;
-    return this.#ask<FoundItem | null>(options, (node, settle) =>
+    return this.#request<FoundItem | null>(options, (node, settle) =>
       node.ask<FoundItem | RequestError | null>(settle, (actor, answer) =>
         actor.handle.execute({ kind: "catchUp" }, trusted(timeoutMs), (error) => {
           const item = node.running?.projection.get(keyOfText(key));
@@ -133,23 +132,23 @@ export class Simulation {
     );
   }
 
-  /** Has a node take a snapshot now; its newest, however it came to be. */
-  takeSnapshot(on: NodeRef, timeoutMs: number = REQUEST_TIMEOUT_MS): Asked<SnapshotInfo> {
-    return this.#ask<SnapshotInfo>({ on }, (node, settle) =>
+  /** Takes a snapshot on a node. The result describes its newest snapshot. */
+  takeSnapshot(on: NodeRef, timeoutMs: number = REQUEST_TIMEOUT_MS): PendingRequest<SnapshotInfo> {
+    return this.#request<SnapshotInfo>({ on }, (node, settle) =>
       node.ask<SnapshotInfo | RequestError>(settle, (actor, answer) =>
         actor.handle.execute({ kind: "snapshot" }, trusted(timeoutMs), answer),
       ),
     );
   }
 
-  /** A new node starts, which is no member yet. */
+  /** Starts a new node, which is not a member yet. */
   join(): SimulatedNode {
     const node = this.cluster.addNode();
     this.boot(node);
     return node;
   }
 
-  /** An operator adds a node, as a learner first; one that `stays` is never promoted by itself. */
+  /** Adds a node as a learner. With `stays`, it is not promoted automatically. */
   addMember(ref: NodeRef, options: RequestOptions & { readonly stays?: boolean } = {}) {
     const { id } = this.node(ref);
     const { stays = false } = options;
@@ -157,32 +156,35 @@ export class Simulation {
     return this.changeMembers({ kind: "add", id, peerAddress, stays }, options);
   }
 
-  /** `force`: even if those who are left and reachable are no majority. */
+  /** Removes a member. `force` allows it even if the remaining reachable voters lack a quorum. */
   removeMember(ref: NodeRef, options: RequestOptions & { readonly force?: boolean } = {}) {
     const { force = false } = options;
     return this.changeMembers({ kind: "remove", id: this.node(ref).id, force }, options);
   }
 
-  /** An operator makes a learner a voter. */
-  promote(ref: NodeRef, options: RequestOptions = {}): Asked<ChangeAnswer> {
+  /** Promotes a learner to a voter. */
+  promote(ref: NodeRef, options: RequestOptions = {}): PendingRequest<ChangeAnswer> {
     return this.changeMembers({ kind: "promote", id: this.node(ref).id }, options);
   }
 
-  /** What an operator may want of the configuration, as `PUT /v1/cluster/members/{id}` does. */
-  changeMembers(change: MembershipChange, options: RequestOptions = {}): Asked<ChangeAnswer> {
+  /** Changes the membership, as `PUT /v1/cluster/members/{id}` does. */
+  changeMembers(
+    change: MembershipChange,
+    options: RequestOptions = {},
+  ): PendingRequest<ChangeAnswer> {
     const { timeoutMs = REQUEST_TIMEOUT_MS } = options;
-    return this.#ask<ChangeAnswer>(options, (node, settle) =>
+    return this.#request<ChangeAnswer>(options, (node, settle) =>
       node.ask<ChangeAnswer | RequestError>(settle, (actor, answer) =>
         actor.handle.execute({ kind: "changeMembers", change }, trusted(timeoutMs), answer),
       ),
     );
   }
 
-  /** Has the leader hand over, to the best voter where nobody is named; answers who leads then. */
-  transfer(to: NodeRef | null, options: RequestOptions = {}): Asked<NodeId> {
+  /** Transfers leadership to `to`, or to the best voter if null. The result is the new leader. */
+  transfer(to: NodeRef | null, options: RequestOptions = {}): PendingRequest<NodeId> {
     const { timeoutMs = REQUEST_TIMEOUT_MS } = options;
     const target = to === null ? null : this.node(to).id;
-    return this.#ask<NodeId>(options, (node, settle) =>
+    return this.#request<NodeId>(options, (node, settle) =>
       node.ask<NodeId | RequestError>(settle, (actor, answer) =>
         actor.handle.execute(
           { kind: "transferLeadership", to: target },
@@ -193,7 +195,7 @@ export class Simulation {
     );
   }
 
-  /** The process dies and starts again elsewhere, on its old disk. */
+  /** Restarts a node at a new address with the same disk. */
   move(ref: NodeRef, address: Address): void {
     const node = this.node(ref);
     this.kill(node);
@@ -201,33 +203,33 @@ export class Simulation {
     this.boot(node);
   }
 
-  /** What a node's own copy holds, however old: the text of a key, or null. */
+  /** Reads a key's text from a node's local, possibly stale state. Returns null if absent. */
   textAt(ref: NodeRef, key: string): string | null {
     const value = this.node(ref).running?.projection.get(keyOfText(key))?.value;
     return value?.kind === "text" ? value.text : null;
   }
 
-  /** The process dies; what it wrote can be read. */
+  /** Kills the process. Unsynced writes remain readable. */
   kill(ref: NodeRef): void {
     this.cluster.act(() => this.node(ref).kill());
   }
 
-  /** The machine dies: what no sync has covered is kept, lost or torn as the seed decides. */
+  /** Cuts the power. The seed determines whether unsynced writes are kept, lost or torn. */
   losePower(ref: NodeRef): void {
     this.cluster.act(() => this.node(ref).losePower());
   }
 
-  /** Starts a node, unless it runs. */
+  /** Starts a node if it is down. */
   boot(ref: NodeRef): void {
     this.cluster.act(() => this.node(ref).boot());
   }
 
-  /** The process dies and its disk is replaced by an empty one. */
+  /** Kills the process and erases its disk. */
   wipe(ref: NodeRef): void {
     this.cluster.act(() => this.node(ref).wipe());
   }
 
-  /** SIGSTOP, and SIGCONT. */
+  /** Simulates SIGSTOP. `resume` simulates SIGCONT. */
   pause(ref: NodeRef): void {
     this.cluster.act(() => this.node(ref).pause());
   }
@@ -235,7 +237,7 @@ export class Simulation {
     this.cluster.act(() => this.node(ref).resume());
   }
 
-  /** Only those in one group reach each other; whoever is in none reaches nobody. */
+  /** Partitions the network into groups. Nodes that are in no group are isolated. */
   partition(...groups: readonly (readonly NodeRef[])[]): void {
     const ids = groups.map((group) => group.map((ref) => this.node(ref).id));
     const alone = this.others(...groups.flat()).map(({ id }) => [id]);
@@ -247,17 +249,17 @@ export class Simulation {
     this.partition(this.others(ref), [ref]);
   }
 
-  /** Nothing arrives any more in this one direction. */
+  /** Drops all traffic in one direction. */
   cut(from: NodeRef, to: NodeRef): void {
     this.cluster.act(() => this.cluster.network.cut(this.node(from).id, this.node(to).id));
   }
 
-  /** Opens every direction again. */
+  /** Restores all connectivity. */
   heal(): void {
     this.cluster.act(() => this.cluster.network.heal());
   }
 
-  /** Whether all that run hold the same state, applied from the same log. */
+  /** Whether all running nodes have applied the same log and have the same state. */
   get isAgreed(): boolean {
     const states = this.nodes.flatMap(({ running, witness }) =>
       running ? [`${witness.lastIndex} ${running.actor.appliedIndex} ${stateOf(running)}`] : [],
@@ -265,13 +267,13 @@ export class Simulation {
     return new Set(states).size === 1;
   }
 
-  #ask<Answer>(
+  #request<Answer>(
     { on }: RequestOptions,
-    ask: (node: SimulatedNode, settle: (end: Answer | RequestError | string) => void) => void,
-  ): Asked<Answer> {
+    send: (node: SimulatedNode, settle: (end: Answer | RequestError | string) => void) => void,
+  ): PendingRequest<Answer> {
     const node = on === undefined ? this.#anyNode() : this.node(on);
-    return new Asked<Answer>(this.cluster, (settle) =>
-      this.cluster.act(() => ask(node, (end) => settle(typed(end, node.id)))),
+    return new PendingRequest<Answer>(this.cluster, (settle) =>
+      this.cluster.act(() => send(node, (end) => settle(toResult(end, node.id)))),
     );
   }
 
@@ -284,7 +286,7 @@ export class Simulation {
 const stateOf = ({ projection }: { readonly projection: { readonly stateHash: string } }) =>
   projection.stateHash;
 
-/** Commands and items as tests write and read them: keys are text. */
+/** The test kit uses text keys in commands and items. */
 type WrittenCommand = WriteCall<string>;
 type FoundItem = Omit<KeyValue, "key"> & { readonly key: string };
 
@@ -294,8 +296,8 @@ const written = (key: string, { condition, idempotencyKey }: WriteOptions) => ({
   idempotencyKey: idempotencyKey ?? null,
 });
 
-/** Whom no process answers, the network tells so. */
-function typed<Answer>(end: Answer | RequestError | string, id: NodeId): Answer | Error {
-  if (typeof end === "string") return new NobodyAnswersError(`node ${id}: ${end}`);
+/** Converts a refused or lost request to an error. */
+function toResult<Answer>(end: Answer | RequestError | string, id: NodeId): Answer | Error {
+  if (typeof end === "string") return new NodeUnavailableError(`node ${id}: ${end}`);
   return end;
 }

@@ -1,13 +1,13 @@
 /**
- * One file of the simulated disk, twice: as a running process reads it (the cache image), and as
- * the disk holds it (the durable image). Writes lie between the two until a sync carries them over,
- * and a power loss decides over each of their sectors alone.
+ * A file on the simulated disk. It has a cache image, which processes read, and a durable image. A
+ * sync copies writes to the durable image. A power loss keeps, drops or tears each unsynced sector
+ * independently.
  */
 
-/** What a disk writes whole or not at all, but for a tear. Units: bytes. */
+/** The unit of a disk write. A sector is written atomically unless it is torn. */
 export const SECTOR_BYTES = 512;
 
-/** A generator of numbers from 0 up to, excluding, 1. */
+/** Returns a random number in [0, 1). */
 export type Random = () => number;
 
 interface Write {
@@ -15,13 +15,13 @@ interface Write {
   readonly bytes: Uint8Array;
 }
 
-/** How much of a dirty sector's history a power loss left: whole versions, then part of one. */
+/** The writes to a dirty sector that survive a power loss: some whole, then part of the next. */
 interface SectorFate {
   versions: number;
   tornBytes: number;
 }
 
-/** Bytes that grow at the end, zero-filled. */
+/** A growable, zero-filled byte buffer. */
 class Image {
   #bytes: Uint8Array = new Uint8Array(0);
   #size = 0;
@@ -63,16 +63,16 @@ class Image {
 export class StoredFile {
   #cache = new Image();
   #durable = new Image();
-  /** Writes that no sync has carried over, oldest first. */
+  /** Unsynced writes, oldest first. */
   #unsynced: Write[] = [];
-  /** How many writes left `#unsynced`, so that a sync can name those before it. */
+  /** Number of writes removed from `#unsynced`. */
   #settled = 0;
 
   get size(): number {
     return this.#cache.size;
   }
 
-  /** Names all writes so far, for a sync that begins now and ends later. */
+  /** Number of writes so far. A sync records it to identify the writes that it covers. */
   get written(): number {
     return this.#settled + this.#unsynced.length;
   }
@@ -81,12 +81,12 @@ export class StoredFile {
     return this.#settled;
   }
 
-  /** What the disk itself holds. */
+  /** Reads from the durable image. */
   readDurable(position: number, length: number): Uint8Array {
     return this.#durable.read(position, length);
   }
 
-  /** The file as a power loss would leave it that keeps nothing unsynced. */
+  /** Returns a copy of the file without its unsynced writes. */
   durableCopy(): StoredFile {
     const copy = new StoredFile();
     const bytes = this.#durable.read(0, this.#durable.size);
@@ -104,20 +104,20 @@ export class StoredFile {
     this.#unsynced.push({ position, bytes: bytes.slice() });
   }
 
-  /** A sync has succeeded: the writes before `written` are on the disk. */
+  /** Completes a sync, making the first `written` writes durable. */
   settle(written: number): void {
     for (const { position, bytes } of this.#take(written)) this.#durable.write(position, bytes);
   }
 
   /**
-   * A sync has failed: the writes before `written` never reach the disk, yet readers still see them
-   * and the next sync has nothing to complain about, as on Linux.
+   * Fails a sync. As on Linux, the writes that it covered never reach the disk, but they remain
+   * readable and the next sync succeeds.
    */
   lose(written: number): void {
     this.#take(written);
   }
 
-  /** The power fails: each unsynced sector is kept, dropped or torn, and so is the length. */
+  /** Simulates a power loss. Each unsynced sector, and the length, is kept, dropped or torn. */
   crash(random: Random): void {
     const writes = this.#take(this.written);
     const keepChance = extremesOften(random);
@@ -138,13 +138,13 @@ export class StoredFile {
     this.#cache.write(0, this.#durable.read(0, this.#durable.size));
   }
 
-  /** One bit rots, on disk and for readers. */
+  /** Flips one bit in both images. */
   flipBit(offset: number, bit: number): void {
     this.#cache.flip(offset, bit);
     this.#durable.flip(offset, bit);
   }
 
-  /** Somebody cuts the file off behind `size` bytes. */
+  /** Truncates the file to `size` bytes. */
   cut(size: number): void {
     this.settle(this.written);
     this.#cache.resize(Math.min(size, this.#cache.size));
@@ -158,7 +158,7 @@ export class StoredFile {
   }
 }
 
-/** A chance that is often 0 or 1: losing all and losing nothing must both be common. */
+/** Draws a probability that is often 0 or 1, so that losing all or nothing is common. */
 export function extremesOften(random: Random): number {
   const draw = random();
   if (draw < 0.2) return 0;
@@ -185,7 +185,7 @@ function drawFates(
   return fates;
 }
 
-/** The length is metadata of its own: it may have grown without the bytes, or not with them. */
+/** The length is separate metadata, so it can survive without the data, and vice versa. */
 function drawSize(
   durable: number,
   writes: readonly Write[],

@@ -1,4 +1,4 @@
-/** Someone who dials a node, greets it, and talks on without waiting for the answer. */
+/** A caller from outside the cluster that sends a message without awaiting the handshake reply. */
 import { FramedStream, type FrameHandlers } from "../actors/links/framed-stream";
 import { defaultLinkLimits } from "../actors/links/link-environment";
 import type { ByteStream, StreamHandlers } from "../actors/links/stream";
@@ -7,7 +7,7 @@ import { decodeRefusal, encodeHello } from "../codec/greetings";
 import { encodePeerMessage } from "../codec/messages";
 import type { Hello, Refusal } from "../model/messages";
 
-/** What nobody must hear. */
+/** A message that the node must not process. */
 const intrusion = encodePeerMessage({
   kind: "request",
   id: 0,

@@ -1,4 +1,4 @@
-/** One connection, from its dial on: two ends, and a way in each direction once it is through. */
+/** A simulated TCP connection: two ends and, once connected, a pipe in each direction. */
 
 import type { ByteStream, StreamHandlers } from "../actors/links/stream";
 import type { NodeId } from "../model/types";
@@ -7,24 +7,24 @@ import type { NetworkFaults } from "./network";
 import type { Seeded } from "./seeded";
 import type { VirtualClock } from "./virtual-clock";
 
-/** The process that holds an end. */
+/** The process that owns one end of a connection. */
 export interface Holder {
   readonly id: NodeId;
   readonly life: Life;
-  /** The connection whose bytes it has read last. */
+  /** The connection that it read most recently. */
   reading: StreamConnection | null;
 }
 
-/** How a process leaves its end: with a reset, with all it had written, or without a word. */
+/** How a process closes its end: with a reset, after flushing its writes, or silently. */
 export type Leaving = "reset" | "flushed" | "silent";
 
 export class StreamConnection {
   readonly dialler: StreamEnd;
-  /** null until the dial has arrived. */
+  /** Null until the dial arrives. */
   acceptor: StreamEnd | null = null;
 
   constructor(
-    /** Counts dials: of two, the later has the higher number. */
+    /** Sequence number of the dial. */
     readonly number: number,
     dialler: Holder,
     readonly address: string,
@@ -37,12 +37,12 @@ export class StreamConnection {
     return this.dialler.isClosed && (this.acceptor?.isClosed ?? true);
   }
 
-  /** Whether neither end has left it. */
+  /** Whether both ends are open. */
   get isWhole(): boolean {
     return !this.dialler.isClosed && this.acceptor?.isClosed === false;
   }
 
-  /** The dial has arrived. */
+  /** Creates the accepting end when the dial arrives. */
   reach(holder: Holder, wire: Wire): StreamEnd {
     const { dialler, number, random } = this;
     const acceptor = new StreamEnd(this, holder, `node ${dialler.id}, dial ${number}`);
@@ -62,11 +62,11 @@ export class StreamEnd implements ByteStream {
   readonly id: NodeId;
   readonly life: Life;
   handlers: StreamHandlers | null = null;
-  /** What this end writes; null before the dial is through. */
+  /** The outgoing pipe, or null until the connection is established. */
   out: OneWay | null = null;
-  /** Whether its process knows that it is connected. */
+  /** Whether the process has been notified of the connection. */
   isAccepted = false;
-  /** Nothing is heard or written here any more. */
+  /** A closed end neither reads nor writes. */
   isClosed = false;
   #isEnded = false;
 
@@ -93,14 +93,14 @@ export class StreamEnd implements ByteStream {
     this.leave("reset");
   }
 
-  /** The process is done with it, or is gone. */
+  /** Closes this end because its process terminated it or exited. */
   leave(how: Leaving): void {
     if (this.isClosed) return;
     this.isClosed = true;
     this.out?.onWriterGone(how);
   }
 
-  /** The process that dialled learns that it is through. */
+  /** Notifies the dialling process that the connection is established. */
   open(): void {
     if (this.isClosed) return;
     this.isAccepted = true;
@@ -116,7 +116,7 @@ export class StreamEnd implements ByteStream {
     if (!this.isClosed) this.handlers?.onDrain();
   }
 
-  /** The other end has closed behind all that it had written. */
+  /** Handles a graceful close by the peer, after all its data has arrived. */
   closeBehindPeer(): void {
     if (this.isClosed) return;
     this.isClosed = true;
@@ -124,7 +124,7 @@ export class StreamEnd implements ByteStream {
     this.handlers?.onClose("closed by the peer");
   }
 
-  /** The connection breaks as far as this end is concerned. */
+  /** Breaks the connection at this end only. */
   fail(reason: string): void {
     if (this.isClosed) return;
     this.isClosed = true;
@@ -133,41 +133,40 @@ export class StreamEnd implements ByteStream {
   }
 }
 
-/** What carries connections. */
+/** The network operations that a connection needs. */
 export interface Wire {
   readonly clock: VirtualClock;
   readonly faults: NetworkFaults;
   isCut(from: NodeId, to: NodeId): boolean;
   clogMs(from: NodeId, to: NodeId): number;
-  /** Whether the machine is without power: it does not even answer that nobody is there. */
+  /** Whether the machine is powered off, so that it does not even send resets. */
   isDark(id: NodeId): boolean;
-  /** Does something to a process, in this event; one that is paused finds it when it goes on. */
+  /** Runs `work` in a process now, or when it resumes if it is paused. */
   happenTo(life: Life, work: () => void): void;
 }
 
-/** How often bytes are sent that nobody acknowledges. Source: Linux, TCP_RTO_MIN. Units: ms. */
+/** Retransmission interval, equal to Linux's TCP_RTO_MIN. */
 export const RETRANSMIT_MS = 200;
-/** How often what arrives is cut somewhere, though it could come whole. */
+/** Probability of splitting a chunk that could be delivered whole. */
 const SPLIT_PROBABILITY = 0.3;
-/** Chunks of what was written at once follow each other faster than the first came. */
+/** Later chunks of one write arrive this many times faster than the first. */
 const CHUNK_SPEEDUP = 10;
 
 /**
- * One direction of a connection: what one end has written and the other has not read yet. Bytes
- * arrive in order, in chunks whose borders chance draws, as late as the network makes them; what
- * cannot arrive is sent again until it can, or until one of the ends gives the connection up.
+ * One direction of a connection. Bytes arrive in order, in randomly sized chunks, after the network
+ * delay. Undeliverable bytes are retransmitted until they arrive or an end closes.
  */
 export class OneWay {
   #pieces: Uint8Array[] = [];
-  /** Written, and not read yet. */
+  /** Bytes written but not yet read. */
   #waitingBytes = 0;
-  /** Read, but the news of it cannot come back: still in the way of more. */
+  /** Bytes read whose acknowledgment is blocked. They still occupy the send buffer. */
   #unacknowledgedBytes = 0;
-  /** The writer has closed behind what waits. */
+  /** Whether the writer has closed after the buffered bytes. */
   #isEnding = false;
-  /** The writer was told that it is full. */
-  #isAwaited = false;
-  /** The next attempt to get something across; null while there is nothing to do. */
+  /** Whether the writer is waiting for a drain event. */
+  #needsDrain = false;
+  /** The next delivery attempt, or null if idle. */
   #attempt: Scheduled | null = null;
 
   constructor(
@@ -177,34 +176,34 @@ export class OneWay {
     private readonly random: Seeded,
   ) {}
 
-  /** Takes what there is room for. Units: bytes. */
+  /** Buffers as many bytes as fit and returns their count. */
   write(bytes: Uint8Array): number {
-    const taken = Math.max(0, Math.min(bytes.length, this.#roomBytes));
+    const taken = Math.max(0, Math.min(bytes.length, this.#freeBytes));
     if (taken > 0) this.#pieces.push(bytes.slice(0, taken));
     this.#waitingBytes += taken;
-    this.#isAwaited = taken < bytes.length;
+    this.#needsDrain = taken < bytes.length;
     this.#tryIn(this.delayMs());
     return taken;
   }
 
-  /** Closes behind what was taken. */
+  /** Closes the pipe after the buffered bytes are delivered. */
   end(): void {
     this.#isEnding = true;
     this.#tryIn(this.delayMs());
   }
 
-  /** The writer's end is gone: what has not arrived never will. */
+  /** Drops all undelivered bytes. */
   discard(): void {
     this.#pieces = [];
     this.#waitingBytes = 0;
     this.#unacknowledgedBytes = 0;
     this.#isEnding = false;
-    this.#isAwaited = false;
+    this.#needsDrain = false;
   }
 
   /**
-   * Its process is gone, or has given it up. What is on its way may still arrive, but is not sent
-   * again; nor is the reset.
+   * Handles the writer's close or exit. Unless it flushed, bytes in flight may still arrive, but
+   * neither they nor the reset are retransmitted.
    */
   onWriterGone(how: Leaving): void {
     const { from, to, wire } = this;
@@ -215,25 +214,25 @@ export class OneWay {
     }
     wire.clock.schedule(this.delayMs(), () => {
       this.discard();
-      if (how === "reset" && !wire.isCut(from.id, to.id)) this.#breakOff(to);
+      if (how === "reset" && !wire.isCut(from.id, to.id)) this.#reset(to);
     });
   }
 
-  /** What waited for the reader is tried again, until somebody answers for it. */
+  /** Reschedules delivery, so that buffered bytes eventually trigger a reset. */
   onReaderGone(): void {
     if (this.#attempt) this.#attempt.isCancelled = true;
     this.#attempt = null;
     this.#tryIn(RETRANSMIT_MS);
   }
 
-  /** How long something that leaves now takes to arrive. Units: ms. */
+  /** Draws the delay for data sent now. */
   delayMs(): number {
     const { faults } = this.wire;
     const delayMs = this.random.exponential(faults.delayMsMean);
     return Math.max(delayMs, this.wire.clogMs(this.from.id, this.to.id));
   }
 
-  get #roomBytes(): number {
+  get #freeBytes(): number {
     return this.wire.faults.sendBufferBytesMax - this.#waitingBytes - this.#unacknowledgedBytes;
   }
 
@@ -260,7 +259,7 @@ export class OneWay {
     else to.life.run(() => this.#arrive());
   }
 
-  /** Why nothing gets across now, in time until it is worth another attempt. Units: ms. */
+  /** Returns the time until the next attempt if delivery is blocked, otherwise 0. */
   #heldMs(): number {
     const { from, to, wire } = this;
     if (wire.isCut(from.id, to.id) || wire.isDark(to.id)) return RETRANSMIT_MS;
@@ -268,15 +267,15 @@ export class OneWay {
     return wire.clogMs(from.id, to.id);
   }
 
-  /** Nobody is there any more, and the machine says so, if it can. */
+  /** Resets the writer because the reader has closed, once the reverse path is open. */
   #bounce(): void {
     const { from, to, wire } = this;
     if (from.isClosed) this.discard();
     else if (wire.isCut(to.id, from.id)) this.#tryIn(RETRANSMIT_MS);
-    else this.#breakOff(from);
+    else this.#reset(from);
   }
 
-  #breakOff(end: StreamEnd): void {
+  #reset(end: StreamEnd): void {
     this.wire.happenTo(end.life, () => end.fail("connection reset"));
   }
 
@@ -288,7 +287,7 @@ export class OneWay {
       this.discard();
       to.closeBehindPeer();
     }
-    this.#tellRoom();
+    this.#notifyDrain();
     const isStuck = this.#waitingBytes === 0 && this.#unacknowledgedBytes > 0;
     this.#tryIn(isStuck ? RETRANSMIT_MS : this.delayMs() / CHUNK_SPEEDUP);
   }
@@ -312,9 +311,9 @@ export class OneWay {
     return chunk;
   }
 
-  #tellRoom(): void {
-    if (!this.#isAwaited || this.#roomBytes <= 0) return;
-    this.#isAwaited = false;
+  #notifyDrain(): void {
+    if (!this.#needsDrain || this.#freeBytes <= 0) return;
+    this.#needsDrain = false;
     const { clock } = this.wire;
     clock.schedule(this.delayMs(), () => this.from.drained(), this.from.life);
   }

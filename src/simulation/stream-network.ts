@@ -1,7 +1,7 @@
 /**
- * A network of byte streams under the production links: connections that are dialled, refused,
- * filled, cut, broken at both ends or at one. A stream neither reorders nor repeats; what it
- * suffers is chunks, lateness, fullness, silence and its end.
+ * A byte-stream network under the production links. Connections can be refused, delayed, split into
+ * chunks, blocked by backpressure, partitioned, and reset at one or both ends. Streams never
+ * reorder or duplicate data.
  */
 import { PeerLinks } from "../actors/links/peer-links";
 import type {
@@ -19,19 +19,19 @@ import { Stranger } from "./stranger";
 import type { Wire } from "./stream-connection";
 import { type Holder, StreamConnection } from "./stream-connection";
 
-/** How often a dial that nobody answers is tried. Source: Linux, TCP_TIMEOUT_INIT. Units: ms. */
+/** Retry interval of an unanswered dial, equal to Linux's TCP_TIMEOUT_INIT. */
 const DIAL_AGAIN_MS = 1000;
 
 type Accept = (stream: ByteStream) => StreamHandlers;
 
-/** One node's port, for one life. */
+/** The network endpoint of one process. */
 class Port implements Endpoint, Holder {
   handlers: TransportHandlers | null = null;
   reading: StreamConnection | null = null;
   links: PeerLinks | null = null;
-  /** Takes connections; null until it listens. */
+  /** Accepts connections. Null until the process listens. */
   accept: Accept | null = null;
-  /** Where it looks for its peers. */
+  /** Addresses of its peers. */
   peers: ReadonlyMap<NodeId, Address> = new Map();
   /** The last dial to each address. */
   readonly dialled = new Map<Address, StreamConnection>();
@@ -45,13 +45,13 @@ class Port implements Endpoint, Holder {
 export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
   readonly #connections = new Set<StreamConnection>();
   /** Machines without power. */
-  readonly #dark = new Set<NodeId>();
-  /** One stream of chance for each pair. */
+  readonly #poweredOff = new Set<NodeId>();
+  /** One random stream per pair of nodes. */
   readonly #randoms = new Map<string, Seeded>();
   #dials = 0;
 
   isDark(id: NodeId): boolean {
-    return this.#dark.has(id);
+    return this.#poweredOff.has(id);
   }
 
   linkOf(from: NodeId, to: NodeId): object | null {
@@ -65,7 +65,7 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
     return this.endpoints.get(id)?.reading?.number ?? null;
   }
 
-  /** Whom a node believes to reach, and how many of its connections lead to it from others. */
+  /** Returns the peers to which a node has open links, and its number of incoming connections. */
   standingOf(id: NodeId): { readonly reached: readonly NodeId[]; readonly accepted: number } {
     const port = this.endpoints.get(id);
     const links = port?.links?.links() ?? [];
@@ -81,7 +81,7 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
     stranger.knock((handlers) => this.#dial(port, this.addressOf(to), handlers));
   }
 
-  /** Both ends hear of it, or only one: then the other is half open, until it says something. */
+  /** Resets both ends or only one. In the latter case, the other is half-open until it writes. */
   reset(from: NodeId, to: NodeId): void {
     const connection = this.#lastDial(this.endpoints.get(from), to);
     if (!connection) return;
@@ -94,7 +94,7 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
   transportOf(id: NodeId, life: Life): Transport {
     const port = new Port(id, life);
     this.endpoints.set(id, port);
-    this.#dark.delete(id);
+    this.#poweredOff.delete(id);
     const links = new PeerLinks({
       listen: this.addressOf(id),
       network: this.#portOf(port),
@@ -118,9 +118,9 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
     };
   }
 
-  /** The kernel closes what a dead process had open, and may or may not get its bytes out. */
+  /** The kernel closes a dead process's sockets, and may or may not flush them. */
   onProcessGone(id: NodeId, how: "killed" | "powerLost"): void {
-    if (how === "powerLost") this.#dark.add(id);
+    if (how === "powerLost") this.#poweredOff.add(id);
     const { life } = this.endpoints.get(id) ?? {};
     if (life === undefined) return;
     for (const connection of this.#connections) {
@@ -146,7 +146,7 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
 
   #send(port: Port, links: PeerLinks, { to, message }: { to: NodeId; message: Uint8Array }) {
     if (port.life.isOver || !links.send(to, message)) return false;
-    // It waits for the end of this turn: who dies here has not sent it.
+    // The message is buffered until the end of this turn, so a crash here loses it.
     const connection = this.#lastDial(port, to)?.number ?? null;
     this.options.onSend({ from: port.id, to, message, connection });
     return true;
@@ -181,12 +181,12 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
     const port = this.endpoints.get(to);
     const isListening = port?.accept && !port.life.isOver;
     if (isListening) this.#accept(connection, port);
-    const tell = () => (isListening ? dialler.open() : dialler.fail("connection refused"));
+    const notify = () => (isListening ? dialler.open() : dialler.fail("connection refused"));
     const backMs = this.#delayMs(connection, to);
-    this.clock.schedule(backMs, () => this.happenTo(dialler.life, tell));
+    this.clock.schedule(backMs, () => this.happenTo(dialler.life, notify));
   }
 
-  /** The kernel takes a connection also for a process that is paused. */
+  /** The kernel accepts connections even for a paused process. */
   #accept(connection: StreamConnection, port: Port): void {
     const acceptor = connection.reach(port, this);
     this.happenTo(port.life, () => {

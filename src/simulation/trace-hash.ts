@@ -1,4 +1,4 @@
-/** Everything that happened in one number: two runs with the same hash were the same run. */
+/** A hash of all events of a run, used to check that two runs are identical. */
 import { crc32 } from "../base/crc32";
 import type { SimulatedCluster } from "./cluster";
 import type { ClusterObserver } from "./node";
@@ -6,7 +6,7 @@ import type { ClusterObserver } from "./node";
 export class TraceHash {
   #hash = 0;
 
-  /** Watches from the next event on. */
+  /** Starts hashing at the next event. */
   constructor(cluster: SimulatedCluster) {
     const { clock } = cluster;
     const observer: ClusterObserver = {
@@ -19,7 +19,7 @@ export class TraceHash {
     cluster.observe(observer);
   }
 
-  /** Of everything so far: eight hexadecimal digits. */
+  /** The current hash, as eight hexadecimal digits. */
   get value(): string {
     return (this.#hash >>> 0).toString(16).padStart(8, "0");
   }

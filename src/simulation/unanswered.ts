@@ -1,16 +1,14 @@
 /**
- * What can be known of writes that were never answered, before any search. Each may have taken
- * effect at any time after it was asked, or not at all: without this, every one of them would
- * double the work.
+ * Infers the outcomes of unanswered writes before the search. Each can take effect at any time
+ * after its invocation, or never, so each would otherwise double the search space.
  */
 import { mutationRevision, type Operation } from "./history";
 
 export const isAnswered = ({ outcome }: Operation): boolean => outcome.kind === "ok";
 
 /**
- * The same operations of one key, but a set without an answer whose value was read is answered: it
- * took effect, at the revision that the reader saw and before the reader had its answer. Nothing
- * can be said where two sets wrote the same value.
+ * Resolves each unanswered set of one key whose value was read. It took effect at the revision that
+ * the reader saw, before the read returned. Values that several sets wrote are skipped.
  */
 export function answerByReaders(operations: readonly Operation[]): readonly Operation[] {
   const writers = new Map<string, number>();
@@ -34,10 +32,7 @@ export function answerByReaders(operations: readonly Operation[]): readonly Oper
   });
 }
 
-/**
- * The same operations, but where one write of a transaction took effect at a known revision, so did
- * the sets beside it that have no answer.
- */
+/** Resolves the unanswered sets of a transaction if another of its writes has a known revision. */
 export function answerByTxns(operations: readonly Operation[]): readonly Operation[] {
   const nameOf = ({ txn }: Operation) => txn && `${txn.id} ${txn.branch}`;
   const known = new Map<string | undefined, Operation>();
@@ -45,11 +40,11 @@ export function answerByTxns(operations: readonly Operation[]): readonly Operati
     if (mutationRevision(operation) !== null) known.set(nameOf(operation), operation);
   }
   return operations.map((operation) => {
-    const beside = operation.txn && known.get(nameOf(operation));
+    const sibling = operation.txn && known.get(nameOf(operation));
     const isOpen = operation.outcome.kind === "unknown" && operation.call.kind === "set";
-    if (beside === undefined || !isOpen) return operation;
-    const answer = { kind: "set", revision: mutationRevision(beside) } as const;
-    return { ...operation, returnedAt: beside.returnedAt, outcome: { kind: "ok", answer } };
+    if (sibling === undefined || !isOpen) return operation;
+    const answer = { kind: "set", revision: mutationRevision(sibling) } as const;
+    return { ...operation, returnedAt: sibling.returnedAt, outcome: { kind: "ok", answer } };
   });
 }
 
@@ -66,23 +61,22 @@ function answeredBy(reader: Operation, operation: Operation): Operation {
 }
 
 /**
- * The operations without an answer, by sort: those of one sort have the same condition and the same
- * effect, so that any of them may stand for any other that was asked in time. Values that nobody
- * read are all the same. Keeps the order within a sort.
+ * Groups unanswered operations that have the same condition and effect, and so are interchangeable.
+ * Values that were never read count as equal. Each group keeps its order.
  */
 export function sortUnanswered(operations: readonly Operation[]): readonly Operation[][] {
   const read = new Set(operations.map(valueRead));
-  const sorts = new Map<string, Operation[]>();
+  const groups = new Map<string, Operation[]>();
   for (const operation of operations) {
     const { call } = operation;
     if (isAnswered(operation) || call.kind === "get") continue;
     const value = call.kind === "set" && read.has(call.value) ? call.value : null;
-    const sort = JSON.stringify([call.kind, call.condition, value]);
-    const alike = sorts.get(sort);
-    if (alike === undefined) sorts.set(sort, [operation]);
+    const groupKey = JSON.stringify([call.kind, call.condition, value]);
+    const alike = groups.get(groupKey);
+    if (alike === undefined) groups.set(groupKey, [operation]);
     else alike.push(operation);
   }
-  return [...sorts.values()];
+  return [...groups.values()];
 }
 
 function valueRead({ outcome }: Operation): string | null {

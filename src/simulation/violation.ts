@@ -1,8 +1,8 @@
-/** A promise was broken: the simulation stops at the event that broke it. */
+/** An invariant was violated. The simulation stops at the event that violated it. */
 export class InvariantViolation extends Error {
   override readonly name = "InvariantViolation";
   constructor(
-    /** The invariant's id and name, as "I1 election safety". */
+    /** The invariant's ID and name, such as "I1 election safety". */
     readonly invariant: string,
     readonly detail: string,
   ) {

@@ -1,14 +1,14 @@
 /**
- * Time that stands still until it is told to go on. It counts whole microseconds and jumps from
- * event to event. Events are ordered by due time, then by a seeded tie-break, then by age: what
- * happens at the same moment happens in an order that the seed chooses.
+ * A discrete-event clock with microsecond resolution. Events are ordered by due time, then by a
+ * seeded tie-break, then by creation order, so the seed determines the order of simultaneous
+ * events.
  */
 
 import type { Clock } from "../actors/clock";
 import type { Life, Scheduled } from "./life";
 import type { Seeded } from "./seeded";
 
-/** Wall time at the start of a simulation. Units: ms since the epoch. */
+/** Wall-clock time at the start of a simulation, in milliseconds since the Unix epoch. */
 export const SIMULATION_EPOCH_MS = 1_700_000_000_000;
 
 const US_PER_MS = 1000;
@@ -24,16 +24,16 @@ export class VirtualClock {
     this.#random = random;
   }
 
-  /** Since the start of the simulation. Units: ms, to a thousandth. */
+  /** Time since the start of the simulation. */
   get nowMs(): number {
     return this.#nowUs / US_PER_MS;
   }
-  /** Events that have happened. */
+  /** Number of events run so far. */
   get fired(): number {
     return this.#fired;
   }
 
-  /** A wait takes at least 1 µs, or a loop that waits for the rest of its time would never end. */
+  /** A positive delay lasts at least 1 µs, or a loop that waits out a remainder would never end. */
   schedule(delayMs: number, fire: () => void, life: Life | null = null): Scheduled {
     const scheduled: Scheduled = {
       dueUs: this.#nowUs + Math.max(Math.sign(delayMs), 0, Math.round(delayMs * US_PER_MS)),
@@ -47,7 +47,7 @@ export class VirtualClock {
     return scheduled;
   }
 
-  /** SIGCONT: what fell due meanwhile happens now, in an order that the seed chooses. */
+  /** Simulates SIGCONT. Postponed events run now, in seeded order. */
   resume(life: Life): void {
     for (const scheduled of life.wake()) {
       scheduled.dueUs = this.#nowUs;
@@ -55,7 +55,7 @@ export class VirtualClock {
     }
   }
 
-  /** The clock as one process sees it. `wallOffsetMs` is how wrong its wall clock is. */
+  /** Returns the clock of one process. `wallOffsetMs` is the skew of its wall clock. */
   clockOf(life: Life, wallOffsetMs: () => number): Clock {
     return {
       nowMs: () => this.nowMs,
@@ -70,7 +70,7 @@ export class VirtualClock {
     };
   }
 
-  /** Lets the next event happen; false when there is none up to `untilMs`, which it is then. */
+  /** Runs the next event. If none is due by `untilMs`, advances to that time and returns false. */
   step(untilMs: number): boolean {
     const untilUs = Math.round(untilMs * US_PER_MS);
     for (let next = this.#heap[0]; next && next.dueUs <= untilUs; next = this.#heap[0]) {

@@ -2,12 +2,12 @@ import type { CommandResult } from "../model/command";
 import type { LogEntry } from "../model/types";
 import type { KvProjection } from "../store/kv/kv-projection";
 
-/** Tells of each entry that the projection has applied, and what it answered. */
+/** Calls `onApplied` with each applied entry and its result. */
 export function watchProjection(
   projection: KvProjection,
   onApplied: (entry: LogEntry, result: CommandResult | null) => void,
 ): KvProjection {
-  // Looked up at each call, because the class may be watched, too.
+  // Look the method up on each call, because the prototype may be instrumented too.
   const ofClass: KvProjection = Object.getPrototypeOf(projection);
   projection.apply = (entry) => {
     const result = ofClass.apply.call(projection, entry);

@@ -2,7 +2,7 @@ import type { Transport, TransportHandlers } from "../actors/links/transport";
 import type { Observers } from "./observer";
 import { overriding } from "./overriding";
 
-/** The same way to the network, with everybody told what arrives on it. */
+/** Wraps a transport so that observers are notified of its events. */
 export function watchTransport<Node>(
   transport: Transport,
   node: Node,

@@ -1,4 +1,4 @@
-/** A plain set or delete as the test kit's users write it, and as its checkers reason about it. */
+/** A single-key set or delete, as used by the test kit and its checkers. */
 import type { Command } from "../model/command";
 import {
   ALWAYS,

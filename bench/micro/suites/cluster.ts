@@ -1,6 +1,6 @@
 /**
- * Three whole nodes in one process, on the simulator's clock, network and disks: everything but
- * HTTP and the kernel, and the simulator's own watchfulness besides. The disks sync in no time.
+ * Three complete nodes in the simulator, with instant syncs. The time excludes HTTP and the kernel,
+ * and includes the simulator's overhead.
  */
 import { simulate } from "../../../src/simulation/index";
 import type { MicroBenchmark } from "../micro-benchmark";

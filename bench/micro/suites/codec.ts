@@ -1,4 +1,4 @@
-/** Commands, entries and messages into bytes and back. */
+/** Encoding and decoding of commands, entries and messages. */
 
 import { decodeCommand, encodeCommand } from "../../../src/codec/commands";
 import { decodeEntries, encodeEntry } from "../../../src/codec/entries";

@@ -1,4 +1,4 @@
-/** Calls of etcd's clients in front of a node that answers at once, without the sockets. */
+/** gRPC calls of etcd's API against a stub node, without sockets. */
 
 import { etcdGrpc } from "../../../src/etcd/grpc";
 import { encode } from "../../../src/etcd/protocol/binary";
@@ -13,7 +13,7 @@ import { stillService } from "../still-node";
 
 const CALLS = 200;
 /** Calls that arrive together. */
-const AT_ONCE = 10;
+const BATCH_CALLS = 10;
 
 const acceptCall = etcdGrpc(etcdCalls(stillService));
 
@@ -23,7 +23,7 @@ const value =
     ? Buffer.from(command.value.text)
     : NO_BYTES;
 
-/** The frames of calls with the odd numbers from `first` on. */
+/** Builds the frames of a batch of calls, with odd stream IDs starting at `first`. */
 function frames(path: string, first: number, requestAt: (at: number) => Uint8Array): Uint8Array {
   const fields = {
     ":method": "POST",
@@ -36,7 +36,7 @@ function frames(path: string, first: number, requestAt: (at: number) => Uint8Arr
     Object.entries(fields).map(([name, text]) => ({ name, value: text })),
   );
   const out = new FrameBuffer();
-  for (let at = 0; at < AT_ONCE; at++) {
+  for (let at = 0; at < BATCH_CALLS; at++) {
     const message = requestAt(first + at);
     writeLength(message);
     const stream = 2 * (first + at) + 1;
@@ -51,8 +51,8 @@ const called = (path: string, requestAt: (at: number) => Uint8Array): MicroBench
   operations: CALLS,
   isAsync: true,
   prepare() {
-    const received = Array.from({ length: CALLS / AT_ONCE }, (_, at) =>
-      frames(path, at * AT_ONCE, requestAt),
+    const received = Array.from({ length: CALLS / BATCH_CALLS }, (_, at) =>
+      frames(path, at * BATCH_CALLS, requestAt),
     );
     let answeredBytes = 0;
     const write = ({ length }: Uint8Array) => {

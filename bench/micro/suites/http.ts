@@ -1,4 +1,4 @@
-/** The HTTP routes in front of a node that answers at once. */
+/** The HTTP routes against a stub node. */
 import { createApi } from "../../../src/api/app";
 import { keep, type MicroBenchmark } from "../micro-benchmark";
 import { keyAt, setCommand } from "../sample-data";
@@ -10,7 +10,7 @@ const requests = Array.from({ length: REQUESTS }, (_, at) => at);
 
 const api = createApi(stillService, { apiAddresses: ["localhost"], observatory: stillObservatory });
 
-const asked = (name: string, request: (at: number) => Request): MicroBenchmark => ({
+const requestBenchmark = (name: string, request: (at: number) => Request): MicroBenchmark => ({
   name,
   operations: REQUESTS,
   isAsync: true,
@@ -33,9 +33,12 @@ const bodyAt = (at: number) => {
 };
 
 export default [
-  asked(
+  requestBenchmark(
     "http: POST /set",
     (at) => new Request("http://localhost/set", { method: "POST", body: bodyAt(at) }),
   ),
-  asked("http: GET /get/{key}", (at) => new Request(`http://localhost/get/${keyAt(at)}`)),
+  requestBenchmark(
+    "http: GET /get/{key}",
+    (at) => new Request(`http://localhost/get/${keyAt(at)}`),
+  ),
 ];

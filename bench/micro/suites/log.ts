@@ -1,4 +1,4 @@
-/** The log on files in memory: appending, and reading everything back at a start. */
+/** Log appends and startup recovery, on in-memory files. */
 
 import {
   clusterId,

@@ -1,4 +1,4 @@
-/** Steps of the Raft machine, as the data path takes them. */
+/** The Raft machine's steps on the write path. */
 
 import { encodeCommand } from "../../../src/codec/commands";
 import type { AppendEntries } from "../../../src/model/messages";
@@ -15,7 +15,7 @@ const BATCH = 64;
 
 const command = encodeCommand(toCommand(setCommand(1)));
 
-/** A leader whose own disk has everything; the peers have acknowledged its first entry only. */
+/** Creates a leader whose log is durable. Its peers have acknowledged only the first entry. */
 function leaderWith(proposals: number): RaftNode {
   const leader = new RaftNode().lead();
   for (let at = 0; at < proposals; at++) leader.propose([command]);

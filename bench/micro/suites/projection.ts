@@ -1,4 +1,4 @@
-/** The fold of committed entries, and reading it. */
+/** Applying committed entries to the projection, and reading from it. */
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { keep, type MicroBenchmark } from "../micro-benchmark";
 import { entriesFrom, keyAt } from "../sample-data";
