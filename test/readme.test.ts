@@ -1,4 +1,4 @@
-/** The pages that a stranger reads must not promise what is not there. */
+/** Checks the manual's links, commands and tables against the project. */
 import { describe, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -14,17 +14,17 @@ const manifest: { scripts: Record<string, string> } = JSON.parse(readPage("packa
 
 describe("links", () => {
   for (const path of pages) {
-    test(`every link of ${path} leads somewhere`, () => {
+    test(`every link in ${path} resolves`, () => {
       const links = linksIn(readPage(path));
       expect(links.filter((link) => !leadsSomewhere(path, link))).toEqual([]);
     });
   }
-  test("the README leads to every page under docs/", () => {
+  test("the README links to every page under docs/", () => {
     expect(docs.length).toBeGreaterThan(3);
     const links = linksIn(readme);
     expect(docs.filter((name) => !links.includes(`docs/${name}`))).toEqual([]);
   });
-  test("what leads nowhere is noticed", () => {
+  test("the link checker detects missing files and headings", () => {
     const text = "# One `two`, three!\n```sh\n# no heading\n```\n## Same\n## Same\n[a](b.md#c)";
     expect([...anchorsIn(text)]).toEqual(["one-two-three", "same", "same-1"]);
     expect(linksIn(`${text} <img src="d.png">`)).toEqual(["b.md#c", "d.png"]);
@@ -36,40 +36,40 @@ describe("links", () => {
 });
 
 describe("commands", () => {
-  test("every npm script the pages name exists", () => {
+  test("every npm script in the manual exists", () => {
     const text = pages.map(readPage).join("\n");
     const named = [...text.matchAll(/npm run ([\w:]+)/g)];
     expect(named.length).toBeGreaterThan(3);
     expect(named.filter((match) => !((match[1] ?? "") in manifest.scripts))).toEqual([]);
   });
-  test("the README starts and tests in one line each, and CI runs its test line", () => {
+  test("the README has one-line start and test commands, and CI runs the test command", () => {
     expect(readme).toContain("\nnpm install && npm start\n");
     expect(readme).toContain("\nnpm install && npm test\n");
     expect(readPage(".ci/run")).toContain('"npm install && npm test"');
   });
 });
 
-test("the table of flags is the program's own", () => {
+test("the documented flags match the program's flags", () => {
   const configuration = readPage("docs/configuration.md");
   const rows = [...configuration.matchAll(/^\| `--([\w-]+)` \| `(\w+)` \| (.+?) \|/gm)];
-  const told = rows.map(([, name, environment, fallback = ""]) => ({
+  const documented = rows.map(([, name, environment, fallback = ""]) => ({
     name,
     environment,
     fallback: fallback.replaceAll("`", ""),
   }));
   const known = FLAGS.map(({ name, environment, fallback }) => ({ name, environment, fallback }));
-  expect(told).toEqual(known);
+  expect(documented).toEqual(known);
 });
 
-test("the table of routes is the API's own", async () => {
+test("the documented routes match the OpenAPI description", async () => {
   const rows = readPage("docs/api.md").matchAll(/^\| `([A-Z]+ \/[^`]*)` \|/gm);
-  const told = [...rows].map(([, route = ""]) => route);
+  const documented = [...rows].map(([, route = ""]) => route);
   const description = await testApi().ask("GET", "/openapi/json");
   const { paths } = description.json() as { paths: Record<string, Record<string, unknown>> };
   const known = Object.entries(paths).flatMap(([path, methods]) =>
     Object.keys(methods).map((method) => `${method.toUpperCase()} ${path}`),
   );
-  expect(told.toSorted()).toEqual(known.toSorted());
+  expect(documented.toSorted()).toEqual(known.toSorted());
 });
 
 test("the lockfile names no registry", () => {
