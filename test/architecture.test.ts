@@ -51,8 +51,8 @@ const rules: Readonly<Record<string, Rule>> = {
 
 const told = (violations: readonly Violation[]) => violations.map(describeViolation);
 
-describe("the house", () => {
-  test("has sources to look at", () => {
+describe("architecture rules", () => {
+  test("finds source files to check", () => {
     for (const folder of ["src/", "bench/"]) {
       expect(sources.filter(({ path }) => path.startsWith(folder)).length).toBeGreaterThan(3);
     }
@@ -60,13 +60,13 @@ describe("the house", () => {
   for (const [name, rule] of Object.entries(rules)) {
     test(name, () => expect(told(sources.flatMap(rule))).toEqual([]));
   }
-  test("no files import each other in a circle", () => {
+  test("there are no import cycles", () => {
     expect(told(circlesAmong(sources))).toEqual([]);
   });
-  test("every dependency has its line in CONTRIBUTING.md", () => {
+  test("every dependency is listed in CONTRIBUTING.md", () => {
     expect(told(undocumentedDependencies(manifest, contributing))).toEqual([]);
   });
-  test("what src imports is declared", () => {
+  test("every package that src imports is declared", () => {
     expect(told(sources.flatMap((source) => undeclaredImports(source, manifest)))).toEqual([]);
   });
 });
@@ -74,7 +74,7 @@ describe("the house", () => {
 /** How often `rule` objects to `text` at `path`. */
 const objections = (rule: Rule, path: string, text: string) => rule(parseSource(path, text)).length;
 
-describe("imports go down", () => {
+describe("import layering", () => {
   const cases: readonly (readonly [path: string, imported: string, objections: number])[] = [
     ["src/store/log-store.ts", "../machines/raft/context", 1],
     ["src/machines/random.ts", "../store/ports", 1],
@@ -134,7 +134,7 @@ describe("imports go down", () => {
       for (const form of forms) expect(objections(importsGoDown, path, form)).toBe(expected);
     });
   }
-  test("each folder names only folders that are listed after it", () => {
+  test("each folder may import only folders listed after it", () => {
     const folders = Object.keys(ALLOWED_IMPORTS);
     for (const [at, folder] of folders.entries()) {
       for (const allowed of ALLOWED_IMPORTS[folder]) {
@@ -142,7 +142,7 @@ describe("imports go down", () => {
       }
     }
   });
-  test("a client sees the leaves alone", () => {
+  test("the client may import only leaf modules", () => {
     const from = (text: string) => objections(importsGoDown, "src/client/calls.ts", text);
     expect(from('import type { Outcome } from "../model/errors";')).toBe(0);
     expect(from('import type { Api } from "../api/app";')).toBe(1);
@@ -161,7 +161,7 @@ describe("imports go down", () => {
     expect(cyclesIn("test/store", "")).toEqual(["test/store/a.ts"]);
     expect(cyclesIn("test/store", "type")).toEqual([]);
   });
-  test("xstate outside its rooms", () => {
+  test("rejects xstate imports outside the allowed folders", () => {
     const text = `import { setup } from "xstate"; import { g } from "xstate/graph";`;
     expect(objections(xstateStaysInItsFolders, "src/store/log/segment.ts", text)).toBe(2);
     expect(objections(xstateStaysInItsFolders, "src/machines/raft/base.ts", text)).toBe(0);
@@ -197,13 +197,13 @@ describe("machines are pure", () => {
       expect(objections(machinesArePure, "src/actors/clock.ts", text)).toBe(0);
     });
   }
-  test("a field that happens to bear such a name is no reference", () => {
+  test("allows a property named like a forbidden global", () => {
     const text = `import { setup } from "xstate"; clock.setTimeout(f, 1); const a = { fetch: 1 };`;
     expect(objections(machinesArePure, "src/machines/raft/rules.ts", text)).toBe(0);
   });
 });
 
-describe("the page is of the browser", () => {
+describe("the dashboard is browser code", () => {
   const cases: readonly (readonly [path: string, text: string, objections: number])[] = [
     [`${PAGE}view/ring.ts`, `import { a } from "./rows";`, 0],
     [`${PAGE}view/ring.ts`, `import { a } from "../live/clock";`, 1],
@@ -239,10 +239,10 @@ test("real time and randomness are rejected in simulated code only", () => {
   expect(objections(timeIsInjected, "src/service/service.ts", injected)).toBe(0);
 });
 
-describe("shape", () => {
+describe("code size and type safety rules", () => {
   const lines = (count: number) => Array.from({ length: count }, (_, at) => `f(${at});`).join("\n");
 
-  test("a function of 61 own lines; nested functions count for themselves", () => {
+  test("rejects a function of 61 lines, counting nested functions separately", () => {
     const wrap = (body: string) => `function f() {\n${body}\n}`;
     expect(objections(functionsAreShort, "src/a.ts", wrap(lines(58)))).toBe(0);
     expect(objections(functionsAreShort, "src/a.ts", wrap(lines(59)))).toBe(1);
@@ -254,11 +254,11 @@ describe("shape", () => {
       objections(functionsAreShort, "src/a.ts", `class A { ${wrap(lines(59)).slice(9)} }`),
     ).toBe(1);
   });
-  test("a line of 101 columns", () => {
+  test("rejects a line of 101 columns", () => {
     expect(objections(linesAreNarrow, "scripts/a.ts", `// ${"→".repeat(97)}`)).toBe(0);
     expect(objections(linesAreNarrow, "scripts/a.ts", `// ${"→".repeat(98)}`)).toBe(1);
   });
-  test("ways round the types", () => {
+  test("rejects escapes from the type system", () => {
     const dishonest = [
       "let x: any;",
       "f(x as any);",
@@ -297,13 +297,13 @@ describe("shape", () => {
 describe("dependencies", () => {
   const sample: Manifest = { dependencies: { xstate: "1" }, devDependencies: { "@a/b": "1" } };
 
-  test("one without its line", () => {
+  test("reports a dependency missing from CONTRIBUTING.md", () => {
     const names = (text: string) => undocumentedDependencies(sample, text).map((v) => v.message);
     expect(names("- `xstate`: the machines.\n- `@a/b`: builds.")).toEqual([]);
     expect(names("- `xstate`: the machines.\nWe use `@a/b`.")).toHaveLength(1);
     expect(names("- `xstate`:\n- `@a/b`: builds.")).toHaveLength(1);
   });
-  test("one that is imported but not declared", () => {
+  test("reports an imported but undeclared dependency", () => {
     const found = (text: string) => undeclaredImports(parseSource("src/a.ts", text), sample).length;
     expect(found('import "xstate/graph"; import "node:fs"; import "bun"; import "./b";')).toBe(0);
     expect(found('import "@a/b/c";')).toBe(1);

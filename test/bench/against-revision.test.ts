@@ -7,20 +7,20 @@ import { projectRoot, withRevision } from "../../bench/revision";
 
 const isCheckout = existsSync(join(projectRoot, ".git"));
 
-describe("another revision", () => {
-  test.if(isCheckout)("is there while it is needed, and gone afterwards", async () => {
+describe("withRevision", () => {
+  test.if(isCheckout)("checks a revision out and removes it afterwards", async () => {
     const folder = await withRevision("HEAD", async (root) => {
       expect(existsSync(join(root, "src/main.ts"))).toBe(true);
       return root;
     });
     expect(existsSync(folder)).toBe(false);
   });
-  test.if(isCheckout)("that does not exist is an error that names it", () => {
+  test.if(isCheckout)("throws an error that names an unknown revision", () => {
     expect(withRevision("no-such-revision", async () => {})).rejects.toThrow("no-such-revision");
   });
 });
 
-describe("the table of two revisions", () => {
+describe("revisionsTable", () => {
   const measured = (rounds: number): readonly SideMeasurement[] =>
     Array.from({ length: rounds }, (_, at) => at + 1).flatMap((round) =>
       (["present", "base"] as const).flatMap((side) => {
@@ -39,14 +39,14 @@ describe("the table of two revisions", () => {
       .find((line) => line.includes(title))
       ?.replaceAll(/ +/g, " ");
 
-  test("has medians, and the ratio round by round with its interval", () => {
+  test("shows medians and the paired ratio with its confidence interval", () => {
     expect(rowOf(3, "sets, 64 connections")).toBe(
       "| sets, 64 connections: per second | 4,000 | 2,000 | 2.00× | 2.00–2.00 |",
     );
     expect(rowOf(3, "median latency")).toEndWith("| 0.500 ms | 1.00 ms | 0.50× | 0.50–0.50 |");
     expect(rowOf(3, "CPU of all nodes")).toContain("| 45.0 ms | 90.0 ms | 0.50× |");
   });
-  test("gives no ratio for a single round, nor for what was not measured", () => {
+  test("shows no ratio for a single round or a missing measurement", () => {
     expect(rowOf(1, "sets, 64 connections")).toContain("| – | takes 2 rounds |");
     expect(rowOf(3, "linearizable gets")).toContain("| – | – | – |");
   });

@@ -7,9 +7,9 @@ import { fileSystemOf, versionIn } from "../../bench/machine-facts";
 import { REQUIREMENTS, whatIsMissing, whyNoDisk } from "../../bench/preflight";
 import { inTurns, rotated } from "../../bench/rounds";
 
-describe("flags", () => {
+describe("benchmark flags", () => {
   const known = ["set", "get"];
-  test("have their defaults", () => {
+  test("have defaults", () => {
     const all = {
       only: null,
       against: null,
@@ -23,19 +23,19 @@ describe("flags", () => {
     expect(readFlags(["--quick"], known)).toEqual({ ...all, rounds: 1, isQuick: true });
     expect(readFlags(["--quick", "--rounds", "3"], known).rounds).toBe(3);
   });
-  test("choose scenarios and a file", () => {
+  test("select scenarios and an output file", () => {
     const { jsonFile, only } = readFlags(["--only", "get,set", "--json", "x.json"], known);
     expect(only).toEqual(["get", "set"]);
     expect(jsonFile).toBe("x.json");
   });
-  test("choose a commit to measure against, and how long a measurement takes", () => {
+  test("select a base commit and the measurement duration", () => {
     const flags = readFlags(["--against", "main", "--rounds", "3", "--seconds", "1"], known);
     expect(flags).toMatchObject({ against: "main", rounds: 3, seconds: 1 });
     expect(effortOf(flags)).toEqual({ rounds: 3, isQuick: false, seconds: 1, warmUpSeconds: 12 });
     expect(effortOf(readFlags([], known))).toMatchObject({ seconds: 5, warmUpSeconds: 60 });
     expect(effortOf(readFlags(["--quick"], known))).toMatchObject({ seconds: 2, warmUpSeconds: 4 });
   });
-  test("that make no sense are refused", () => {
+  test("are rejected if invalid", () => {
     const senseless = ["--rounds 0", "--rounds two", "--seconds 0.5", "--fast", "set"];
     for (const words of senseless) {
       expect(() => readFlags(words.split(" "), known)).toThrow();
@@ -45,30 +45,30 @@ describe("flags", () => {
   });
 });
 
-describe("what is needed", () => {
-  test("and missing is told with the way to get it", () => {
+describe("preflight checks", () => {
+  test("report a missing program and how to install it", () => {
     const missing = new Set(["wrk", "redis-cli", "redis-benchmark"]);
     expect(whatIsMissing(REQUIREMENTS, (program) => !missing.has(program))).toBe(
       "missing: redis-benchmark, redis-cli, wrk; install: apt-get install redis-tools wrk",
     );
   });
-  test("is a disk", () => {
+  test("reject an in-memory file system", () => {
     expect(whyNoDisk("/tmp", "tmpfs")).toContain("set TMPDIR");
     expect(whyNoDisk("/tmp", "ext4")).toBeNull();
     expect(fileSystemOf("/proc")).toBe("proc");
     expect(fileSystemOf("/proc/self")).toBe("proc");
   });
-  test("and there is not talked about", () => {
+  test("report nothing if everything is installed", () => {
     expect(whatIsMissing(REQUIREMENTS, () => true)).toBeNull();
   });
 });
 
-describe("turns", () => {
-  test("nobody is always first", () => {
+describe("measurement order", () => {
+  test("rotates which contestant goes first", () => {
     expect(rotated(["a", "b", "c"], 4)).toEqual(["b", "c", "a"]);
     expect(rotated([], 3)).toEqual([]);
   });
-  test("what is compared follows each other", async () => {
+  test("runs compared measurements back to back", async () => {
     const seen: string[] = [];
     const plan = { rounds: 2, variants: [1, 64], contestants: ["a", "b"] };
     await inTurns(plan, async ({ round, variant, contestant }) => {
@@ -81,7 +81,7 @@ describe("turns", () => {
   });
 });
 
-test("every scenario is found, in its place, with columns and words", async () => {
+test("discovers every scenario in order, with columns and a description", async () => {
   const scenarios = await findScenarios();
   expect(scenarios.map(({ name }) => name).slice(0, 3)).toEqual(["set", "get", "get-stale"]);
   for (const { about, columns, plots, title } of scenarios) {
@@ -90,7 +90,7 @@ test("every scenario is found, in its place, with columns and words", async () =
   }
 });
 
-test("a version is found among other words", () => {
+test("extracts a version number from a line of text", () => {
   expect(versionIn("etcd Version: 3.4.23")).toBe("3.4.23");
   expect(versionIn("Redis server v=7.0.15 sha=00000000:0 malloc=jemalloc-5.3.0")).toBe("7.0.15");
   expect(versionIn("wrk debian/4.1.0-3+b2 [epoll]")).toBe("4.1.0");

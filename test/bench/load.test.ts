@@ -11,7 +11,7 @@ const url = "http://127.0.0.1:1";
 const present = { ...setsOfNewKeys, keys: { kind: "present", count: 500 } } as const;
 
 describe("wrk", () => {
-  test("is one client thread with the script's words behind it", () => {
+  test("runs one thread and passes the script's arguments last", () => {
     const sequence = { prefix: "abcdefghi", order: "sequential", from: 0 } as const;
     const command = wrkCommand({ url, dialect: "etcd", load: setsOfNewKeys, sequence });
     const [own, script] = [command.slice(0, command.indexOf("--")), command.join(" ")];
@@ -20,14 +20,14 @@ describe("wrk", () => {
     expect(script).toMatch(/ dialect=\S+\/etcd\.lua prefix=abcdefghi sets=100 value=256 keys=0 /);
     expect(script).toEndWith("order=sequential from=0 stale=no");
   });
-  test("is told how many keys are present", () => {
+  test("receives the number of preloaded keys", () => {
     const sequence = sequenceOf(present);
     const stale = { ...present, isStale: true };
     const command = wrkCommand({ url, dialect: "balsa", load: stale, sequence }).join(" ");
     expect(command).toContain(" prefix=present00 ");
     expect(command).toEndWith("keys=500 order=random from=0 stale=yes");
   });
-  test("reports what it saw, errors apart from what was done", () => {
+  test("reports errors separately from successful requests", () => {
     const output = [
       "Running 5s test @ http://127.0.0.1:1",
       'result {"seconds":5.0,"requests":100,"refused":7,"broken":3,' +
@@ -45,7 +45,7 @@ describe("wrk", () => {
       clientCpuSeconds: 0.25,
     });
   });
-  test("that wrote no result is an error with what it wrote", () => {
+  test("throws with the output if there is no result line", () => {
     const nothing = { output: "unable to connect", cpuSeconds: 0 };
     expect(() => readWrk(nothing)).toThrow("unable to connect");
   });
@@ -59,17 +59,17 @@ describe("redis-benchmark", () => {
     '"SET","20000.00","1.1","0.5","1.000","2.0","3.500","9.9"',
   ].join("\n");
 
-  test("sets keys of a range far larger than what it touches", () => {
+  test("draws new keys from a range much larger than the run", () => {
     const command = redisCommand({ port: 1, load: setsOfNewKeys, requests: 1000 }).join(" ");
     expect(command).toContain("-t set -c 64 -n 1000 -r 1000000000 -d 256");
     const gets = redisCommand({ port: 1, load: { ...present, setPercent: 0 }, requests: 9 });
     expect(gets.join(" ")).toContain("-t get -c 64 -n 9 -r 500 ");
   });
-  test("does not mix", () => {
+  test("rejects a mixed load", () => {
     const load = { ...present, setPercent: 50 };
     expect(() => redisCommand({ port: 1, load, requests: 9 })).toThrow("does not mix");
   });
-  test("has a table of one row", () => {
+  test("parses the one-row result table", () => {
     expect(readRedis({ output, cpuSeconds: 1 }, 40_000)).toEqual({
       seconds: 2,
       requests: 40_000,
@@ -81,7 +81,7 @@ describe("redis-benchmark", () => {
       clientCpuSeconds: 1,
     });
   });
-  test("of another make is an error", () => {
+  test("throws on unexpected columns", () => {
     const old = { output: output.replace("p99_latency_ms", "99%"), cpuSeconds: 0 };
     expect(() => readRedis(old, 1)).toThrow("wrote no p99_latency_ms");
   });
@@ -100,14 +100,14 @@ describe("etcd's load generator", () => {
     "  99.9% in 0.009 secs.",
   ].join("\n");
 
-  test("has its clients share connections to all nodes", () => {
+  test("shares connections to all nodes among its clients", () => {
     const command = benchmarkCommand(["127.0.0.1:1", "127.0.0.1:2"], load).join(" ");
     expect(command).toContain("--endpoints 127.0.0.1:1,127.0.0.1:2 --precise");
     expect(command).toContain("--conns 100 --clients 1000 put --total 5000 ");
     const range = benchmarkCommand(["127.0.0.1:1"], { ...load, request: "range" });
     expect(range.slice(-4)).toEqual(["range", "--total", "5000", "k"]);
   });
-  test("reports what it saw, errors apart from what was done", () => {
+  test("reports errors separately from successful requests", () => {
     const failed = `${output}\nError distribution:\n  [3]\tone\n  [4]\tother\n`;
     const report = {
       seconds: 2.5,
@@ -122,29 +122,29 @@ describe("etcd's load generator", () => {
     expect(readBenchmark({ output, cpuSeconds: 1 })).toEqual(report);
     expect(readBenchmark({ output: failed, cpuSeconds: 1 })).toEqual({ ...report, broken: 7 });
   });
-  test("that succeeded with nothing is an error with what it wrote", () => {
+  test("throws with the output if no request succeeded", () => {
     expect(() => readBenchmark({ output: "dial error", cpuSeconds: 0 })).toThrow("dial error");
   });
 });
 
-describe("keys", () => {
-  test("are new in every load, eighteen bytes each", () => {
+describe("key sequences", () => {
+  test("give every load new 18-byte keys", () => {
     const prefixes = Array.from({ length: 50 }, () => sequenceOf(setsOfNewKeys).prefix);
     expect(new Set(prefixes).size).toBe(50);
     expect(prefixes.every((prefix) => /^[0-9a-z]{9}$/.test(prefix))).toBe(true);
     expect(presentKey(42)).toBe("present00000000042");
   });
-  test("of a fill are each set once", () => {
+  test("set each key once during a fill", () => {
     expect(presentKeysFrom(7)).toEqual({ prefix: "present00", order: "once", from: 7 });
   });
 });
 
-describe("a program", () => {
-  test("that fails is an error with what it said", async () => {
+describe("runToEnd", () => {
+  test("throws with the output of a failed program", async () => {
     const failing = runToEnd([process.execPath, "-e", "console.error('no way'); process.exit(3)"]);
     expect(failing).rejects.toThrow(/exited 3: no way/);
   });
-  test("that ends well has its output and its CPU time", async () => {
+  test("returns the output and CPU time of a successful program", async () => {
     const { cpuSeconds, output } = await runToEnd([process.execPath, "-e", "console.log(1)"]);
     expect(output).toBe("1\n");
     expect(cpuSeconds).toBeGreaterThan(0);

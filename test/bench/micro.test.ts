@@ -15,8 +15,8 @@ const suites = await Promise.all(
 );
 const pieces = suites.flat();
 
-describe("every piece", () => {
-  test("has a name of its own", () => {
+describe("microbenchmarks", () => {
+  test("have unique names", () => {
     expect(new Set(pieces.map(({ name }) => name)).size).toBe(pieces.length);
     expect(pieces.length).toBeGreaterThan(10);
   });
@@ -28,7 +28,7 @@ describe("every piece", () => {
   }
 });
 
-describe("two revisions", () => {
+describe("comparing revisions", () => {
   const runs = (side: MicroRun["side"], times: readonly number[]): readonly MicroRun[] =>
     times.map((nanoseconds) => ({ side, results: [{ name: "append", nanoseconds }] }));
   const verdictOf = (base: readonly number[], present: readonly number[]) => {
@@ -36,19 +36,19 @@ describe("two revisions", () => {
     return comparisonTable(compare(both), "main").split("\n")[2];
   };
 
-  test("differ where the interval leaves one out", () => {
+  test("reports a change if the confidence interval excludes 1", () => {
     expect(verdictOf([2000, 2010, 2020], [1000, 1005, 1010])).toMatch(
       /^\| append \| faster +\| +2.010 µs \| +1.005 µs \| +0.500× \| +0.500–0.500 \|$/,
     );
     expect(verdictOf([1000, 1005, 1010], [2000, 2010, 2025])).toContain("| slower ");
   });
-  test("are the same where it does not", () => {
+  test("reports no change if the confidence interval includes 1", () => {
     expect(verdictOf([1000, 1500, 1200], [1100, 1400, 1000])).toContain("the same, as far");
   });
-  test("are not judged by one round", () => {
+  test("draws no conclusion from one round", () => {
     expect(verdictOf([1000], [2000])).toContain("one round tells nothing");
   });
-  test("are not compared where one side cannot run", () => {
+  test("skips a benchmark that fails on one side", () => {
     const both: readonly MicroRun[] = [
       { side: "base", results: [{ name: "append", failure: "no such export" }] },
       ...runs("present", [1000]),
@@ -58,7 +58,7 @@ describe("two revisions", () => {
     expect(compare(both)).toEqual([one]);
     expect(comparisonTable(compare(both), "main")).toContain("not timed: no such export");
   });
-  test("one alone has its times", () => {
+  test("shows plain times without a base revision", () => {
     const table = comparisonTable(compare(runs("present", [1500, 1400])), null);
     expect(table.split("\n")[2]).toMatch(/^\| append \| +\| +1.450 µs \|$/);
   });

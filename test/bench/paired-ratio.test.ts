@@ -4,7 +4,7 @@ import { randomFrom } from "../seeded-random";
 
 const { random } = randomFrom(1);
 
-test("what varies from pair to pair alike takes nothing from the ratio", () => {
+test("noise common to both sides of a pair does not affect the ratio", () => {
   const baselines = Array.from({ length: 24 }, () => 1_000 * (1 + 9 * random()));
   const { high, low, ratio } = pairedRatio(
     baselines.map((rate) => 0.97 * rate),
@@ -13,7 +13,7 @@ test("what varies from pair to pair alike takes nothing from the ratio", () => {
   for (const bound of [low, ratio, high]) expect(bound).toBeCloseTo(0.97, 9);
 });
 
-test("the interval holds the truth about 95 times in 100", () => {
+test("the confidence interval contains the true ratio about 95% of the time", () => {
   const rounds = 400;
   let held = 0;
   for (let round = 0; round < rounds; round++) {
@@ -25,6 +25,6 @@ test("the interval holds the truth about 95 times in 100", () => {
   expect(held / rounds).toBeLessThan(1);
 });
 
-test("one pair has no interval", () => {
+test("a confidence interval needs more than one pair", () => {
   expect(() => pairedRatio([1], [1])).toThrow("two pairs");
 });

@@ -22,7 +22,7 @@ const results = resultsOf(
   measured("set", "redis", "1", { ratePerSecond: [2000], p99Ms: [0.04] }),
 );
 
-test("the pages show the latest results as they are", async () => {
+test("the READMEs match the latest results", async () => {
   const pages = generatedPages(await latestResults(), scenarios);
   const stale = pages.filter(([path, generated]) => {
     const shown = readFileSync(path, "utf8");
@@ -34,7 +34,7 @@ test("the pages show the latest results as they are", async () => {
 });
 
 describe("bench/README.md", () => {
-  test("links to what is there", () => {
+  test("has no broken links", () => {
     const links = linksIn(text);
     expect(links.length).toBeGreaterThan(5);
     expect(links.filter((link) => !leadsSomewhere(PAGE, link))).toEqual([]);
@@ -42,27 +42,27 @@ describe("bench/README.md", () => {
 });
 
 describe("a report", () => {
-  test("has what was measured, and the verdict", () => {
+  test("contains the measurements and the target checks", () => {
     const told = report(results, scenarios);
     expect(told).toContain("\nSets\n");
     expect(told).not.toContain("Failover\n");
     expect(told).toMatch(/\n\| target .*\n\| --/);
     expect(told).not.toContain("not measured");
   });
-  test("in Markdown has plots and the machine", () => {
+  test("includes plots and machine details in Markdown", () => {
     const told = resultsInMarkdown(results, scenarios);
     expect(told).toContain("![Sets](results/set-bars-ratePerSecond.svg)");
     expect(told).toContain("<sub>Measured 2030-01-02 at revision abc1234, 3 rounds; 2 cores");
     expect(told).not.toContain("decide nothing");
   });
-  test("of a quick run says so", () => {
+  test("flags results from a quick run", () => {
     const quick = { ...facts, isQuick: true };
     expect(factsInWords(quick)).toContain("quickly: worth little");
     const { set } = results;
     const told = resultsInMarkdown({ set: { measurements: [], ...set, facts: quick } }, scenarios);
     expect(told).toContain("they decide nothing");
   });
-  test("takes the place of the one before", () => {
+  test("replaces the previous report in a page", () => {
     const before = "a\n<!-- results -->\nold\n<!-- end of results -->\nb";
     expect(withResults(before, "new")).toBe(
       "a\n<!-- results -->\n\nnew\n\n<!-- end of results -->\nb",
@@ -75,11 +75,11 @@ describe("a plot", () => {
   const measurements = results.set?.measurements ?? [];
   const scenario = { title: "Sets", axis: "connections" };
 
-  test("is the same whatever was drawn before", () => {
+  test("does not depend on earlier plots", () => {
     const line = { kind: "points", metric: "p99Ms" } as const;
     expect(drawn(scenario, measurements, line)).toBe(drawn(scenario, measurements, line));
   });
-  test("of bars names peers, variants and values", () => {
+  test("labels peers, variants and values in a bar chart", () => {
     const svg = drawn(scenario, measurements, { kind: "bars", metric: "ratePerSecond" });
     expect(svg).toStartWith("<svg ");
     for (const word of ["Balsa", "Redis", "connections", "requests/s", "1,000", "2,000"]) {
@@ -87,17 +87,17 @@ describe("a plot", () => {
     }
     expect(svg).not.toContain("etcd");
   });
-  test("of points has a place for what is below one", () => {
+  test("shows values below 1 on a logarithmic axis", () => {
     const svg = drawn(scenario, measurements, { kind: "points", metric: "p99Ms" });
     for (const word of ["p99, ms", "0.04", "3"]) expect(svg).toContain(`>${word}<`);
   });
-  test("of a distribution goes up to all", () => {
+  test("shows a distribution up to 100%", () => {
     const kills = measured("failover", "balsa", "kill", { failoverMs: [500, 900, 700] });
     const svg = drawn(scenario, kills, { kind: "distribution", metric: "failoverMs" });
     expect(svg).toContain(">share of the measurements, %<");
     expect(svg).toContain(">100<");
   });
-  test("of a line has its own scale, and memory is in MiB", () => {
+  test("scales a line chart and shows memory in MiB", () => {
     const sizes = [1, 2].flatMap((mib) =>
       measured("growth", "balsa", `${mib}`, { keys: [mib], bytesPerNode: [mib * 1024 ** 2] }),
     );

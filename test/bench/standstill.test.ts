@@ -15,13 +15,13 @@ function rig(pausesMs: readonly number[], work: (run: number) => Promise<number>
   return { result, said };
 }
 
-test("what was not disturbed counts at once", async () => {
+test("a measurement without a stall is not repeated", async () => {
   const { result, said } = rig([STANDSTILL_MS - 1], async (run) => run);
   expect(await result).toBe(1);
   expect(said).toEqual([]);
 });
 
-test("what was disturbed is done again, whether it failed or not", async () => {
+test("a stalled measurement is repeated, whether or not it failed", async () => {
   const { result, said } = rig([STANDSTILL_MS, 90_000.4], async (run) => {
     if (run === 2) throw new Error("an election");
     return run;
@@ -33,19 +33,19 @@ test("what was disturbed is done again, whether it failed or not", async () => {
   ]);
 });
 
-test("a failure on a machine that ran is one", () => {
+test("an error without a stall is rethrown", () => {
   const { result } = rig([], async () => {
     throw new Error("refused");
   });
   expect(result).rejects.toThrow("refused");
 });
 
-test("a machine that always stands still is given up", () => {
+test("gives up if the machine stalls on every attempt", () => {
   const { result } = rig(Array(9).fill(STANDSTILL_MS), async (run) => run);
   expect(result).rejects.toThrow("stood still 4 times");
 });
 
-test("a pause of this process is seen", async () => {
+test("detects a pause of this process", async () => {
   const { longestPauseMs, outcome } = await watched(async () => {
     const endMs = performance.now() + 150;
     while (performance.now() < endMs);

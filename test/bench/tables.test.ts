@@ -19,7 +19,7 @@ test("numbers have about three digits and a unit", () => {
   expect(writtenRatio(null)).toBe("");
 });
 
-test("a table is aligned: words to the left, numbers to the right", () => {
+test("tables align text to the left and numbers to the right", () => {
   expect(markdownTable(["who", "what", "n"], [["a", "b", "1,000"]]).split("\n")).toEqual([
     "| who | what |     n |",
     "| --- | ---- | ----: |",
@@ -27,27 +27,27 @@ test("a table is aligned: words to the left, numbers to the right", () => {
   ]);
 });
 
-describe("what measurements come to", () => {
+describe("measurement summaries", () => {
   const measurements = [
     ...measured("set", "balsa", "64", { ratePerSecond: [100, 300, 200], p99Ms: [4, 2, 3] }),
     ...measured("set", "etcd", "64", { ratePerSecond: [50], p99Ms: [6] }),
   ];
   const balsa = { variant: "64", peer: "balsa" } as const;
 
-  test("is a quantile of one variant of one peer", () => {
+  test("take a quantile for one variant and peer", () => {
     const column = { metric: "ratePerSecond", quantile: 0.5 } as const;
     expect(summarized(measurements, balsa, column)).toBe(200);
     expect(summarized(measurements, balsa, { ...column, quantile: 1 })).toBe(300);
     expect(summarized(measurements, { ...balsa, peer: "redis" }, column)).toBeNull();
     expect(summarized(measurements, balsa, { ...column, metric: "errors" })).toBeNull();
   });
-  test("is better when it is more, or less, as the metric goes", () => {
+  test("respect whether more or less of a metric is better", () => {
     expect(advantage("ratePerSecond", 200, 50)).toBe(4);
     expect(advantage("p99Ms", 3, 6)).toBe(2);
     expect(advantage("keys", 3, 6)).toBeNull();
     expect(advantage("p99Ms", 3, null)).toBeNull();
   });
-  test("stands in a row for each peer, compared by the first column", () => {
+  test("have one row per peer, compared by the first column", () => {
     const columns = mediansOf("ratePerSecond", "p99Ms");
     const table = scenarioTable({ axis: "connections", columns }, measurements).split("\n");
     expect(table[0]).toBe("| connections |       | requests/s |     p99 | Balsa is |");
@@ -55,7 +55,7 @@ describe("what measurements come to", () => {
     expect(table[3]).toBe("| 64          | etcd  |         50 | 6.00 ms |    4.00× |");
     expect(table).toHaveLength(4);
   });
-  test("of one peer alone is not compared", () => {
+  test("omit the comparison for a single peer", () => {
     const alone = measured("failover", "balsa", "kill", { failoverMs: [1, 2, 9] });
     const columns = [0.5, 0.9, 1].map((quantile) => ({ metric: "failoverMs" as const, quantile }));
     const [heads, , row] = scenarioTable({ axis: "leader", columns }, alone).split("\n");

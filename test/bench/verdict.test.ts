@@ -13,7 +13,7 @@ function measuredOf(claim: string, results: Results): number | null {
   return targets[0]?.measured(new Figures(results)) ?? null;
 }
 
-test("a limit that is just reached is met", () => {
+test("a value equal to the limit meets the target", () => {
   expect(outcomeOf({ wanted: "at least", limit: 5 }, 5)).toBe("met");
   expect(outcomeOf({ wanted: "at least", limit: 5 }, 4.99)).toBe("missed");
   expect(outcomeOf({ wanted: "at most", limit: 0.3 }, 0.3)).toBe("met");
@@ -21,14 +21,14 @@ test("a limit that is just reached is met", () => {
   expect(outcomeOf({ wanted: "at most", limit: 0.3 }, null)).toBe("not measured");
 });
 
-test("without results nothing is measured, and nothing is met", () => {
+test("without results, every target is reported as not measured", () => {
   for (const { measured: of } of TARGETS) expect(of(new Figures({}))).toBeNull();
   const rows = verdictTable({}).split("\n").slice(2);
   expect(rows).toHaveLength(TARGETS.length);
   expect(rows.every((row) => row.includes("| not measured"))).toBe(true);
 });
 
-describe("against others", () => {
+describe("targets relative to peers", () => {
   const results = resultsOf(
     measured("set", "balsa", "64", { ratePerSecond: [900, 1000, 1100] }),
     measured("set", "etcd", "64", { ratePerSecond: [190, 200, 300] }),
@@ -37,13 +37,13 @@ describe("against others", () => {
     measured("set", "balsa", "1", { p50Ms: [0.5] }),
     measured("set", "etcd", "1", { p50Ms: [2] }),
   );
-  test("it is the ratio of medians, ours by theirs", () => {
+  test("divide Balsa's median by the peer's", () => {
     expect(measuredOf("set, 64 connections, against etcd", results)).toBe(5);
     expect(measuredOf("set, 64 connections, against one Redis", results)).toBe(0.25);
     expect(measuredOf("single-client latency, against etcd", results)).toBe(0.25);
     expect(measuredOf("single-client latency, against one Redis", results)).toBeNull();
   });
-  test("a missed goal is told as one", () => {
+  test("label a missed goal as a goal", () => {
     const rows = verdictTable(results).split("\n");
     expect(rows.find((row) => row.includes("64 connections, against etcd"))).toMatch(
       /\| met +\| +at least 5.00× \| +5.00× \| +8.00× \|$/,
@@ -54,7 +54,7 @@ describe("against others", () => {
   });
 });
 
-describe("of its own", () => {
+describe("standalone targets", () => {
   const of = (variant: string, metrics: Readonly<Record<string, number>>, scenario: string) =>
     measured(
       scenario,
@@ -73,7 +73,7 @@ describe("of its own", () => {
     expect(measuredOf("sets with the most keys", results)).toBe(0.8);
     expect(measuredOf("memory per node", results)).toBe(1.5);
   });
-  test("recovery is told by its slope, and by how straight it is", () => {
+  test("recovery is checked by its slope and linearity", () => {
     const at = (entries: number, recoveryS: number) =>
       of(`${entries}`, { entries, recoveryS }, "recovery");
     const straight = resultsOf(at(0, 0.3), at(50_000, 0.5), at(100_000, 0.7));
@@ -82,7 +82,7 @@ describe("of its own", () => {
     const bent = resultsOf(at(0, 0.3), at(50_000, 0.5), at(100_000, 1.1));
     expect(measuredOf("recovery of an entry", bent)).toBeCloseTo(3);
   });
-  test("recovery is not told from two lengths, nor from noise", () => {
+  test("recovery is not checked with only two log lengths or with noise", () => {
     const at = (entries: number, recoveryS: number) =>
       of(`${entries}`, { entries, recoveryS }, "recovery");
     for (const claim of ["recovery, by the slope", "recovery of an entry"]) {
@@ -90,7 +90,7 @@ describe("of its own", () => {
       expect(measuredOf(claim, resultsOf(at(0, 0.9), at(5, 0.5), at(9, 0.4)))).toBeNull();
     }
   });
-  test("a slow disk is compared with the same nodes on ordinary ones", () => {
+  test("a slow disk is compared with the same nodes on normal disks", () => {
     const results = resultsOf(
       of("none", { ratePerSecond: 100 }, "slow-disk"),
       of("a follower's", { ratePerSecond: 97 }, "slow-disk"),

@@ -59,7 +59,7 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
   });
 }
 
-test("a killed node does not stop the others, and its way back is told", async () => {
+test("killing a node leaves the others running and prints how to restart it", async () => {
   const { runner, says, ended } = startRunner(["n1", "n2"]);
   // The runner's own word on which process is which node, for whoever wants to kill one.
   const runsAs = (name: string) => says(new RegExp(`\\[${name}\\] runs as process (\\d+)`));
@@ -88,7 +88,7 @@ test("dev kill and dev start reach the runner, even when no node is left", async
   await expect(askDev(data, "kill", "1")).rejects.toThrow("no balsa dev or npm start runs");
 });
 
-test("a second runner of the same nodes ends at once", async () => {
+test("a second runner for the same nodes exits immediately", async () => {
   const { data, says } = startRunner(["n1"]);
   await says(/\[n1\] pid=(\d+)/);
   const procfile = join(data, "../Procfile");
@@ -99,7 +99,7 @@ test("a second runner of the same nodes ends at once", async () => {
   expect(await askDev(data, "start", "all")).toBe("all nodes run already");
 });
 
-test("a log line for a person fits into a terminal, and a warning is whole", () => {
+test("log lines are shortened to fit a terminal, except for warnings", () => {
   const line = (level: string) =>
     `2026-12-18T18:01:43.764Z ${level.padEnd(5)} node=1 this node is the leader of term 1 | term=1`;
   const clock = new Date("2026-12-18T18:01:43.764Z").toTimeString().slice(0, 8);
@@ -111,7 +111,7 @@ test("a log line for a person fits into a terminal, and a warning is whole", () 
   expect(shortLine("balsa: port_in_use", 5)).toBe("balsa: port_in_use");
 });
 
-test("a second signal is not passed on: the first one's stop is under way", async () => {
+test("a second signal is not forwarded during shutdown", async () => {
   const { runner, says, ended } = startRunner(["n1"]);
   await says(/\[n1\] pid=(\d+)/);
   runner.kill("SIGINT");
@@ -121,7 +121,7 @@ test("a second signal is not passed on: the first one's stop is under way", asyn
   expect((await ended()).match(/stopping/g)).toHaveLength(1);
 });
 
-test("when every node has died by itself, the exit code says so", async () => {
+test("the exit code reports failure when all nodes have died", async () => {
   const { runner, says } = startRunner(["n1"]);
   process.kill(pidIn(await says(/\[n1\] pid=(\d+)/)), "SIGKILL");
   await says(/\[n1\] was killed by SIGKILL; all are gone/);

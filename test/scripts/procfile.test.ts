@@ -1,14 +1,14 @@
 import { expect, test } from "bun:test";
 import { parseProcfile, readProcfile } from "../../scripts/procfile";
 
-test("comments and blank lines are skipped, and only the first colon parts", () => {
+test("skips comments and blank lines, and splits at the first colon", () => {
   expect(parseProcfile("# three nodes\n\n n1: exec a --x 1:2 \nn-2:b\n")).toEqual([
     { name: "n1", command: "exec a --x 1:2" },
     { name: "n-2", command: "b" },
   ]);
 });
 
-test("a line without a name is refused", () => {
+test("rejects a line without a name", () => {
   expect(() => parseProcfile("n1 exec bun")).toThrow('no "name: command" in "n1 exec bun"');
 });
 

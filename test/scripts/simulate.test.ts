@@ -7,7 +7,7 @@ const simulate = (...args: readonly string[]) =>
   runProgram([process.execPath, "scripts/simulate.ts", ...args], { cwd: projectRoot });
 
 describe("bun run simulate", () => {
-  test("replays a seed, the same each time", async () => {
+  test("replays a seed deterministically", async () => {
     const { exitCode, stdout: told } = await simulate("--seed", "4");
     expect(exitCode).toBe(0);
     // Thousands of lines, which nobody wants to read should this fail.
@@ -19,13 +19,13 @@ describe("bun run simulate", () => {
     expect((await simulate("--seed", "4")).stdout === told).toBe(true);
   });
 
-  test("says which promise a mutant breaks, and fails", async () => {
+  test("reports the invariant that a mutant violates, and fails", async () => {
     const { exitCode, stdout: told } = await simulate("--seed", "1", "--mutant", "M02");
     expect(exitCode).toBe(1);
     expect(told).toMatch(/\nI3 nothing regresses: node \d changes its vote/);
   });
 
-  test("searches on all cores and sums up", async () => {
+  test("searches on all cores and prints a summary", async () => {
     const { exitCode, stderr, stdout: told } = await simulate("--seeds", "3", "--from", "7");
     expect(stderr).toContain("3/3 seeds, 0 failed");
     expect(told).toMatch(/^3 seeds, \d+ events in/);
@@ -34,7 +34,7 @@ describe("bun run simulate", () => {
     expect(exitCode).toBe(0);
   });
 
-  test("refuses what makes no sense", async () => {
+  test("rejects invalid arguments", async () => {
     for (const args of [[], ["--seeds", "none"], ["--seed", "1", "--mutant", "M99"]]) {
       expect((await simulate(...args)).exitCode).toBe(2);
     }

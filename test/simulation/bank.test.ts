@@ -17,9 +17,9 @@ const KEPT = 200;
 const TRANSFERS_MIN = 150;
 const AUDITS_MIN = 15;
 
-describe("a bank whose leaders are killed", () => {
+describe("bank transfers while leaders are killed", () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
-    test(`holds the same sum at each revision, seed ${seed}`, () => {
+    test(`preserve the total at every revision, seed ${seed}`, () => {
       const script: Script = {
         seedsMax: 1,
         setup: {

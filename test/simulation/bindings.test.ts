@@ -17,7 +17,7 @@ function boundIn({ running }: SimulatedNode): { readonly inLog: number; readonly
   };
 }
 
-test("a founder bound just before the leader is lost counts at once", () => {
+test("a founder whose disk ID is bound just before the leader dies can vote immediately", () => {
   const sim = simulate({ seed: "late founder", nodes: 3 });
   sim.isolate(3);
   const leader = sim.leader();

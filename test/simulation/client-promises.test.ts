@@ -43,14 +43,14 @@ function applied(commands: readonly WriteCall[], limits: IdempotencyLimits = IDE
   return { index, order, projection, results };
 }
 
-describe("lists", () => {
+describe("the list checker", () => {
   const keys = ["key", "key-\u{1F511}", "key-\uFF0E", "other"].map(keyOfText);
   const range = { prefix: "key", after: null, limit: 10, bytesMax: 1000 } as const;
   const { index, order, projection } = applied(keys.map((key) => set(key, text(key))));
   const floor = { told: logIndex(0), committed: index };
   const page = pageOf(projection, range);
 
-  test("hold what the model holds, in the order of bytes", () => {
+  test("accepts the model's items in byte order", () => {
     expect(page.items.map(({ key }) => textOfKey(key))).toEqual([
       "key",
       "key-\uFF0E",
@@ -59,7 +59,7 @@ describe("lists", () => {
     order.onListed(range, page, index, floor);
   });
 
-  test("violate when an item is missing, there twice or misplaced, or more is said wrongly", () => {
+  test("rejects a missing, duplicate or misplaced item, or a wrong more flag", () => {
     const [first, ...rest] = page.items;
     if (first === undefined) throw new Error("there are items");
     for (const items of [rest, [first, ...page.items], [...rest, first]]) {
@@ -69,7 +69,7 @@ describe("lists", () => {
     expect(() => order.onListed(range, { ...page, more: true }, index, floor)).toThrow("a list");
   });
 
-  test("stop at limits as the projection does", () => {
+  test("applies the same limits as the projection", () => {
     for (const limit of [1, 2, 3]) {
       for (const bytesMax of [1, 12, 30, 1000]) {
         for (const after of [null, "key", "key-"]) {
@@ -81,26 +81,26 @@ describe("lists", () => {
   });
 });
 
-test("answers are kept as long as the limits say, and no longer", () => {
+test("the model retains results exactly as long as the limits require", () => {
   const limits = { ageMsMin: 3500, newerKeysMin: 2, evictionsPerEntryMax: 4 };
   const wishes = ["a", "b", "c", "a", "d", "a"].map((key) => set(key, text(key), `retry-${key}`));
   const { results } = applied(wishes, limits);
   expect(results.map((result) => result?.index)).toEqual([1, 2, 3, 1, 5, 6].map(logIndex));
 });
 
-test("a retry key is one wish's own: another request under it is told so", () => {
+test("reusing an idempotency key for a different request is reported", () => {
   const { results } = applied([set("a", text("1"), "retry"), set("a", text("2"), "retry")]);
   expect(results.map((result) => result?.kind)).toEqual(["set", "idempotencyMismatch"]);
 });
 
-test("a stale read owes all that was committed before its age began", () => {
+test("a stale read must include everything committed before its reported age", () => {
   const { index, order, projection } = applied([set("a", text("1")), set("a", text("2"))]);
   order.onStaleRead("a", projection.get("a") ?? null, index, index);
   expect(() => order.onStaleRead("a", null, logIndex(0), logIndex(1))).toThrow("owes 1");
   expect(() => order.onStaleRead("a", null, index, logIndex(0))).toThrow("tells nothing");
 });
 
-test("what was committed is owed from the next instant on", () => {
+test("a committed write must be visible from the next instant", () => {
   const cluster = new SimulatedCluster({ seed: 1, nodes: 1 });
   const ghost = new Ghost(cluster);
   const freshness = new Freshness(cluster, ghost);
@@ -119,7 +119,7 @@ test("what was committed is owed from the next instant on", () => {
   expect(freshness.owed(node, 0)).toBe(logIndex(1));
 });
 
-describe("an answer in time", () => {
+describe("the response deadline", () => {
   const asked = (isAnswered: () => boolean) => {
     const cluster = new SimulatedCluster({ seed: 1, nodes: 1 });
     cluster.boot();
@@ -128,12 +128,12 @@ describe("an answer in time", () => {
     return { cluster, node };
   };
 
-  test("is owed by a node that runs", () => {
+  test("applies to a running node", () => {
     expect(() => asked(() => false).cluster.run(200)).toThrow("L answered in time");
     asked(() => true).cluster.run(200);
   });
 
-  test("is not owed by the dead, and not before it has woken by one that sleeps", () => {
+  test("does not apply to a dead node, or to a paused node until it resumes", () => {
     const dead = asked(() => false);
     dead.node.kill();
     dead.cluster.run(200);

@@ -52,7 +52,7 @@ const textAt = (node: SimulatedNode, key: string) => {
 
 describe("a simulated cluster", () => {
   for (const nodes of [1, 2, 3, 5, 7]) {
-    test(`of ${nodes} elects, writes on every node and agrees`, () => {
+    test(`of ${nodes} nodes elects a leader, accepts writes on every node and converges`, () => {
       const cluster = started(nodes);
       for (const node of cluster.nodes) {
         expect(set(cluster, node, `key-${node.id}`, "v")).toMatchObject({ kind: "set" });
@@ -63,12 +63,12 @@ describe("a simulated cluster", () => {
     });
   }
 
-  test("has a limit to its nodes", () => {
+  test("limits the number of nodes", () => {
     expect(() => new SimulatedCluster({ seed: 1, nodes: 0 })).toThrow();
     expect(() => new SimulatedCluster({ seed: 1, nodes: 8 })).toThrow();
   });
 
-  test("survives its leader, which comes back and catches up", () => {
+  test("survives a leader crash, and the old leader catches up", () => {
     const cluster = started();
     const first = leaderOf(cluster);
     set(cluster, first, "a", "1");
@@ -80,7 +80,7 @@ describe("a simulated cluster", () => {
     expect(textAt(first, "a")).toBe("1");
   });
 
-  test("forgets nothing it has answered when all lose power at once", () => {
+  test("keeps acknowledged writes when all nodes lose power", () => {
     const cluster = started();
     set(cluster, leaderOf(cluster), "a", "1");
     cluster.act(() => {
@@ -92,7 +92,7 @@ describe("a simulated cluster", () => {
     );
   });
 
-  test("a partitioned leader is deposed and its write is never answered with success", () => {
+  test("deposes a partitioned leader and never acknowledges its write", () => {
     const cluster = started();
     const old = leaderOf(cluster);
     const others = cluster.nodes.filter((node) => node !== old).map(({ id }) => id);
@@ -106,7 +106,7 @@ describe("a simulated cluster", () => {
     expect(set(cluster, old, "a", "kept")).toMatchObject({ kind: "set" });
   });
 
-  test("a paused leader wakes as follower", () => {
+  test("turns a paused leader into a follower when it resumes", () => {
     const cluster = started();
     const old = leaderOf(cluster);
     cluster.act(() => old.pause());
@@ -117,7 +117,7 @@ describe("a simulated cluster", () => {
     expect(old.running?.actor.raft.role).toBe("Follower");
   });
 
-  test("a wiped node is refused and says why", () => {
+  test("rejects a wiped node, which logs the reason", () => {
     const cluster = started();
     const victim = cluster.node(nodeId(1));
     cluster.run(1000);
@@ -129,7 +129,7 @@ describe("a simulated cluster", () => {
     expect(reason).toMatchObject({ code: "wiped" });
   });
 
-  test("whoever asks a dead node is told so, also when it dies meanwhile", () => {
+  test("fails requests to a node that is down or dies before responding", () => {
     const cluster = started();
     const node = cluster.node(nodeId(2));
     const ends: unknown[] = [];
@@ -145,7 +145,7 @@ describe("a simulated cluster", () => {
     expect(ends).toEqual(["refused", "lost"]);
   });
 
-  test("an invariant stops it, whoever swallows the error", () => {
+  test("stops on an invariant violation even if the error is caught", () => {
     const cluster = started();
     cluster.observe({ onSent: () => cluster.violate("I0 silence", "somebody spoke") });
     expect(() => cluster.run(1000)).toThrow("I0 silence: somebody spoke");

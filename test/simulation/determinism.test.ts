@@ -21,21 +21,21 @@ function hashOf(seed: string): string {
 
 describe("determinism", () => {
   for (const seed of SEEDS) {
-    test(`${seed} twice in one process`, () => {
+    test(`seed ${seed} gives the same trace twice in one process`, () => {
       expect(hashOf(seed)).toBe(hashOf(seed));
     });
   }
 
-  test("both kinds of network are among them", () => {
+  test("the seeds cover both network types", () => {
     const kinds = SEEDS.map((seed) => drawScenario(seed).setup.streams);
     expect(kinds).toEqual([false, false, true]);
   });
 
-  test("other seeds are other runs", () => {
+  test("different seeds give different traces", () => {
     expect(new Set(SEEDS.map(hashOf)).size).toBe(SEEDS.length);
   });
 
-  test("another process", async () => {
+  test("another process gives the same trace", async () => {
     const script = `
       import { TraceHash } from "./src/simulation/trace-hash";
       import { drawScenario } from "./test/simulation/draw-scenario";

@@ -20,7 +20,7 @@ const bytes = (length: number, fill: number) => new Uint8Array(length).fill(fill
 const contents = (disk: SimulatedDisk, name: string) => [...disk.file(name).read(0, 1e6)];
 
 describe("the simulated disk", () => {
-  test("keeps what was synced, name and bytes, through a power loss", () => {
+  test("keeps synced names and data through a power loss", () => {
     const { disk, files } = mounted();
     const file = files.open("a", { create: true });
     file.write(0, bytes(3, 7));
@@ -31,7 +31,7 @@ describe("the simulated disk", () => {
     expect(contents(disk, "a")).toEqual([7, 7, 7]);
   });
 
-  test("loses a synced file whose name was not", () => {
+  test("can lose a synced file whose directory entry was not synced", () => {
     const { disk, files } = mounted();
     files.open("a", { create: true }).dataSync();
     disk.crash(loseAll);
@@ -57,7 +57,7 @@ describe("the simulated disk", () => {
     expect(contents(disk, "a")).toEqual([...bytes(2000, 5)]);
   });
 
-  test("decides over each unsynced sector alone, and tears some", () => {
+  test("keeps, drops or tears each unsynced sector independently", () => {
     const seen = { kept: 0, dropped: 0, torn: 0 };
     for (let seed = 0; seed < 60; seed++) {
       const { disk, files } = mounted();
@@ -80,7 +80,7 @@ describe("the simulated disk", () => {
     expect(seen.torn).toBeGreaterThan(20);
   });
 
-  test("does the same for the same draws", () => {
+  test("is deterministic for the same random numbers", () => {
     const images = [1, 2].map(() => {
       const { disk, files } = mounted();
       for (const name of ["b", "a"]) {
@@ -93,7 +93,7 @@ describe("the simulated disk", () => {
     expect(images[0]).toEqual(images[1]);
   });
 
-  test("a background sync covers what was written before it began, once it has ended", () => {
+  test("makes writes durable when a sync that started after them completes", () => {
     const { disk, clock, files } = mounted();
     disk.syncDelayMs = () => 5;
     const file = files.open("a", { create: true });
@@ -109,7 +109,7 @@ describe("the simulated disk", () => {
     expect(contents(disk, "a")).toEqual([1]);
   });
 
-  test("a hung sync never ends, and covers nothing", () => {
+  test("makes nothing durable during a hung sync", () => {
     const { disk, clock, files } = mounted();
     disk.syncDelayMs = () => null;
     const file = files.open("a", { create: true });
@@ -121,7 +121,7 @@ describe("the simulated disk", () => {
     expect(contents(disk, "a")).toEqual([]);
   });
 
-  test("a failed sync loses its writes though readers see them and the next sync succeeds", () => {
+  test("loses the writes of a failed sync, although they stay readable and the next sync succeeds", () => {
     const { disk, files } = mounted();
     const file = files.open("a", { create: true });
     files.syncDirectory();
@@ -135,7 +135,7 @@ describe("the simulated disk", () => {
     expect(contents(disk, "a")).toEqual([]);
   });
 
-  test("a full disk takes what fits and then says so; a removed file makes room", () => {
+  test("writes what fits and then fails when full, until a file is removed", () => {
     const { disk, files } = mounted();
     disk.capacityBytes = 10;
     files.open("big", { create: true }).write(0, bytes(6, 1));
@@ -151,7 +151,7 @@ describe("the simulated disk", () => {
     expect(() => file.write(6, bytes(1, 4))).toThrow(NoSpaceError);
   });
 
-  test("acts out short writes, full disks and errors on demand", () => {
+  test("injects short writes, ENOSPC and EIO on demand", () => {
     const { disk, files } = mounted();
     const file = files.open("a", { create: true });
     let operations = 0;
@@ -171,7 +171,7 @@ describe("the simulated disk", () => {
     expect(() => files.remove("a")).toThrow("EIO");
   });
 
-  test("spoils bytes and lengths at rest", () => {
+  test("corrupts and truncates files at rest", () => {
     const { disk, files } = mounted();
     const file = files.open("a", { create: true });
     file.write(0, bytes(4, 0));
@@ -183,7 +183,7 @@ describe("the simulated disk", () => {
     expect(contents(disk, "a")).toEqual([0, 8]);
   });
 
-  test("one process at a time holds the lock, and a dead one does nothing more", () => {
+  test("has an exclusive lock and rejects I/O from a dead process", () => {
     const { disk, clock, files } = mounted();
     files.lock();
     const file = files.open("a", { create: true });

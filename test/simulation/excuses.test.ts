@@ -34,8 +34,8 @@ function lastTwo({ kit, run }: Stage, hasMoved: boolean) {
   return { core, fresh, home, late };
 }
 
-describe("one that moved while it was away, and does not know who has come since", () => {
-  test("is lost to them, so they owe no progress", () =>
+describe("a node that moved while down and does not know the newer members", () => {
+  test("is unreachable, so the liveness check is waived", () =>
     play((stage) => {
       const { core, fresh, home, late } = lastTwo(stage, true);
       expect(core).toEqual([]);
@@ -48,7 +48,7 @@ describe("one that moved while it was away, and does not know who has come since
       expect([fresh, late]).toContain(stage.kit.leader());
     }));
 
-  test("is found where it was, so there they owe it", () =>
+  test("is reachable at its old address, so the liveness check applies there", () =>
     play((stage) => {
       const { core, fresh, late } = lastTwo(stage, false);
       expect(core).toEqual([late, fresh]);
@@ -67,7 +67,7 @@ function loseLastBatch(kit: Stage["kit"], node: SimulatedNode): void {
   kit.boot(node);
 }
 
-test("founders that hold nothing wait for a log that may not vote, until it is taken away", () =>
+test("empty founders wait for a non-voting node's log until it is removed", () =>
   play(({ kit, run }) => {
     const leads = ({ running }: SimulatedNode) => running?.actor.raft.role === "Leader";
     kit.until(() => run.cluster.nodes.some(leads));
@@ -89,8 +89,8 @@ test("founders that hold nothing wait for a log that may not vote, until it is t
     kit.until(() => kit.isAgreed);
   }, withoutLevels));
 
-describe("a disk comes back blank only where most founders know the one before", () => {
-  test("not beside a founder that has no log", () =>
+describe("a disk is wiped only if most founders know its previous ID", () => {
+  test("not while a founder has no log", () =>
     play(({ kit, run }) => {
       kit.isolate(3);
       const [victim = kit.node(1)] = kit.others(kit.leader(), 3);
@@ -102,7 +102,7 @@ describe("a disk comes back blank only where most founders know the one before",
       expect(run.allowWipe(victim)).toBe(true);
     }));
 
-  test("not though it was removed: a founder that was away would elect with it", () =>
+  test("not after its removal, if an absent founder could elect a leader with it", () =>
     play(({ kit, run }) => {
       kit.isolate(3);
       const [victim = kit.node(1)] = kit.others(kit.leader(), 3);

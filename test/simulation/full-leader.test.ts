@@ -39,7 +39,7 @@ function setUntilFull(sim: Simulation, node: SimulatedNode) {
 
 for (const streams of [false, true])
   describe(streams ? "streams" : "messages", () => {
-    test("a leader down to its reserve hands over, and no write is refused", () => {
+    test("a leader that reaches its disk reserve transfers leadership without rejecting writes", () => {
       for (let seed = 1; seed <= 3; seed++) {
         const { sim, leader } = three(seed, { streams });
         fill(leader);
@@ -55,7 +55,7 @@ for (const streams of [false, true])
       }
     });
 
-    test("so does one that is full to the last byte; it goes on knowing who leads", () => {
+    test("a completely full leader transfers leadership and keeps tracking the leader", () => {
       for (let seed = 1; seed <= 3; seed++) {
         const { sim, leader } = three(seed, { streams });
         fill(leader);
@@ -76,7 +76,7 @@ for (const streams of [false, true])
     });
   });
 
-test("a disk that fills right behind a check of the quorum refuses nobody either", () => {
+test("no write is rejected if the disk fills right after a quorum check", () => {
   const { sim, leader } = three(1);
   sim.until(() => contextOf(leader).leadership?.heard.size === 0);
   fill(leader);
@@ -87,7 +87,7 @@ test("a disk that fills right behind a check of the quorum refuses nobody either
   expect(sim.leader().id).not.toBe(leader.id);
 });
 
-test("two of three full: sets are refused, deletes go on, and nobody hands over", () => {
+test("with two of three disks full, sets fail, deletes succeed and leadership stays", () => {
   const { sim, leader, others } = three(1);
   const [other] = others;
   const { currentTerm } = contextOf(leader);
@@ -105,7 +105,7 @@ test("two of three full: sets are refused, deletes go on, and nobody hands over"
   expect([sim.leader().id, contextOf(leader).currentTerm]).toEqual([leader.id, currentTerm]);
 });
 
-test("deletes go on while a leader is full to the last byte, if the others can store them", () => {
+test("deletes succeed with a completely full leader if the others can store them", () => {
   const { sim, leader, others } = three(1);
   const [other] = others;
   if (!other) throw new Error("three nodes");
@@ -129,7 +129,7 @@ test("deletes go on while a leader is full to the last byte, if the others can s
   sim.until(() => sim.isAgreed && leader.running?.log.isFull === false);
 });
 
-test("a successor that stands still costs a moment: then it is the other's turn", () => {
+test("the transfer moves on to the other follower if the first is unresponsive", () => {
   const { sim, leader } = three(1, { nodes: 5 });
   fill(leader);
   // The first that is asked to take over does not hear of it.
@@ -149,7 +149,7 @@ test("a successor that stands still costs a moment: then it is the other's turn"
   expect(sim.leader()).not.toBe(paused);
 });
 
-test("a full node whose log alone is up to date leads, until another holds it all", () => {
+test("a full node with the only up-to-date log leads until another catches up", () => {
   const { sim, leader, others } = three(1);
   const [behind, ahead] = others;
   if (!behind || !ahead) throw new Error("three nodes");
@@ -165,7 +165,7 @@ test("a full node whose log alone is up to date leads, until another holds it al
   sim.set("key", "2", { on: ahead }).wait();
 });
 
-test("a node that starts with a full disk knows it at once", () => {
+test("a node detects a full disk at startup", () => {
   const { sim, leader, others } = three(1);
   const [full = leader] = others;
   fill(full);

@@ -28,7 +28,7 @@ function slowDown(node: SimulatedNode): void {
   };
 }
 
-test("a follower keeps its tail behind a snapshot", () => {
+test("a follower keeps the log entries after an installed snapshot", () => {
   const kept: number[] = [];
   const play: Parameters<typeof playScript>[0]["play"] = ({ kit, run }) => {
     const old = kit.leader();

@@ -60,7 +60,7 @@ function randomAnswer(call: Call, { pick }: SeededRandom, date: () => number | n
   return { kind: "deleted", deleted, revision: deleted ? date() : null };
 }
 
-test("the verdict on every small history is that of trying every order", () => {
+test("the checker agrees with brute force on small histories", () => {
   const random = seededRandom("small histories");
   const rounds = 6_000;
   let good = 0;
@@ -188,7 +188,7 @@ describe("a store with one fault is caught", () => {
   }
 });
 
-test("50,000 operations of 64 clients over 20 keys are judged within their steps", () => {
+test("checks 50,000 operations of 64 clients on 20 keys within the step limit", () => {
   const workload = { clients: 64, keys: 20, lostPercent: 2, tellsRevisions: true };
   const history = registerHistory(seededRandom("large"), { operations: 50_000, ...workload });
   const verdict = checkLinearizability(history, { stepsPerKeyMax: 50_000 });

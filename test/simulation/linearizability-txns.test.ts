@@ -60,21 +60,21 @@ describe("after a transaction that changes two keys", () => {
   const newK: Part = ["k", get, value("c", 3)];
   const oldL: Part = ["l", get, value("b", 2)];
 
-  test("whoever has seen one change sees the other", () => {
+  test("a client that saw one change must see the other", () => {
     expect(judge(sets, oldL, newK)).toBe("linearizable");
     expect(judge(sets, newK, oldL)).toBe("violation");
   });
-  test("that holds without an answer, too", () => {
+  test("both changes appear together even if the transaction was unanswered", () => {
     const lost = sets.map(([key, call]): Part => [key, call, "unknown"]);
     expect(judge(lost, oldL, newK)).toBe("linearizable");
     expect(judge(lost, newK, oldL)).toBe("violation");
   });
-  test("whoever has seen one key gone sees the other gone", () => {
+  test("a client that saw one key deleted must see the other deleted", () => {
     const gone: Part = ["k", get, absent];
     expect(judge(deletes, oldL, gone)).toBe("linearizable");
     expect(judge(deletes, gone, oldL)).toBe("violation");
   });
-  test("a read at a revision sees what was changed by then", () => {
+  test("a read at a revision sees all changes up to it", () => {
     const oldAt = (revision: number): Part => ["l", get, { ...value("b", 2), revision }];
     expect(judge(sets, oldAt(2), newK)).toBe("linearizable");
     expect(judge(sets, oldAt(3), newK)).toBe("violation");
@@ -122,7 +122,7 @@ function smallHistory({ below, pick }: SeededRandom): Operation[] {
   return history;
 }
 
-test("the verdict on every small history of transactions is that of trying every order", () => {
+test("the checker agrees with brute force on small histories with transactions", () => {
   const random = seededRandom("small transactions");
   const rounds = 2000;
   let bad = 0;

@@ -52,7 +52,7 @@ function history(lines: readonly Line[]): Operation[] {
 const NEVER = Number.POSITIVE_INFINITY;
 const judge = (...lines: readonly Line[]) => checkLinearizability(history(lines)).kind;
 
-describe("a good history passes", () => {
+describe("accepts a linearizable history", () => {
   const good: Readonly<Record<string, readonly Line[]>> = {
     "nothing at all": [],
     "one after the other": [
@@ -109,7 +109,7 @@ describe("a good history passes", () => {
   }
 });
 
-describe("a bad history is caught", () => {
+describe("rejects a non-linearizable history", () => {
   const bad: Readonly<Record<string, readonly Line[]>> = {
     "a stale read": [
       [0, 1, set("a"), done()],
@@ -191,23 +191,23 @@ describe("a bad history is caught", () => {
   }
 });
 
-describe("revisions bind the keys together", () => {
-  test("no two mutations take the same one", () => {
+describe("revisions across keys", () => {
+  test("two mutations cannot share a revision", () => {
     expect(judge([0, 9, set("a"), done(1), "k"], [0, 9, set("b"), done(1), "l"])).toBe("violation");
   });
-  test("a later mutation of another key takes a higher one", () => {
+  test("a later mutation of another key has a higher revision", () => {
     expect(judge([0, 1, set("a"), done(2), "k"], [2, 3, set("b"), done(1), "l"])).toBe("violation");
     expect(judge([0, 2, set("a"), done(2), "k"], [1, 3, set("b"), done(1), "l"])).toBe(
       "linearizable",
     );
   });
-  test("a mutation takes a higher one than any that was read before it was asked for", () => {
+  test("a mutation's revision exceeds any that was read before its invocation", () => {
     const read: Line = [2, 3, get, value("a", 7), "k"];
     const unknown: Line = [0, NEVER, set("a"), "unknown", "k"];
     expect(judge(unknown, read, [4, 5, set("b"), done(6), "l"])).toBe("violation");
     expect(judge(unknown, read, [3, 5, set("b"), done(6), "l"])).toBe("linearizable");
   });
-  test("a refusal or a delete of nothing tells one that is not behind", () => {
+  test("a failed condition or a no-op delete cannot report a stale revision", () => {
     const mutation: Line = [0, 1, set("a"), done(4), "k"];
     const nothing = (at: number): Line => [
       2,
@@ -221,8 +221,8 @@ describe("revisions bind the keys together", () => {
   });
 });
 
-describe("the verdict", () => {
-  test("explains a violation: the key, the order that fits, and what does not", () => {
+describe("the checker's result", () => {
+  test("explains a violation with the key, the longest valid order and the stuck operations", () => {
     const verdict = checkLinearizability(
       history([
         [0, 1, set("x"), done(1), "other"],
@@ -264,7 +264,7 @@ describe("the verdict", () => {
   });
 });
 
-test("a recorder keeps the outcome unknown until it is told", () => {
+test("the recorder keeps an outcome unknown until it is settled", () => {
   const recorder = new HistoryRecorder();
   const asked = { client: "c", key: "k", call: set("a"), invokedAt: 1 };
   const [first, second] = [recorder.begin(asked), recorder.begin(asked)];

@@ -27,8 +27,8 @@ function watched() {
   return { disk, segment, witness, append, replaced };
 }
 
-describe("the witness of a log", () => {
-  test("believes in what the disk has carried over, not in what was written", () => {
+describe("the log tracker", () => {
+  test("counts only synced entries as durable", () => {
     const { append, segment, witness } = watched();
     append(entry(1, 1), entry(2, 1));
     expect([witness.lastIndex, witness.durableIndex]).toEqual([logIndex(2), logIndex(0)]);
@@ -37,7 +37,7 @@ describe("the witness of a log", () => {
     expect(witness.durableIndex).toBe(logIndex(2));
   });
 
-  test("what replaces a tail is durable only when its own bytes are", () => {
+  test("counts a replaced tail as durable only after it is synced", () => {
     const { append, replaced, segment, witness } = watched();
     append(entry(1, 1), entry(2, 1), entry(3, 1));
     segment.dataSync();
@@ -49,7 +49,7 @@ describe("the witness of a log", () => {
     expect(witness.termAt(logIndex(3))).toBe(term(2));
   });
 
-  test("nothing is durable after a sync has failed, whatever later ones say", () => {
+  test("counts nothing new as durable after a failed sync", () => {
     const { append, disk, segment, witness } = watched();
     append(entry(1, 1));
     disk.onOperation = () => ({ kind: "ioError" });
@@ -59,7 +59,7 @@ describe("the witness of a log", () => {
     expect(witness.durableIndex).toBe(logIndex(0));
   });
 
-  test("the dead keep what they had", () => {
+  test("freezes its state when the process dies", () => {
     const { append, segment, witness } = watched();
     append(entry(1, 1));
     witness.freeze();
@@ -67,7 +67,7 @@ describe("the witness of a log", () => {
     expect(witness.durableIndex).toBe(logIndex(0));
   });
 
-  test("chains tell logs apart from the first difference on", () => {
+  test("has chain hashes that differ from the first differing entry", () => {
     const [a, b] = [watched(), watched()];
     a.append(entry(1, 1), entry(2, 1), entry(3, 1));
     b.append(entry(1, 1), entry(2, 1, 99), entry(3, 1));
@@ -79,7 +79,7 @@ describe("the witness of a log", () => {
   });
 });
 
-describe("the witness of a log behind a snapshot", () => {
+describe("the log tracker after a snapshot", () => {
   const committed = new Map([10, 11, 12, 13].map((index) => [index, index * 7]));
   const chainOfCommitted = (index: number) => (index === 0 ? 0 : committed.get(index));
   const base = { index: logIndex(10), term: term(3) };
@@ -94,7 +94,7 @@ describe("the witness of a log behind a snapshot", () => {
     return { witness, append, log };
   }
 
-  test("knows the terms from the base on, and of what lies before it the committed chain", () => {
+  test("tracks terms from the base, and uses the committed chain before it", () => {
     const { witness } = behindSnapshot();
     expect([witness.lastIndex, witness.durableIndex].map(Number)).toEqual([11, 11]);
     expect([9, 10, 11, 12].map((index) => Number(witness.termAt(logIndex(index))))).toEqual([
@@ -104,7 +104,7 @@ describe("the witness of a log behind a snapshot", () => {
     expect(witness.chainAt(logIndex(11))).toBe(chainOf(70, entry(11, 3)));
   });
 
-  test("truncates behind the base", () => {
+  test("truncates entries after the base", () => {
     const { append, witness } = behindSnapshot();
     append(entry(12, 3), entry(13, 3));
     append(entry(11, 4));
@@ -112,7 +112,7 @@ describe("the witness of a log behind a snapshot", () => {
     expect(witness.chainAt(logIndex(11))).toBe(chainOf(70, entry(11, 4)));
   });
 
-  test("follows the log to a newer snapshot, which is durable at once", () => {
+  test("treats a newer snapshot as durable immediately", () => {
     const { append, log, witness } = behindSnapshot();
     append(entry(12, 3));
     log.reset({ index: logIndex(13), term: term(5) });
@@ -123,7 +123,7 @@ describe("the witness of a log behind a snapshot", () => {
     expect(witness.chainAt(logIndex(14))).toBe(chainOf(91, entry(14, 5)));
   });
 
-  test("of a node that dies meanwhile believes only what log and snapshot share", () => {
+  test("trusts only the common prefix of log and snapshot after a crash during a reset", () => {
     const { log, witness } = behindSnapshot(() => {
       throw new Error("died");
     });

@@ -22,7 +22,7 @@ function threeOfFour(streams: boolean) {
 
 for (const streams of [false, true])
   describe(streams ? "streams" : "messages", () => {
-    test("of two, a leader that alone holds its own removal is still needed", () => {
+    test("with two nodes, a leader whose removal is only in its own log is still needed", () => {
       const sim = simulate({ seed: 1, nodes: 2, streams });
       const leader = sim.leader();
       const [other] = sim.others(leader);
@@ -40,7 +40,7 @@ for (const streams of [false, true])
       sim.set("key", "2", { on: other }).wait();
     });
 
-    test("of four with one dead, so is one that starts again", () => {
+    test("with one of four dead, a restarted node with an uncommitted removal is still needed", () => {
       const { sim, leader, b, c } = threeOfFour(streams);
       sim.cut(leader, b);
       sim.cut(leader, c);
@@ -54,7 +54,7 @@ for (const streams of [false, true])
       sim.set("key", "2", { on: b }).wait();
     });
 
-    test("of four with one dead, so is one that was cut off", () => {
+    test("with one of four dead, an isolated node with an uncommitted removal is still needed", () => {
       const { sim, leader, b } = threeOfFour(streams);
       sim.isolate(leader);
       sim.removeMember(leader, { on: leader });
@@ -64,7 +64,7 @@ for (const streams of [false, true])
       sim.set("key", "2", { on: b }).wait();
     });
 
-    test("two that have swapped their addresses find each other without the third", () => {
+    test("two nodes that swap addresses reconnect without the third", () => {
       const sim = simulate({ seed: 1, nodes: 3, streams });
       const leader = sim.leader();
       const [b, c] = sim.others(leader);
@@ -88,7 +88,7 @@ for (const streams of [false, true])
     });
   });
 
-test("a learner knows when nobody leads", () => {
+test("a learner detects that there is no leader", () => {
   const sim = simulate({ seed: 1, nodes: 3 });
   sim.leader();
   sim.set("key", "1").wait();

@@ -12,7 +12,7 @@ const idsOf = (sim: Simulation) => {
 };
 
 for (const streams of [false, true]) {
-  describe(streams ? "over the production links" : "message by message", () => {
+  describe(streams ? "over the production links" : "over the message network", () => {
     const begin = (nodes: number) => {
       const sim = simulate({ seed: 1, nodes, streams });
       sim.leader();
@@ -20,7 +20,7 @@ for (const streams of [false, true]) {
       return sim;
     };
 
-    test("a node that joins is promoted by itself", () => {
+    test("a joining node is promoted automatically", () => {
       const sim = begin(3);
       const fourth = sim.join();
       expect(sim.addMember(fourth).wait().isPending).toBe(false);
@@ -30,7 +30,7 @@ for (const streams of [false, true]) {
       sim.until(() => sim.textAt(fourth, "key") === "2");
     });
 
-    test("a learner that stays is promoted by hand", () => {
+    test("a permanent learner is promoted manually", () => {
       const sim = begin(3);
       const fourth = sim.join();
       sim.addMember(fourth, { stays: true }).wait();
@@ -40,7 +40,7 @@ for (const streams of [false, true]) {
       expect(idsOf(sim)).toEqual({ voters: [1, 2, 3, 4], learners: [], removed: [] });
     });
 
-    test("a follower that is removed is told and stops, and again when it comes back", () => {
+    test("a removed follower is notified and stops, also after a restart", () => {
       const sim = begin(3);
       const [victim] = sim.others(sim.leader());
       if (!victim) throw new Error("three nodes");
@@ -51,7 +51,7 @@ for (const streams of [false, true]) {
       sim.set("key", "2").wait();
     });
 
-    test("a leader that is removed hands over and stops", () => {
+    test("a removed leader transfers leadership and stops", () => {
       const sim = begin(3);
       const first = sim.leader();
       sim.removeMember(first, { on: sim.others(first)[0] ?? first }).wait();
@@ -60,7 +60,7 @@ for (const streams of [false, true]) {
       sim.set("key", "2").wait();
     });
 
-    test("leadership goes to the voter that is named, but to no learner", () => {
+    test("leadership transfers to the named voter, but not to a learner", () => {
       const sim = begin(3);
       const [heir] = sim.others(sim.leader());
       if (!heir) throw new Error("three nodes");
@@ -71,7 +71,7 @@ for (const streams of [false, true]) {
       expect(() => sim.transfer(fourth).wait()).toThrow("learner");
     });
 
-    test("a node that starts elsewhere is found there", () => {
+    test("a node that restarts at a new address is reachable there", () => {
       const sim = begin(3);
       const [mover, other] = sim.others(sim.leader());
       if (!mover || !other) throw new Error("three nodes");
@@ -82,7 +82,7 @@ for (const streams of [false, true]) {
       sim.until(() => sim.textAt(mover, "key") === "2");
     });
 
-    test("a wiped disk under an old id is refused, and a new id takes its place", () => {
+    test("a wiped node is rejected under its old ID and can be replaced by a new ID", () => {
       const sim = begin(3);
       const [victim] = sim.others(sim.leader());
       if (!victim) throw new Error("three nodes");
@@ -96,7 +96,7 @@ for (const streams of [false, true]) {
       sim.until(() => idsOf(sim).voters.length === 3);
     });
 
-    test("a voter that was greeted before anybody was added answers who leads by then", () => {
+    test("a voter that connected before any member was added responds to a later leader", () => {
       const sim = begin(3);
       const first = sim.leader();
       const [lagging, other] = sim.others(first);
@@ -111,7 +111,7 @@ for (const streams of [false, true]) {
       sim.until(() => sim.textAt(lagging, "key") === "2");
     });
 
-    test("a voter that was away finds those who came meanwhile", () => {
+    test("a returning voter finds the members added in its absence", () => {
       const sim = begin(3);
       const [away] = sim.others(sim.leader());
       if (!away) throw new Error("three nodes");

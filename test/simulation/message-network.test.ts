@@ -6,14 +6,14 @@ import { ONE, send, TWO, twoNodes } from "./two-nodes";
 const pair = (faults: Partial<NetworkFaults> = {}) =>
   twoNodes((options) => new MessageNetwork(options), faults);
 
-describe("the network of messages", () => {
-  test("carries messages in the order of sending where a link keeps it", () => {
+describe("the message network", () => {
+  test("delivers messages in order with keepsOrder", () => {
     const { one, run } = pair({ delayMsMean: 20 });
     for (let byte = 0; byte < 5; byte++) send(one.transport, 2, byte);
     expect(run(1000)).toEqual([0, 1, 2, 3, 4].map((byte) => `2 hears ${byte} from 1`));
   });
 
-  test("reorders them where it does not", () => {
+  test("reorders messages without keepsOrder", () => {
     const { one, run } = pair({ delayMsMean: 20, keepsOrder: false });
     for (let byte = 0; byte < 20; byte++) send(one.transport, 2, byte);
     const heard = run(1000);
@@ -21,13 +21,13 @@ describe("the network of messages", () => {
     expect(heard).not.toEqual([...heard].sort());
   });
 
-  test("drops and repeats", () => {
+  test("drops and duplicates messages", () => {
     const { one, run } = pair({ dropProbability: 1, repeatProbability: 1, repeatDelayMsMax: 50 });
     send(one.transport, 2, 7);
     expect(run(1000)).toEqual(["2 hears 7 from 1"]);
   });
 
-  test("a cut loses what is on its way and is noticed by silence only", () => {
+  test("drops messages in flight on a cut, which is detected only by timeout", () => {
     const { network, one, run } = pair({ delayMsMean: 5 });
     send(one.transport, 2, 1);
     network.cut(ONE, TWO);
@@ -38,7 +38,7 @@ describe("the network of messages", () => {
     expect(run(1000).sort()).toEqual(["1 meets 2", "1 meets 2", "2 meets 1", "2 meets 1"]);
   });
 
-  test("a killed process resets its links, a dead machine falls silent", () => {
+  test("resets links on a kill, but not on a power loss", () => {
     const { network, run, start, two } = pair();
     two.life.end();
     network.onProcessGone(TWO, "killed");
@@ -51,7 +51,7 @@ describe("the network of messages", () => {
     expect(run(5000)).toEqual(["1 loses 2: no sign of life"]);
   });
 
-  test("a message to a dead process never reaches the next one", () => {
+  test("never delivers a dead process's messages to its successor", () => {
     const { network, one, run, start, two } = pair({ delayMsMean: 50 });
     send(one.transport, 2, 9);
     two.life.end();
@@ -60,7 +60,7 @@ describe("the network of messages", () => {
     expect(run(5000).filter((line) => line.includes("hears"))).toEqual([]);
   });
 
-  test("a clogged direction gathers, and a reset one is dialled again", () => {
+  test("delays messages on a clogged link and reconnects a reset one", () => {
     const { network, one, run } = pair();
     network.clog(ONE, TWO, 100);
     send(one.transport, 2, 1);
@@ -70,7 +70,7 @@ describe("the network of messages", () => {
     expect(run(500)).toEqual(["1 loses 2: connection reset", "2 meets 1", "1 meets 2"]);
   });
 
-  test("bytes wait in the socket of a paused process", () => {
+  test("buffers messages for a paused process", () => {
     const { clock, one, run, two } = pair();
     two.life.pause();
     send(one.transport, 2, 1);

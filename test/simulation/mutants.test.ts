@@ -29,7 +29,7 @@ const HONEST_SEEDS = 2;
 /** "M22" of "M22s". */
 const numberOf = (id: string): string => id.replace(/[a-z]$/, "");
 
-describe("the registry", () => {
+describe("the mutant registry", () => {
   test("lists every bug of the catalogue once", () => {
     const forms = mutants.map(({ id }) => id);
     expect(new Set(forms).size).toBe(forms.length);
@@ -40,13 +40,13 @@ describe("the registry", () => {
     expect(listed.sort()).toEqual(CATALOGUE.trim().split(/\s+/).sort());
   });
 
-  test("gives a reason for each that is missing", () => {
+  test("gives a reason for each omitted bug", () => {
     for (const reason of Object.values({ ...waiting, ...cannotApply })) {
       expect(reason).toMatch(/^.+ .+$/);
     }
   });
 
-  test("overrides only names that the chart knows, and something in each", () => {
+  test("has mutants that each override at least one existing rule", () => {
     const { actions, guards } = raftMachine.implementations;
     const known = { actions: Object.keys(actions), guards: Object.keys(guards) };
     for (const mutant of mutants) {
@@ -69,15 +69,15 @@ describe("mutants are caught", () => {
   for (const mutant of mutants) test(`${mutant.id} ${mutant.bug}`, () => expectCaught(mutant));
 });
 
-describe("a rule that is left out is noticed", () => {
-  test("for each rule that the chart names it is said by what, or why not", () => {
+describe("omitting a rule is detected", () => {
+  test("every rule of the chart has a detecting check or a reason for having none", () => {
     const { actions } = raftMachine.implementations;
     expect(Object.keys(omissions).sort()).toEqual(Object.keys(actions).sort());
   });
   for (const mutant of omitted) test(mutant.id, () => expectCaught(mutant));
 });
 
-describe("no script blames the product", () => {
+describe("mutant scripts pass without their mutant", () => {
   for (const { id, script } of [...mutants, ...omitted]) {
     if (script === undefined) continue;
     test(id, () => {

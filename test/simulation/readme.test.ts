@@ -20,7 +20,7 @@ const AsyncFunction = (async () => {}).constructor as FunctionConstructor;
 
 describe("the simulator's README", () => {
   for (const [which, example] of Object.entries({ first: whole, members })) {
-    test(`its ${which} example is a test that passes`, () => {
+    test(`its ${which} example passes`, () => {
       for (const line of IMPORTS) expect(example).toContain(line);
       const code = example.split("\n").filter((line) => !line.startsWith("import "));
       const tests: Body[] = [];
@@ -40,7 +40,7 @@ describe("the simulator's README", () => {
     await tests[0]();
   });
 
-  test("its awaiting example too", async () => {
+  test("its promise example passes", async () => {
     const sim = kit.simulate({ seed: 1, nodes: 3 });
     sim.leader();
     expect(awaiting).toContain("Promise.all");
@@ -48,7 +48,7 @@ describe("the simulator's README", () => {
     expect(sim.get("b").wait()).toMatchObject({ version: 1 });
   });
 
-  test("it names every call of the kit", () => {
+  test("it mentions every method of the test kit", () => {
     const calls = Object.getOwnPropertyNames(Simulation.prototype);
     const plain = ["constructor", "nodes", "node", "others"];
     for (const call of calls) if (!plain.includes(call)) expect(text).toContain(call);

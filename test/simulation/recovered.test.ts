@@ -8,7 +8,7 @@ import { simulate } from "../../src/simulation/simulation";
 import { openStore } from "../../src/store/directory/open-store";
 
 for (const streams of [false, true])
-  test(`one stale node, recovered, ends no majority that lives (streams: ${streams})`, () => {
+  test(`recovering one stale node does not disrupt a live majority (streams: ${streams})`, () => {
     const sim = simulate({ seed: 1, nodes: 3, streams });
     const leader = sim.leader();
     const [stale, other] = sim.others(leader);

@@ -11,7 +11,7 @@ import { LINEARIZABLE } from "./run";
 import { readScenario, scenarioFiles } from "./scenario-file";
 import { HEARD } from "./watchers";
 
-describe("kept scenarios", () => {
+describe("regression scenarios", () => {
   for (const path of scenarioFiles()) {
     const { invariant, scenario, story } = readScenario(path);
     test(`${basename(path)}: ${story}`, () => {
@@ -27,5 +27,5 @@ describe("kept scenarios", () => {
     });
   }
 
-  test("there are some", () => expect(scenarioFiles()).not.toBeEmpty());
+  test("at least one scenario file exists", () => expect(scenarioFiles()).not.toBeEmpty());
 });

@@ -5,7 +5,7 @@ import { Seeded } from "../../src/simulation/seeded";
 const MANY = 20_000;
 
 describe("seeded randomness", () => {
-  test("is the machines' own generator", () => {
+  test("matches the state machines' generator", () => {
     const seeded = new Seeded("same");
     let state = seedRandom("same");
     for (let draw = 0; draw < 100; draw++) {
@@ -15,7 +15,7 @@ describe("seeded randomness", () => {
     }
   });
 
-  test("a fork is a stream of its own, whatever was drawn before", () => {
+  test("forks streams that are independent of earlier draws", () => {
     const fresh = new Seeded("root").fork("disk").next();
     const used = new Seeded("root");
     used.next();
@@ -23,7 +23,7 @@ describe("seeded randomness", () => {
     expect(used.fork("network").next()).not.toBe(fresh);
   });
 
-  test("exponential draws have their mean and their spread", () => {
+  test("draws exponential values with the expected mean and variance", () => {
     const seeded = new Seeded("exponential");
     const draws = Array.from({ length: MANY }, () => seeded.exponential(10));
     const mean = draws.reduce((sum, draw) => sum + draw, 0) / MANY;
@@ -34,13 +34,13 @@ describe("seeded randomness", () => {
     expect(Math.abs(beyondMean - 0.368)).toBeLessThan(0.02);
   });
 
-  test("whole numbers keep to their bounds and reach them", () => {
+  test("draws integers within inclusive bounds", () => {
     const seeded = new Seeded("whole");
     const drawn = new Set(Array.from({ length: 200 }, () => seeded.whole(2, 5)));
     expect([...drawn].sort()).toEqual([2, 3, 4, 5]);
   });
 
-  test("shuffling loses nothing", () => {
+  test("shuffles without losing items", () => {
     const seeded = new Seeded("shuffle");
     const shuffled = seeded.shuffled([1, 2, 3, 4, 5, 6, 7]);
     expect(shuffled).not.toEqual([1, 2, 3, 4, 5, 6, 7]);

@@ -12,7 +12,7 @@ const SEEDS = 60;
 const seeds = Array.from({ length: SEEDS }, (_, place) => `${place + 1}`);
 const replay = (seed: string) => `npm run simulate -- --seed ${seed}`;
 
-describe("random clusters keep every promise", () => {
+describe("random scenarios satisfy all invariants", () => {
   for (const seed of seeds) {
     test(`seed ${seed}`, () => {
       const run = new Run(drawScenario(seed));

@@ -16,7 +16,7 @@ const networks: Readonly<Record<string, (options: NetworkOptions) => SimulatedNe
 
 for (const [name, connect] of Object.entries(networks)) {
   describe(`on the network of ${name} a peer`, () => {
-    test("that is dialled no more is lost once, and goes on being heard", () => {
+    test("that is removed is reported lost once, and its messages still arrive", () => {
       const { network, one, two, run, unheard } = twoNodes(connect);
       one.transport.setPeers([]);
       expect(send(one.transport, 2, 1)).toBe(false);
@@ -27,7 +27,7 @@ for (const [name, connect] of Object.entries(networks)) {
       expect(run(100)).toEqual(["1 hears 7 from 2"]);
     });
 
-    test("that is dialled again has one new link, open or not before", () => {
+    test("that is re-added gets exactly one new link", () => {
       const { network, one, two, run, start } = twoNodes(connect);
       const peer = peerAt(2);
       const forth = () => one.transport.setPeers([peer]);
@@ -63,7 +63,7 @@ for (const [name, connect] of Object.entries(networks)) {
       expect(run(100)).toEqual(["3 hears 5 from 1"]);
     });
 
-    test("that has moved is reached where it is, and nobody for it where it was", () => {
+    test("that has moved is reached only at its new address", () => {
       const { network, one, two, run, start } = twoNodes(connect);
       two.life.end();
       network.onProcessGone(TWO, "killed");

@@ -19,13 +19,13 @@ const needed = [3, Math.floor(count / 2), count - 2].map((at) => drawn.actions[a
 const failure = { scenario: drawn, atMs: drawn.durationMs };
 
 describe("shrinking", () => {
-  test("keeps the actions that matter, in their order, and no others", () => {
+  test("keeps only the relevant actions, in order", () => {
     const smallest = shrink(failure, needing(...needed), ATTEMPTS_MAX);
     expect(drawn.actions.length).toBeGreaterThan(100);
     expect(smallest.actions.map(({ id }) => id)).toEqual(needed);
   });
 
-  test("makes time, world and operations plain where nothing hangs on them", () => {
+  test("simplifies timing, settings and operations that do not affect the failure", () => {
     const { actions, durationMs, setup } = shrink(failure, needing(...needed), ATTEMPTS_MAX);
     expect(durationMs).toBeLessThan(200);
     expect(setup.network).toMatchObject({ dropProbability: 0, repeatProbability: 0 });
@@ -34,7 +34,7 @@ describe("shrinking", () => {
     }
   });
 
-  test("keeps the parameter that matters", () => {
+  test("keeps the parameter that causes the failure", () => {
     const write = drawn.actions.find(({ params }) => "length" in params && params.length !== 1);
     const isSame = ({ actions }: Scenario) =>
       actions.some(
@@ -44,7 +44,7 @@ describe("shrinking", () => {
     expect(smallest.actions.map(({ id }) => id)).toEqual([write?.id ?? -1]);
   });
 
-  test("leaves out what came after the failure", () => {
+  test("drops the actions after the failure", () => {
     const atMs = drawn.durationMs / 2;
     const tries: number[] = [];
     const fails = ({ actions }: Scenario) => tries.push(actions.length) === 1;
@@ -52,7 +52,7 @@ describe("shrinking", () => {
     expect(actions).toEqual(drawn.actions.filter((action) => action.atMs <= atMs));
   });
 
-  test("goes no further than it may, and takes an impossible scenario for no failure", () => {
+  test("respects the attempt limit and does not count an invalid scenario as a failure", () => {
     let attempts = 0;
     const fails = () => {
       attempts++;

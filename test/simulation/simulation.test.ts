@@ -10,7 +10,7 @@ function started(seed: number | string = "kit") {
   return sim;
 }
 
-test("the production links may carry it all", () => {
+test("a simulation runs over the production links", () => {
   const sim = simulate({ seed: "kit", nodes: 3, streams: true });
   sim.cluster.network.faults = {
     ...sim.cluster.network.faults,
@@ -32,8 +32,8 @@ test("the production links may carry it all", () => {
   expect(heard.size).toBe(6);
 });
 
-describe("asking", () => {
-  test("waits in virtual time, and answers", () => {
+describe("requests", () => {
+  test("wait in virtual time and return the result", () => {
     const sim = started();
     const before = sim.nowMs;
     const asked = sim.set("a", "1");
@@ -46,7 +46,7 @@ describe("asking", () => {
     expect(sim.get("a").wait()).toBeNull();
   });
 
-  test("conditions and retry keys go along", () => {
+  test("carry conditions and idempotency keys", () => {
     const sim = started();
     const condition = { kind: "keyIsAbsent" } as const;
     sim.set("a", "1", { idempotencyKey: "once" }).wait();
@@ -54,14 +54,14 @@ describe("asking", () => {
     expect(sim.set("a", "2", { condition }).wait()).toMatchObject({ kind: "preconditionFailed" });
   });
 
-  test("a promise settles while time passes elsewhere", async () => {
+  test("settle their promise when another call advances time", async () => {
     const sim = started();
     const { promise } = sim.set("a", "1");
     sim.run(100);
     expect(await promise).toMatchObject({ kind: "set" });
   });
 
-  test("tells a failure to those who wait, look and await", async () => {
+  test("report a failure through wait, error and promise", async () => {
     const sim = started();
     sim.isolate(1);
     const asked = sim.set("a", "1", { on: 1, timeoutMs: 300 });
@@ -70,7 +70,7 @@ describe("asking", () => {
     await expect(asked.promise).rejects.toBeInstanceOf(RequestError);
   });
 
-  test("of a dead node, nobody answers", () => {
+  test("fail if the node is dead", () => {
     const sim = started();
     sim.kill(2);
     expect(() => sim.get("a", { on: 2 }).wait()).toThrow(NobodyAnswersError);
@@ -80,8 +80,8 @@ describe("asking", () => {
   });
 });
 
-describe("breaking", () => {
-  test("whoever is in no group reaches nobody", () => {
+describe("fault injection", () => {
+  test("a node in no partition group is isolated", () => {
     const sim = started();
     sim.partition([1, 2]);
     sim.run(1000);
@@ -96,7 +96,7 @@ describe("breaking", () => {
     expect(sim.textAt(3, "a")).toBe("1");
   });
 
-  test("a paused node is heard of again", () => {
+  test("a paused node responds again after it resumes", () => {
     const sim = started();
     const old = sim.leader();
     sim.pause(old);
@@ -115,7 +115,7 @@ describe("breaking", () => {
     expect(sim.textAt(follower, "a")).toBe("1");
   });
 
-  test("a wiped node stays outside", () => {
+  test("a wiped node cannot rejoin", () => {
     const sim = started();
     sim.run(1000);
     sim.wipe(1);
@@ -125,15 +125,15 @@ describe("breaking", () => {
   });
 });
 
-describe("waiting in vain", () => {
-  test("for what never comes", () => {
+describe("until", () => {
+  test("throws if the condition never holds", () => {
     const sim = started();
     expect(() => sim.until(() => false, 100)).toThrow("not within 100 ms");
     for (const node of sim.nodes) sim.kill(node);
     expect(() => sim.leader()).toThrow("not within");
   });
 
-  test("the same seed is the same story", () => {
+  test("the same seed gives the same history", () => {
     const story = (seed: string) => {
       const sim = started(seed);
       const old = sim.leader();

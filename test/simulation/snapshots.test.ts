@@ -8,7 +8,7 @@ function write(sim: Simulation, count: number): void {
 }
 
 describe("snapshots", () => {
-  test("are taken when asked for, and hold what was applied", () => {
+  test("are taken on request and contain the applied state", () => {
     const sim = simulate({ seed: "snapshots", nodes: 3, snapshotEntries: 1_000_000 });
     const leader = sim.leader();
     write(sim, 3);
@@ -19,7 +19,7 @@ describe("snapshots", () => {
     expect(leader.running?.snapshots.published).toHaveLength(1);
   });
 
-  test("are taken every so many entries, and the log is cut behind the one before", () => {
+  test("are taken periodically, and the log is truncated up to the previous one", () => {
     const sim = simulate({ seed: "snapshots", nodes: 3, snapshotEntries: 10 });
     for (let stretch = 0; stretch < 6; stretch++) {
       write(sim, 10);
@@ -32,7 +32,7 @@ describe("snapshots", () => {
     }
   });
 
-  test("bring a node up that lacks what the others have cut off", () => {
+  test("catch up a node that lacks truncated entries", () => {
     const sim = simulate({ seed: "snapshots", nodes: 3, snapshotEntries: 10 });
     const [laggard] = sim.others(sim.leader());
     if (laggard === undefined) throw new Error("three nodes");
@@ -44,7 +44,7 @@ describe("snapshots", () => {
     expect(laggard.running?.log.baseIndex).toBeGreaterThan(10);
   });
 
-  test("a restarted node knows what the entries behind its snapshot did, and no others", () => {
+  test("leave a restarted node with the results of later entries only", () => {
     const sim = simulate({ seed: "snapshots", nodes: 1, snapshotEntries: 1_000_000 });
     const only = sim.leader();
     write(sim, 1);
@@ -60,7 +60,7 @@ describe("snapshots", () => {
     expect(pages[0].outcomes).toEqual([null, "key_not_found", "effective"]);
   });
 
-  test("a node starts from its own again", () => {
+  test("are restored when a node restarts", () => {
     const sim = simulate({ seed: "snapshots", nodes: 1, snapshotEntries: 10 });
     const only = sim.leader();
     write(sim, 25);

@@ -54,7 +54,7 @@ const numbers = (length: number, from = 0) =>
   Uint8Array.from({ length }, (_, place) => (from + place) % 256);
 
 describe("a simulated stream", () => {
-  test("brings bytes in order, in chunks of every size up to the largest", () => {
+  test("delivers bytes in order, in chunks of every size up to the limit", () => {
     const { dialler, run } = connected({ chunkBytesMax: 30 });
     expect(dialler.write(numbers(1000))).toBe(1000);
     const { bytes, sizes } = run(1000);
@@ -63,7 +63,7 @@ describe("a simulated stream", () => {
     expect(new Set(sizes).size).toBeGreaterThan(5);
   });
 
-  test("keeps what it took, though the writer reuses its buffer", () => {
+  test("copies written bytes, so that the writer can reuse its buffer", () => {
     const { dialler, run } = connected();
     const buffer = numbers(10);
     dialler.write(buffer);
@@ -71,7 +71,7 @@ describe("a simulated stream", () => {
     expect(run(100).bytes).toEqual([...numbers(10)]);
   });
 
-  test("takes no more than it has room for, and says when there is room again", () => {
+  test("applies backpressure and emits a drain event", () => {
     const { dialler, run } = connected({ sendBufferBytesMax: 100 });
     expect(dialler.write(numbers(150))).toBe(100);
     expect(dialler.write(numbers(1))).toBe(0);
@@ -80,7 +80,7 @@ describe("a simulated stream", () => {
     expect(run(100)).toMatchObject({ bytes: [...numbers(50, 100)], told: [] });
   });
 
-  test("a cut direction holds bytes back, and brings them all once it is healed", () => {
+  test("buffers bytes during a cut and delivers them after it heals", () => {
     const { dialler, wire, run } = connected();
     wire.cut(ONE, TWO);
     dialler.write(numbers(10));
@@ -90,7 +90,7 @@ describe("a simulated stream", () => {
     expect(run(500).bytes).toEqual([...numbers(20)]);
   });
 
-  test("fills up where only the acknowledgements are cut off", () => {
+  test("fills up if only the acknowledgments are blocked", () => {
     const { dialler, wire, run } = connected({ sendBufferBytesMax: 100 });
     wire.cut(TWO, ONE);
     dialler.write(numbers(100));
@@ -102,7 +102,7 @@ describe("a simulated stream", () => {
     expect(dialler.write(numbers(10))).toBe(10);
   });
 
-  test("a clogged direction gathers, a lossy one is only late", () => {
+  test("delays data on a clogged or lossy direction", () => {
     const { dialler, wire, run } = connected({ dropProbability: 0.5 });
     // A moment that the clock has no tick for.
     wire.clog(ONE, TWO, 300.0004);
@@ -111,7 +111,7 @@ describe("a simulated stream", () => {
     expect(run(10_000).bytes).toEqual([...numbers(10)]);
   });
 
-  test("closes behind what was written, at both ends", () => {
+  test("closes both ends after delivering the written data", () => {
     const { acceptor, dialler, run } = connected({ chunkBytesMax: 7 });
     dialler.write(numbers(100));
     dialler.end();
@@ -122,7 +122,7 @@ describe("a simulated stream", () => {
     expect(acceptor.connection.isOver).toBe(true);
   });
 
-  test("a reset loses what is under way and is heard at the other end alone", () => {
+  test("drops data in flight on a reset and notifies only the other end", () => {
     const { acceptor, dialler, run } = connected({ chunkBytesMax: 10 });
     dialler.write(numbers(1000));
     dialler.terminate();
@@ -133,7 +133,7 @@ describe("a simulated stream", () => {
     expect(acceptor.write(numbers(1))).toBe(0);
   });
 
-  test("a reset that is cut off leaves a half-open end, until that end says something", () => {
+  test("stays half-open after a lost reset until that end writes", () => {
     const { acceptor, dialler, wire, run } = connected();
     wire.cut(ONE, TWO);
     dialler.terminate();
@@ -144,7 +144,7 @@ describe("a simulated stream", () => {
     expect(run(1000)).toMatchObject({ bytes: [], told: ["2 closed: connection reset"] });
   });
 
-  test("a machine without power says nothing, and once it is back, that nobody is there", () => {
+  test("gets no response from a powered-off machine, and a reset once it is back", () => {
     const { acceptor, dialler, wire, run } = connected();
     wire.dark.add(TWO);
     acceptor.leave("silent");
@@ -154,7 +154,7 @@ describe("a simulated stream", () => {
     expect(run(1000)).toMatchObject({ bytes: [], told: ["1 closed: connection reset"] });
   });
 
-  test("a process that dies while it is paused leaves nothing hanging", () => {
+  test("closes cleanly if a paused process dies", () => {
     const { acceptor, dialler, run } = connected();
     acceptor.life.pause();
     dialler.write(numbers(10));

@@ -11,7 +11,7 @@ const pair = (faults: Partial<NetworkFaults> = {}) =>
 const hearing = (bytes: readonly number[]) => bytes.map((byte) => `2 hears ${byte} from 1`);
 const COUNT = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9];
 
-describe("the network of streams", () => {
+describe("the stream network", () => {
   for (const [name, faults] of [
     ["small chunks", { chunkBytesMax: 5 }],
     ["narrow streams", { sendBufferBytesMax: 50 }],
@@ -24,7 +24,7 @@ describe("the network of streams", () => {
       },
     ],
   ] as const) {
-    test(`brings messages whole and in order through ${name}`, () => {
+    test(`delivers whole messages in order through ${name}`, () => {
       const { network, one, run } = pair();
       network.faults = { ...network.faults, ...faults };
       for (const byte of COUNT) expect(send(one.transport, 2, byte, 200)).toBe(true);
@@ -32,7 +32,7 @@ describe("the network of streams", () => {
     });
   }
 
-  test("a short cut only delays, and links know nothing of it", () => {
+  test("only delays messages during a short cut", () => {
     const { network, one, run } = pair();
     network.cut(ONE, TWO);
     send(one.transport, 2, 1);
@@ -41,7 +41,7 @@ describe("the network of streams", () => {
     expect(run(300)).toEqual(hearing([1]));
   });
 
-  test("a long cut is noticed by silence, and links come back behind it", () => {
+  test("times out links during a long cut and reconnects afterwards", () => {
     const { network, one, run } = pair();
     network.cut(ONE, TWO);
     send(one.transport, 2, 1);
@@ -56,7 +56,7 @@ describe("the network of streams", () => {
     expect(network.standingOf(ONE)).toEqual({ reached: [TWO], accepted: 1 });
   });
 
-  test("a killed process ends its connections, and its port refuses", () => {
+  test("closes a killed process's connections and refuses new ones", () => {
     const { network, run, start, two } = pair();
     two.life.end();
     network.onProcessGone(TWO, "killed");
@@ -67,7 +67,7 @@ describe("the network of streams", () => {
     expect(run(1500).sort()).toEqual(["1 meets 2", "1 meets 2", "2 meets 1", "2 meets 1"]);
   });
 
-  test("a machine without power is noticed by silence, also when it is back before", () => {
+  test("detects a power loss by timeout, even if the machine restarts first", () => {
     const { network, one, run, start, two } = pair();
     two.life.end();
     network.onProcessGone(TWO, "powerLost");
@@ -82,7 +82,7 @@ describe("the network of streams", () => {
     expect(network.linkOf(ONE, TWO)).not.toBeNull();
   });
 
-  test("a reset that only one end hears leaves a half-open link, which is noticed", () => {
+  test("detects a half-open link after a one-sided reset", () => {
     for (let attempt = 0; attempt < 6; attempt++) {
       const { network, one, run } = pair();
       // Chance is drawn per pair: other draws before give other ends.
@@ -95,7 +95,7 @@ describe("the network of streams", () => {
     }
   });
 
-  test("a paused process finds its bytes, and the connections that came meanwhile", () => {
+  test("buffers bytes and connections for a paused process", () => {
     const { clock, network, one, run, two } = pair();
     two.life.pause();
     send(one.transport, 2, 1);
@@ -107,7 +107,7 @@ describe("the network of streams", () => {
     expect(network.linkOf(ONE, TWO)).not.toBeNull();
   });
 
-  test("a stranger hears why it may not come in, and is not heard", () => {
+  test("rejects a foreign caller with a reason and ignores its messages", () => {
     const { network, run, start, two } = pair();
     two.life.end();
     network.onProcessGone(TWO, "killed");

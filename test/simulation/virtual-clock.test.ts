@@ -27,14 +27,14 @@ describe("virtual time", () => {
     expect(seen).toEqual(["first at 2.5", "second at 7"]);
   });
 
-  test("an event sees the time it was due, not the time that was run to", () => {
+  test("runs an event at its due time, not at the target time", () => {
     const { clock, note, run, seen } = process();
     clock.setTimeout(() => clock.setTimeout(note("chained"), 100), 100);
     run(250);
     expect(seen).toEqual(["chained at 200"]);
   });
 
-  test("goes on with any wait, so that waiting for the rest of a time comes to an end", () => {
+  test("advances on any positive delay, so that waiting out a remainder terminates", () => {
     const { clock, note, run, seen } = process();
     const waitUntil = (dueMs: number, looksMax: number) => {
       if (clock.nowMs() >= dueMs) note("over")();
@@ -46,7 +46,7 @@ describe("virtual time", () => {
     expect(seen).toEqual(["over at 0.301"]);
   });
 
-  test("what is cancelled never happens", () => {
+  test("never runs a cancelled event", () => {
     const { clock, note, run, seen } = process();
     clock.clearTimeout(clock.setTimeout(note("cancelled"), 1));
     clock.clearTimeout(null);
@@ -54,7 +54,7 @@ describe("virtual time", () => {
     expect(seen).toEqual([]);
   });
 
-  test("simultaneous events come in an order that the seed chooses", () => {
+  test("runs simultaneous events in seeded order", () => {
     const orderOf = (seed: string) => {
       const virtual = clockOf(seed);
       const order: number[] = [];
@@ -66,7 +66,7 @@ describe("virtual time", () => {
     expect(new Set(["a", "b", "c", "d"].map(orderOf)).size).toBe(4);
   });
 
-  test("a wall clock may be wrong", () => {
+  test("supports wall-clock skew", () => {
     const { clock, run } = process();
     run(12);
     expect(clock.wallMs()).toBe(SIMULATION_EPOCH_MS + 12 - 5);
@@ -75,7 +75,7 @@ describe("virtual time", () => {
 });
 
 describe("a process on virtual time", () => {
-  test("does nothing more once it is over", () => {
+  test("runs no events after it exits", () => {
     const { clock, life, note, run, seen } = process();
     clock.setTimeout(note("too late"), 5);
     clock.defer(note("deferred"));
@@ -85,7 +85,7 @@ describe("a process on virtual time", () => {
     expect(seen).toEqual([]);
   });
 
-  test("does what fell due while it was paused when it wakes, unless that was cancelled", () => {
+  test("runs postponed events when it resumes, unless they were cancelled", () => {
     const { clock, life, note, run, seen, virtual } = process();
     clock.setTimeout(note("due"), 5);
     const other = clock.setTimeout(note("cancelled"), 6);
@@ -98,7 +98,7 @@ describe("a process on virtual time", () => {
     expect(seen).toEqual(["due at 50"]);
   });
 
-  test("what it fails to catch is told, unless it was dying", () => {
+  test("reports uncaught errors, except after its exit", () => {
     const thrown: unknown[] = [];
     const { clock, life, run } = process((error) => thrown.push(error));
     clock.setTimeout(() => {
