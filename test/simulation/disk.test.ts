@@ -121,7 +121,7 @@ describe("the simulated disk", () => {
     expect(contents(disk, "a")).toEqual([]);
   });
 
-  test("loses the writes of a failed sync, although they stay readable and the next sync succeeds", () => {
+  test("loses the writes of a failed sync, even though later reads and syncs succeed", () => {
     const { disk, files } = mounted();
     const file = files.open("a", { create: true });
     files.syncDirectory();

@@ -39,7 +39,7 @@ function setUntilFull(sim: Simulation, node: SimulatedNode) {
 
 for (const streams of [false, true])
   describe(streams ? "streams" : "messages", () => {
-    test("a leader that reaches its disk reserve transfers leadership without rejecting writes", () => {
+    test("a leader at its disk reserve transfers leadership and rejects no write", () => {
       for (let seed = 1; seed <= 3; seed++) {
         const { sim, leader } = three(seed, { streams });
         fill(leader);

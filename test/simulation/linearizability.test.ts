@@ -222,7 +222,7 @@ describe("revisions across keys", () => {
 });
 
 describe("the checker's result", () => {
-  test("explains a violation with the key, the longest valid order and the stuck operations", () => {
+  test("explains a violation with the key, the valid prefix and the stuck operations", () => {
     const verdict = checkLinearizability(
       history([
         [0, 1, set("x"), done(1), "other"],

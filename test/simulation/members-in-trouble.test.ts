@@ -40,7 +40,7 @@ for (const streams of [false, true])
       sim.set("key", "2", { on: other }).wait();
     });
 
-    test("with one of four dead, a restarted node with an uncommitted removal is still needed", () => {
+    test("with one of four dead, a removed leader is still needed after a restart", () => {
       const { sim, leader, b, c } = threeOfFour(streams);
       sim.cut(leader, b);
       sim.cut(leader, c);
@@ -54,7 +54,7 @@ for (const streams of [false, true])
       sim.set("key", "2", { on: b }).wait();
     });
 
-    test("with one of four dead, an isolated node with an uncommitted removal is still needed", () => {
+    test("with one of four dead, a removed leader is still needed after a partition", () => {
       const { sim, leader, b } = threeOfFour(streams);
       sim.isolate(leader);
       sim.removeMember(leader, { on: leader });
