@@ -1,6 +1,7 @@
 /**
- * Transitions that do nothing, for events that are known and mean nothing in a state. XState drops
- * unknown events in silence, so what is ignored on purpose is said; a test walks states × events.
+ * Returns empty transitions for events that a state ignores on purpose. XState drops unhandled
+ * events silently, so states list them explicitly and a test checks every state against every
+ * event.
  */
 export function ignoring<Type extends string>(
   ...types: readonly Type[]

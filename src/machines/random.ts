@@ -1,12 +1,13 @@
 /**
- * A pure pseudo-random generator (sfc32, Doty-Humphrey's Practically Random): state in, value and
- * next state out, so that a machine's randomness is part of its context and a seed replays it.
+ * A pure pseudo-random generator (sfc32, from Doty-Humphrey's PractRand). Each call takes a state
+ * and returns the next one, so a machine keeps its randomness in its context and a seed reproduces
+ * a run.
  */
 
 /** Four unsigned 32-bit words. */
 export type RandomState = readonly [number, number, number, number];
 
-/** Spreads a seed over a state; equal seeds give equal streams. Source: FNV-1a, then sfc32. */
+/** Derives a state from a seed by hashing it with FNV-1a and running sfc32 for 15 rounds. */
 export function seedRandom(seed: number | string): RandomState {
   const text = String(seed);
   let a = 0x811c9dc5;
@@ -21,7 +22,7 @@ export function seedRandom(seed: number | string): RandomState {
   return state;
 }
 
-/** The next value in [0, 1) and the state behind it. */
+/** Returns a value in [0, 1) and the next state. */
 export function drawRandom(state: RandomState): readonly [number, RandomState] {
   const [a, b, c, counter] = state;
   const sum = (a + b + counter) >>> 0;
@@ -42,9 +43,8 @@ export interface BackoffBounds {
 }
 
 /**
- * How long to wait after `failures` failures in a row (from 1): a doubling ceiling, and of it a
- * random part between half and all, so that nodes that lost each other at once do not meet again
- * at once. Units: ms.
+ * Returns the delay in milliseconds after `failures` consecutive failures (at least 1). It uses
+ * exponential backoff with jitter, so that nodes that disconnect together do not retry together.
  */
 export function drawBackoff(
   { backoffMsMin, backoffMsMax }: BackoffBounds,
@@ -55,7 +55,7 @@ export function drawBackoff(
   return jitter(ceiling, random);
 }
 
-/** A random wait between half of `ceilingMs` and all of it. Units: ms. */
+/** Returns a random delay between `ceilingMs / 2` and `ceilingMs`. */
 export function jitter(ceilingMs: number, random: RandomState): readonly [number, RandomState] {
   const [value, next] = drawRandom(random);
   return [Math.round(ceilingMs * (0.5 + value / 2)), next];

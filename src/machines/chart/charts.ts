@@ -1,4 +1,4 @@
-/** Every statechart by its name. */
+/** Registry of all statecharts, by name. */
 import { type AnyStateMachine, createMachine } from "xstate";
 import { acceptanceMachine } from "../links/acceptance.machine";
 import { connectionMachine } from "../links/connection.machine";
@@ -12,21 +12,23 @@ type Leaf = readonly [state: string, events: Readonly<Record<string, Row>>];
 
 const leaves: readonly Leaf[] = Object.entries(transitions);
 
-const drawn = (row: Row) =>
+const toTransitionConfig = (row: Row) =>
   row.length === 0
     ? {}
-    : row.map(({ do: rules = [], if: question, to }) => ({
-        ...(question && { guard: question.name }),
+    : row.map(({ do: rules = [], if: condition, to }) => ({
+        ...(condition && { guard: condition.name }),
         ...(to && { target: `#replicator.${to}` }),
         actions: rules.map(({ name }) => name),
       }));
 
-/** What all states of a box hear alike is said once, of the box. */
-function boxOf([first, ...others]: readonly Leaf[]) {
+/**
+ * Builds a parent state. Transitions that all its children share are declared once, on the parent.
+ */
+function buildParentState([first, ...others]: readonly Leaf[]) {
   const isShared = ([event, row]: readonly [string, Row]) =>
     others.every(([, events]) => events[event] === row);
   const on = (events: readonly (readonly [string, Row])[]) =>
-    Object.fromEntries(events.map(([event, row]) => [event, drawn(row)]));
+    Object.fromEntries(events.map(([event, row]) => [event, toTransitionConfig(row)]));
   const shared = Object.entries(first?.[1] ?? {}).filter(isShared);
   const states = [first, ...others].flatMap((leaf) => {
     const [path = "", events = {}] = leaf ?? [];
@@ -36,13 +38,15 @@ function boxOf([first, ...others]: readonly Leaf[]) {
   return { on: on(shared), initial: states[0]?.[0], states: Object.fromEntries(states) };
 }
 
-const boxes = [...groupBy(leaves, ([path]) => path.split(".")[0] ?? path)];
+const parentStates = [...groupBy(leaves, ([path]) => path.split(".")[0] ?? path)];
 
-/** A peer's progress is no XState machine, so its chart is made from its table, to be drawn. */
+/** The replicator is a transition table. This XState version of it exists only for diagrams. */
 const replicatorChart = createMachine({
   id: "replicator",
   initial: "probe",
-  states: Object.fromEntries(boxes.map(([name, inside]) => [name, boxOf(inside)])),
+  states: Object.fromEntries(
+    parentStates.map(([name, children]) => [name, buildParentState(children)]),
+  ),
 });
 
 export const charts: Readonly<Record<string, AnyStateMachine>> = {

@@ -1,35 +1,35 @@
-/** A chart as plain data: its states and transitions, by the names of everything in it. */
+/** Describes a statechart as plain data, with actions and guards identified by name. */
 import type { AnyStateMachine, AnyStateNode } from "xstate";
 
 export interface ChartState {
-  /** A dotted path; of the root its own name. */
+  /** Dotted path of the state. The root uses its own name. */
   readonly id: string;
   readonly key: string;
   /** null for the root. */
   readonly parent: string | null;
   readonly type: string;
-  /** The state that it is entered by; null for one without any inside. */
+  /** The initial child state, or null if the state has no children. */
   readonly initial: string | null;
   readonly entry: readonly string[];
   readonly exit: readonly string[];
-  /** Machines that run while it is entered. */
+  /** Machines that are invoked while the state is active. */
   readonly runs: readonly { readonly id: string; readonly machine: string }[];
 }
 
 export interface ChartTransition {
   readonly from: string;
-  /** "" for one that needs no event. */
+  /** The event type, or "" for an eventless transition. */
   readonly event: string;
   readonly guard: string | null;
   readonly actions: readonly string[];
-  /** null where the state stays as it is. */
+  /** The target state, or null if the state does not change. */
   readonly to: string | null;
 }
 
 export interface ChartDefinition {
-  /** The root first, each state before what is in it. */
+  /** All states, with each parent before its children. */
   readonly states: readonly ChartState[];
-  /** In the order in which they are tried. */
+  /** All transitions, in evaluation order. */
   readonly transitions: readonly ChartTransition[];
 }
 
@@ -65,19 +65,19 @@ const describeTransition = (transition: Transition): ChartTransition => ({
   to: transition.target === null ? null : idOf(transition.target),
 });
 
-/** A transition as the chart declares it, with its states. */
+/** A declared transition with its source and target state nodes. */
 export interface Transition {
   readonly source: AnyStateNode;
-  /** An event's type, a delay as `after name`, or "" for one that needs no event. */
+  /** An event type, `after <delay>`, or "" for an eventless transition. */
   readonly trigger: string;
-  /** A guard's name, `else` behind guarded ones of the same trigger, or null. */
+  /** The guard's name, `else` for the fallback after guarded transitions, or null. */
   readonly condition: string | null;
   readonly actions: readonly string[];
-  /** null where the state stays as it is. */
+  /** The target state, or null if the state does not change. */
   readonly target: AnyStateNode | null;
 }
 
-/** All states of a chart, the root first, each before what is in it. */
+/** Yields a state and its descendants, with each parent before its children. */
 export function* statesOf(node: AnyStateNode): Generator<AnyStateNode> {
   yield node;
   for (const child of Object.values(node.states)) yield* statesOf(child);
@@ -98,16 +98,16 @@ export function groupBy<Item, Key>(
   return groups;
 }
 
-/** The transitions that `source` itself declares, in the order in which they are tried. */
+/** Returns the transitions declared directly on `source`, in evaluation order. */
 export function transitionsOf(source: AnyStateNode): readonly Transition[] {
   const delays = groupBy(source.after, ({ delay }) => `after ${delay}`);
   const events = [...source.transitions].filter(([event]) => !event.startsWith("xstate."));
-  const tried: [string, readonly Definition[]][] = [
+  const candidates: [string, readonly Definition[]][] = [
     ["", source.always ?? []],
     ...delays,
     ...events,
   ];
-  return tried.flatMap(([trigger, definitions]) =>
+  return candidates.flatMap(([trigger, definitions]) =>
     definitions.map((definition, at) => ({
       source,
       trigger,
@@ -121,7 +121,7 @@ export function transitionsOf(source: AnyStateNode): readonly Transition[] {
 export const allTransitions = (machine: AnyStateMachine): readonly Transition[] =>
   [...statesOf(machine.root)].flatMap(transitionsOf);
 
-/** The names in an `entry`, `exit` or `actions` of a configuration. */
+/** Returns the action names in an `entry`, `exit` or `actions` property. */
 export const namesOf = (actions: unknown): readonly string[] =>
   (Array.isArray(actions) ? actions : [actions]).flatMap((action) => nameOf(action) ?? []);
 

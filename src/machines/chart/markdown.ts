@@ -1,7 +1,7 @@
 /**
- * Draws a chart as a Mermaid `stateDiagram-v2`: its states, and every transition that leads
- * somewhere. Mermaid cannot draw an arrow between states of different boxes, so such an arrow is
- * drawn between the boxes, and its words say where it starts and ends.
+ * Renders a statechart as a Mermaid `stateDiagram-v2` or a Markdown table. Mermaid cannot draw an
+ * arrow between children of different parent states, so such an arrow connects the parents and its
+ * label names the real source and target.
  */
 import type { AnyStateMachine, AnyStateNode } from "xstate";
 import {
@@ -16,30 +16,34 @@ import {
 interface Arrow {
   readonly transition: Transition;
   readonly target: AnyStateNode;
-  /** Where it is drawn: states of one box, which are or hold its source and its target. */
+  /** The sibling states that the arrow connects. They are, or contain, the source and target. */
   readonly from: AnyStateNode;
   readonly to: AnyStateNode;
 }
 
-/** The diagram's text, without a code fence around it. */
+/** Returns the Mermaid source, without a code fence. */
 export function drawChart(machine: AnyStateMachine): string {
   const arrows = allTransitions(machine).flatMap(arrowsOf);
-  return ["stateDiagram-v2", ...inside(machine.root, arrows, "  ")].join("\n");
+  return ["stateDiagram-v2", ...drawChildren(machine.root, arrows, "  ")].join("\n");
 }
 
-function inside(box: AnyStateNode, arrows: readonly Arrow[], indent: string): readonly string[] {
-  const children = Object.values(box.states);
-  if (box.type === "parallel") {
+function drawChildren(
+  parent: AnyStateNode,
+  arrows: readonly Arrow[],
+  indent: string,
+): readonly string[] {
+  const children = Object.values(parent.states);
+  if (parent.type === "parallel") {
     return children.flatMap((region, at) => [
       ...(at > 0 ? [`${indent}--`] : []),
       ...drawState(region, arrows, indent),
     ]);
   }
-  const first = box.initial?.target?.[0];
+  const first = parent.initial?.target?.[0];
   return [
     ...(first === undefined ? [] : [`${indent}[*] --> ${idOf(first)}`]),
     ...children.flatMap((child) => drawState(child, arrows, indent)),
-    ...arrowsWithin(box, arrows).map((line) => indent + line),
+    ...arrowsWithin(parent, arrows).map((line) => indent + line),
   ];
 }
 
@@ -47,42 +51,45 @@ function drawState(state: AnyStateNode, arrows: readonly Arrow[], indent: string
   const title = `${indent}${idOf(state)}: ${state.key}`;
   const end = state.type === "final" ? [`${indent}${idOf(state)} --> [*]`] : [];
   if (Object.keys(state.states).length === 0) return [title, ...end];
-  const within = inside(state, arrows, `${indent}  `);
+  const within = drawChildren(state, arrows, `${indent}  `);
   return [title, `${indent}state ${idOf(state)} {`, ...within, `${indent}}`];
 }
 
-/** One line for each pair of states, with the words of all its arrows. */
-function arrowsWithin(box: AnyStateNode, arrows: readonly Arrow[]): readonly string[] {
-  const here = arrows.filter(({ from }) => from.parent === box);
+/** Returns one line per pair of states, combining the labels of all arrows between them. */
+function arrowsWithin(parent: AnyStateNode, arrows: readonly Arrow[]): readonly string[] {
+  const here = arrows.filter(({ from }) => from.parent === parent);
   const pairs = groupBy(here, ({ from, to }) => `${idOf(from)} --> ${idOf(to)}`);
-  return [...pairs].map(([pair, same]) => {
-    const words = new Set(same.map((arrow) => wordsOf(arrow, same)));
-    return `${pair}: ${[...words].join("<br>")}`;
+  return [...pairs].map(([pair, siblingArrows]) => {
+    const labels = new Set(siblingArrows.map((arrow) => formatLabel(arrow, siblingArrows)));
+    return `${pair}: ${[...labels].join("<br>")}`;
   });
 }
 
-/** None for a transition that stays where it is; from each child for one that goes within. */
+/** A targetless transition has no arrow. A transition to a descendant has one from each child. */
 function arrowsOf(transition: Transition): readonly Arrow[] {
   const { source, target } = transition;
   if (target === null) return [];
-  const box = commonBox(source, target);
-  const to = childTowards(box, target);
-  const froms = box === source ? Object.values(source.states) : [childTowards(box, source)];
-  return froms.map((from) => ({ from, to, target, transition }));
+  const parent = commonAncestor(source, target);
+  const to = childTowards(parent, target);
+  const origins = parent === source ? Object.values(source.states) : [childTowards(parent, source)];
+  return origins.map((from) => ({ from, to, target, transition }));
 }
 
-function wordsOf({ from, target, to, transition }: Arrow, same: readonly Arrow[]): string {
+function formatLabel(
+  { from, target, to, transition }: Arrow,
+  siblingArrows: readonly Arrow[],
+): string {
   const { condition, source, trigger } = transition;
-  // Where every branch of a trigger leads the same way, its conditions decide nothing here.
+  // Omit the guards if every branch of the trigger has the same target.
   const branches = transitionsOf(source).filter((branch) => branch.trigger === trigger);
-  const isDecided = branches.every((branch) =>
-    same.some((arrow) => arrow.target === target && isSame(arrow.transition, branch)),
+  const hasSingleTarget = branches.every((branch) =>
+    siblingArrows.some((arrow) => arrow.target === target && isSame(arrow.transition, branch)),
   );
-  const isDrawnFromBox = source.path.length > from.path.length;
+  const startsAtAncestor = source.path.length > from.path.length;
   return [
-    isDrawnFromBox ? `in ${relative(source, from)}` : "",
+    startsAtAncestor ? `in ${relative(source, from)}` : "",
     trigger,
-    condition === null || (isDecided && branches.length > 1) ? "" : `[${condition}]`,
+    condition === null || (hasSingleTarget && branches.length > 1) ? "" : `[${condition}]`,
     target === to ? "" : `→ ${relative(target, to)}`,
   ]
     .filter((part) => part !== "")
@@ -92,31 +99,32 @@ function wordsOf({ from, target, to, transition }: Arrow, same: readonly Arrow[]
 const isSame = (a: Transition, b: Transition): boolean =>
   a.source === b.source && a.trigger === b.trigger && a.condition === b.condition;
 
-/** The innermost state that holds both; `source` itself where the target is inside it. */
-function commonBox(source: AnyStateNode, target: AnyStateNode): AnyStateNode {
-  const isInside = (box: AnyStateNode, state: AnyStateNode) =>
-    box.path.length < state.path.length && box.path.every((key, at) => state.path[at] === key);
-  let box = source;
-  while (!isInside(box, target) && box.parent) box = box.parent;
-  return box;
+/** Returns the closest common ancestor, or `source` if it contains the target. */
+function commonAncestor(source: AnyStateNode, target: AnyStateNode): AnyStateNode {
+  const isInside = (parent: AnyStateNode, state: AnyStateNode) =>
+    parent.path.length < state.path.length &&
+    parent.path.every((key, at) => state.path[at] === key);
+  let parent = source;
+  while (!isInside(parent, target) && parent.parent) parent = parent.parent;
+  return parent;
 }
 
-/** The state directly in `box` that is, or holds, `state`. */
-function childTowards(box: AnyStateNode, state: AnyStateNode): AnyStateNode {
+/** Returns the direct child of `parent` that is, or contains, `state`. */
+function childTowards(parent: AnyStateNode, state: AnyStateNode): AnyStateNode {
   let child = state;
-  while (child.parent && child.parent !== box) child = child.parent;
+  while (child.parent && child.parent !== parent) child = child.parent;
   return child;
 }
 
 const idOf = (state: AnyStateNode): string => state.path.join("_");
 
-const relative = (state: AnyStateNode, box: AnyStateNode): string =>
-  state.path.slice(box.path.length).join(".");
+const relative = (state: AnyStateNode, parent: AnyStateNode): string =>
+  state.path.slice(parent.path.length).join(".");
 
 const code = (text: string): string => (text === "" ? "" : `\`${text}\``);
 const codes = (texts: readonly string[]): string => texts.map(code).join(", ");
 
-/** Lists a chart as a Markdown table: all that each state does, and what it ignores. */
+/** Renders a Markdown table of each state's transitions, actions and ignored events. */
 export function tabulateChart(machine: AnyStateMachine): string {
   const rows = [...statesOf(machine.root)].flatMap(rowsOf);
   const head = ["state", "on", "if", "does", "goes to"];
@@ -153,10 +161,10 @@ function rowsOf(state: AnyStateNode): readonly (readonly string[])[] {
   ];
 }
 
-/** "`heartbeat`, a `metronome`". */
+/** Formats an invoked machine as "`id`, a `machine`". */
 const invoked = (id: string, src: unknown): string =>
   `${code(id)}, a ${code(typeof src === "string" ? src : "nameless machine")}`;
 
-/** Known, and of no meaning here. */
+/** Whether the transition exists only to ignore its event. */
 const isIgnored = ({ actions, condition, target }: Transition): boolean =>
   actions.length === 0 && condition === null && target === null;

@@ -1,7 +1,6 @@
 /**
- * A link that a peer has dialled, on the accepting side. This node receives on it, and answers only
- * greetings and pings. Until its greeting is accepted, a connection has little time and may send
- * little.
+ * State machine for an inbound peer connection. The node receives messages on it and writes only
+ * handshake replies and pongs. Time and size limits apply until the handshake completes.
  */
 import { assertEvent, assign, emit, setup } from "xstate";
 import { assert } from "../../base/assert";
@@ -9,13 +8,12 @@ import type { Refusal } from "../../model/messages";
 import { ignoring } from "../ignoring";
 import { seconds } from "./connection.machine";
 
-/** Units: ms. */
 export interface AcceptanceTimings {
-  /** From the connection to its greeting. */
+  /** Maximum time from accepting the connection to receiving the peer's hello. */
   readonly handshakeTimeoutMs: number;
-  /** The dialler pings about once a second: so long without a byte and it is gone. */
+  /** The peer pings about once a second, so it is considered dead after this much silence. */
   readonly silenceTimeoutMs: number;
-  /** A refusal, or what is queued at shutdown, may take so long to leave. */
+  /** Maximum time to flush a refusal, or queued data at shutdown. */
   readonly flushTimeoutMs: number;
 }
 export const defaultAcceptanceTimings: AcceptanceTimings = {
@@ -26,22 +24,22 @@ export const defaultAcceptanceTimings: AcceptanceTimings = {
 
 export interface AcceptanceContext {
   readonly timings: AcceptanceTimings;
-  /** Why the link ended or is ending, for people; null before. */
+  /** Human-readable reason for closing the link, or null while it is open. */
   readonly reason: string | null;
-  /** Whether it ended for a fault at the other end, which an operator may want to know. */
+  /** Whether the peer caused the link to close, which is worth logging. */
   readonly faulty: boolean;
 }
 
 export type AcceptanceEvent =
   | { readonly type: "greeting.accepted" }
   | { readonly type: "greeting.refused"; readonly refusal: Refusal }
-  /** A sign of life, told when one was listened for. */
+  /** Data arrived. Sent once after each `listen` effect. */
   | { readonly type: "bytes.received" }
   | { readonly type: "ping.received" }
   /** The same peer has opened a newer link. */
   | { readonly type: "link.replaced" }
   | { readonly type: "stream.closed"; readonly reason: string }
-  /** What came was not what peers send; the stream is closed. */
+  /** The peer violated the protocol, and the stream was closed. */
   | { readonly type: "stream.faulted"; readonly reason: string }
   | { readonly type: "stop.requested" };
 
@@ -49,11 +47,11 @@ export type AcceptanceEffect =
   | { readonly type: "sendHelloAccepted" }
   | { readonly type: "sendRefusal"; readonly refusal: Refusal }
   | { readonly type: "sendPong" }
-  /** Say `bytes.received` when the next bytes come. */
+  /** Requests a `bytes.received` event when data next arrives. */
   | { readonly type: "listen" }
-  /** Close it at once, if there still is one. */
+  /** Closes the stream immediately, if it is open. */
   | { readonly type: "dropStream" }
-  /** Close it once what is queued has been taken. */
+  /** Closes the stream after flushing queued data. */
   | { readonly type: "finishStream" }
   | { readonly type: "reportClosed"; readonly reason: string; readonly faulty: boolean };
 
@@ -136,7 +134,7 @@ export const acceptanceMachine = acceptanceSetup.createMachine({
       },
       initial: "heard",
       states: {
-        // Bytes are frequent: no timer is re-armed by them, and none is told of before it is quiet.
+        // Data arrives too often to reset a timer each time, so only `quiet` listens for it.
         heard: {
           after: { silenceTimeout: "quiet" },
           on: ignoring("bytes.received"),

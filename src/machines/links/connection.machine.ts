@@ -1,9 +1,9 @@
 /**
- * A link to a peer, on the dialling side. This node sends on it.
+ * State machine for an outbound peer connection, on which this node sends its messages.
  *
- * connecting → handshaking → open → backoff → connecting …; `refused` waits longer, because only a
- * person or a restart can help. The host owns the stream: it reports what happens to it as events,
- * and does what the effects say.
+ * The normal cycle is connecting → handshaking → open → backoff → connecting. `refused` waits
+ * longer than `backoff`, because a refusal needs an operator or a restart to fix it. The host owns
+ * the stream, reports stream activity as events, and executes the effects.
  */
 import { assertEvent, assign, emit, setup } from "xstate";
 import { assert } from "../../base/assert";
@@ -11,19 +11,18 @@ import type { Hello, Refusal } from "../../model/messages";
 import { ignoring } from "../ignoring";
 import { type BackoffBounds, drawBackoff, jitter, type RandomState, seedRandom } from "../random";
 
-/** Units: ms. */
 export interface ConnectionTimings extends BackoffBounds {
   readonly connectTimeoutMs: number;
   readonly handshakeTimeoutMs: number;
-  /** Between a sign of life and the next question for one. */
+  /** Delay between a pong and the next ping. */
   readonly pingIntervalMs: number;
-  /** A ping unanswered for so long ends the link, unless the peer still takes bytes. */
+  /** The link closes if a ping is unanswered this long, unless the peer is still reading data. */
   readonly silenceTimeoutMs: number;
-  /** Ceiling of the wait after a refusal. */
+  /** Maximum retry delay after a refused handshake. */
   readonly refusedRetryMs: number;
-  /** A link that held so long has earned a short first wait again. */
+  /** The backoff resets after the link has been open this long. */
   readonly stableAfterMs: number;
-  /** What is queued at shutdown may take so long to leave. */
+  /** Maximum time to flush queued data at shutdown. */
   readonly flushTimeoutMs: number;
 }
 export const defaultConnectionTimings: ConnectionTimings = {
@@ -41,11 +40,11 @@ export const defaultConnectionTimings: ConnectionTimings = {
 export interface ConnectionContext {
   readonly timings: ConnectionTimings;
   readonly random: RandomState;
-  /** Failed links in a row, none of which was stable. */
+  /** Consecutive connections that failed before becoming stable. */
   readonly failures: number;
-  /** Of the present or last wait, drawn when it began. */
+  /** The current or most recent retry delay, including jitter. */
   readonly retryDelayMs: number;
-  /** Why the link is not open, for people; null while it is or nothing has failed yet. */
+  /** Human-readable reason why the link is down. Null if it is open or has not failed yet. */
   readonly reason: string | null;
   readonly refusal: Refusal | null;
 }
@@ -55,7 +54,7 @@ export interface ConnectionInput {
   readonly timings: ConnectionTimings;
 }
 
-/** A refusal, by the peer or by this node. */
+/** A refused handshake, and the side that refused it. */
 export interface Verdict {
   readonly refusal: Refusal;
   readonly by: "peer" | "us";
@@ -63,15 +62,15 @@ export interface Verdict {
 
 export type ConnectionEvent =
   | { readonly type: "stream.opened" }
-  /** Closed by anyone, or never opened; `reason` is for people. */
+  /** The stream closed or failed to open. `reason` is human-readable. */
   | { readonly type: "stream.closed"; readonly reason: string }
-  /** The peer takes bytes again after it had stopped. */
+  /** The peer resumed reading after backpressure. */
   | { readonly type: "stream.drained" }
-  /** Both sides have accepted each other's greeting. */
+  /** The handshake succeeded on both sides. */
   | { readonly type: "greeting.accepted"; readonly hello: Hello }
   | ({ readonly type: "greeting.refused" } & Verdict)
   | { readonly type: "pong.received" }
-  /** The peer has dialled this node, so it is running. */
+  /** The peer connected to this node, which shows that it is running. */
   | { readonly type: "peer.met" }
   | { readonly type: "stop.requested" };
 
@@ -82,9 +81,9 @@ export type ConnectionEffect =
   | { readonly type: "reportOpen"; readonly hello: Hello }
   | { readonly type: "reportLost"; readonly reason: string }
   | ({ readonly type: "reportRefusal" } & Verdict)
-  /** Close it at once, if there still is one. */
+  /** Closes the stream immediately, if it is open. */
   | { readonly type: "dropStream" }
-  /** Close it once what is queued has been taken. */
+  /** Closes the stream after flushing queued data. */
   | { readonly type: "finishStream" }
   | { readonly type: "reportStopped" };
 
@@ -218,7 +217,7 @@ export const connectionMachine = connectionSetup.createMachine({
                   actions: ["noteSilence", "reportLost"],
                 },
               },
-              // The ping may stand behind much that is queued: a peer that takes bytes is alive.
+              // The ping may be queued after a lot of data. A peer that keeps reading is alive.
               on: { "stream.drained": { target: "waiting", reenter: true } },
             },
           },

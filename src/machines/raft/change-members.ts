@@ -1,4 +1,4 @@
-/** Membership changes by an operator (Thesis §4.2), and why they are refused. */
+/** Validates and applies membership changes that an operator requests (Thesis §4.2). */
 import type { Configuration, Learner, MembershipChange, NodeId } from "../../model/types";
 import { membersOf } from "../../model/types";
 import {
@@ -15,29 +15,29 @@ import type { ChangeRefusal, On, RaftContext, RaftUpdate } from "./types";
 type ChangeRequested = On<"member.changeRequested">;
 type Change<K extends MembershipChange["kind"]> = Extract<MembershipChange, { kind: K }>;
 
-/** Voters and learners together. More of them make a cluster slower, not safer. */
+/** Maximum number of voters and learners combined. Larger clusters are slower, not safer. */
 export const MEMBERS_MAX = 16;
-/** How many removed ids are remembered; the oldest are forgotten first. */
+/** Maximum number of removed ids that the configuration retains. The oldest are dropped first. */
 export const REMOVED_MAX = 1000;
 
-/** The new configuration, or why there is none. */
-type Verdict = Configuration | ChangeRefusal;
+/** The new configuration, or the reason for refusing the change. */
+type ChangeResult = Configuration | ChangeRefusal;
 
 const refuse = (code: ChangeRefusal["code"], detail: string): ChangeRefusal => ({ code, detail });
 
-/** Appends the changed configuration and tells its index, or tells why not. */
+/** Appends the new configuration and reports its index, or reports a refusal. */
 export function changeMembers(context: RaftContext, event: ChangeRequested): RaftUpdate {
   const { request } = event;
-  const verdict = judge(context, event);
-  if ("code" in verdict) {
-    return { effects: [{ type: "declineChange", request, refusal: verdict }] };
+  const result = evaluateChange(context, event);
+  if ("code" in result) {
+    return { effects: [{ type: "declineChange", request, refusal: result }] };
   }
-  return inOrder(context, verdict, appendConfiguration, ({ log }) => ({
+  return inOrder(context, result, appendConfiguration, ({ log }) => ({
     effects: [{ type: "changeAppended", request, index: log.lastIndex }],
   }));
 }
 
-/** The host may ask another leader. */
+/** Refuses the change because this node is not a serving leader. The host may retry elsewhere. */
 export const declineChange = (_: RaftContext, { request }: ChangeRequested): RaftUpdate => ({
   effects: [
     {
@@ -48,7 +48,7 @@ export const declineChange = (_: RaftContext, { request }: ChangeRequested): Raf
   ],
 });
 
-function judge(context: RaftContext, event: ChangeRequested): Verdict {
+function evaluateChange(context: RaftContext, event: ChangeRequested): ChangeResult {
   if (isConfigurationPending(context)) {
     const { configurations } = context;
     const index = configurations.at(-1)?.index;
@@ -71,7 +71,7 @@ function judge(context: RaftContext, event: ChangeRequested): Verdict {
   }
 }
 
-function add(context: RaftContext, { id, peerAddress, stays }: Change<"add">): Verdict {
+function add(context: RaftContext, { id, peerAddress, stays }: Change<"add">): ChangeResult {
   const configuration = configurationOf(context);
   const members = membersOf(configuration);
   if (members.some((member) => member.id === id)) {
@@ -80,9 +80,12 @@ function add(context: RaftContext, { id, peerAddress, stays }: Change<"add">): V
   if (configuration.removed.some((member) => member.id === id)) {
     return refuse("id_removed", `node ${id} was removed, and an id is never used again`);
   }
-  const neighbour = members.find((member) => member.peerAddress === peerAddress);
-  if (neighbour) {
-    return refuse("address_in_use", `${peerAddress} is the peer address of node ${neighbour.id}`);
+  const addressOwner = members.find((member) => member.peerAddress === peerAddress);
+  if (addressOwner) {
+    return refuse(
+      "address_in_use",
+      `${peerAddress} is the peer address of node ${addressOwner.id}`,
+    );
   }
   if (members.length >= MEMBERS_MAX) {
     return refuse("too_many", `a cluster has at most ${MEMBERS_MAX} members`);
@@ -95,7 +98,7 @@ function remove(
   context: RaftContext,
   { force, id }: Change<"remove">,
   reachable: readonly NodeId[],
-): Verdict {
+): ChangeResult {
   const configuration = configurationOf(context);
   const member = membersOf(configuration).find((other) => other.id === id);
   if (member === undefined) return unknownMember(configuration, id);
@@ -104,7 +107,8 @@ function remove(
   if (voters.length === 0) return refuse("last_voter", `node ${id} is the last voter there is`);
   const needed = majority(voters.length);
   const left = voters.filter((voter) => reachable.includes(voter.id)).length;
-  // Only bound voters count, and too few of them could never bind another. No force helps.
+  // Only voters bound to a disk count toward a quorum, and binding another voter needs a quorum. So
+  // `force` does not override this check.
   const bound = voters.filter((voter) => voter.diskId !== null).length;
   if (wasVoter && hasBindings(configuration) && bound < needed) {
     const detail = `${needed} of the voters left must have taken part, ${bound} have`;
@@ -117,9 +121,9 @@ function remove(
       "with force=true it is removed all the same";
     return refuse("quorum_lost", detail);
   }
-  // A learner that never took part has acknowledged nothing, so its id may be used again.
-  const isBlank = !wasVoter && member.diskId === null;
-  const tombstones = isBlank ? [] : [{ id, diskId: member.diskId }];
+  // A learner that never connected has acknowledged nothing, so its id can be reused.
+  const neverConnected = !wasVoter && member.diskId === null;
+  const tombstones = neverConnected ? [] : [{ id, diskId: member.diskId }];
   return {
     voters,
     learners: configuration.learners.filter((learner) => learner.id !== id),
@@ -127,19 +131,24 @@ function remove(
   };
 }
 
-function move(context: RaftContext, { id, peerAddress }: Change<"move">): Verdict {
+function move(context: RaftContext, { id, peerAddress }: Change<"move">): ChangeResult {
   const configuration = configurationOf(context);
   const members = membersOf(configuration);
   const member = members.find((other) => other.id === id);
   if (member === undefined) return unknownMember(configuration, id);
-  const neighbour = members.find((other) => other.id !== id && other.peerAddress === peerAddress);
-  if (neighbour) {
-    return refuse("address_in_use", `${peerAddress} is the peer address of node ${neighbour.id}`);
+  const addressOwner = members.find(
+    (other) => other.id !== id && other.peerAddress === peerAddress,
+  );
+  if (addressOwner) {
+    return refuse(
+      "address_in_use",
+      `${peerAddress} is the peer address of node ${addressOwner.id}`,
+    );
   }
   return withMember(configuration, { ...member, peerAddress });
 }
 
-function promote(context: RaftContext, { id }: Change<"promote">): Verdict {
+function promote(context: RaftContext, { id }: Change<"promote">): ChangeResult {
   const configuration = configurationOf(context);
   const learner = configuration.learners.find((other) => other.id === id);
   if (learner === undefined) {

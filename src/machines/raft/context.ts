@@ -1,4 +1,4 @@
-/** What a node knows at its start, how functions follow each other, and questions about members. */
+/** The initial Raft context, rule composition, and queries about membership and quorums. */
 import { assert } from "../../base/assert";
 import type {
   Configuration,
@@ -17,7 +17,7 @@ export function initialContext({ input }: { input: RaftInput }): RaftContext {
   assert(input.configurations.length > 0, "a node starts with a configuration");
   const snapshotIndex = input.snapshot?.lastIndex ?? 0;
   assert(input.log.baseIndex <= snapshotIndex, "a snapshot stands for what the log lacks");
-  // What a snapshot stands for was committed, whatever the log was last told.
+  // Everything in a snapshot is committed, even if the stored commit index is lower.
   const commitIndex = logIndex(Math.max(input.commitIndex, snapshotIndex));
   assert(commitIndex <= input.log.lastIndex, "commitIndex <= lastIndex");
   return {
@@ -51,17 +51,21 @@ export function initialContext({ input }: { input: RaftInput }): RaftContext {
 
 export const nothing: RaftUpdate = {};
 
-/** The context after an update. A whole one is taken as it is, because merging it is slow. */
+/**
+ * Applies an update to a context. A complete context is returned as is, because merging is slow.
+ */
 export function updated(before: RaftContext, { context = before }: RaftUpdate): RaftContext {
   return isWhole(context) ? context : { ...before, ...context };
 }
 
-/** A node's id never changes, so only a whole context has it. */
+/** Partial updates never include `id`, so its presence identifies a complete context. */
 const isWhole = (fields: Partial<RaftContext>): fields is RaftContext => fields.id !== undefined;
 
 type Rule<Event> = (context: RaftContext, event: Event) => RaftUpdate;
 
-/** Calls several functions on an event; each sees what those before it have changed. */
+/**
+ * Runs rules in sequence on one event. Each rule sees the context that the previous one produced.
+ */
 export function inOrder<Event>(context: RaftContext, event: Event, ...rules: Rule<Event>[]) {
   let after = context;
   const effects: RaftEffect[] = [];
@@ -75,14 +79,14 @@ export function inOrder<Event>(context: RaftContext, event: Event, ...rules: Rul
   return { context: after, effects, events };
 }
 
-/** The configuration in force: the latest in the log, committed or not (Raft §6). */
+/** Returns the current configuration: the latest in the log, committed or not (Raft §6). */
 export function configurationOf(context: RaftContext): Configuration {
   const latest = context.configurations.at(-1);
   assert(latest !== undefined, "a node always has a configuration");
   return latest.configuration;
 }
 
-/** The one in force at a committed entry, with the entry that put it there. */
+/** Returns the configuration entry that is in effect at a committed index. */
 export function configurationAt(context: RaftContext, index: LogIndex): ConfigurationEntry {
   const found = context.configurations.findLast((entry) => entry.index <= index);
   assert(found !== undefined, "some configuration is in force at every entry");
@@ -95,11 +99,11 @@ export const votersOf = (context: RaftContext): readonly Member[] =>
 export const isVoter = (context: RaftContext, id: NodeId): boolean =>
   votersOf(context).some((member) => member.id === id);
 
-/** The other voters: those who elect. */
+/** Returns the ids of all voters except this node. */
 export const rivalsOf = (context: RaftContext): readonly NodeId[] =>
   othersAmong(context, votersOf(context));
 
-/** Everyone else who gets the log, learners too. */
+/** Returns the ids of all other members, including learners. */
 export const peersOf = (context: RaftContext): readonly NodeId[] =>
   othersAmong(context, membersOf(configurationOf(context)));
 
@@ -112,21 +116,21 @@ export const hasBindings = (configuration: Configuration): boolean =>
 const memberIn = (configuration: Configuration, id: NodeId): Member | undefined =>
   membersOf(configuration).find((member) => member.id === id);
 
-/** The latest configuration known to be committed: its bindings are final. */
+/** Returns the latest committed configuration. Its disk bindings are final. */
 export const trustedConfiguration = (context: RaftContext): Configuration =>
   isConfigurationPending(context)
     ? configurationAt(context, context.commitIndex).configuration
     : configurationOf(context);
 
-/** The disk that the member is bound to for good; null for an unbound one. */
+/** Returns the member's committed disk binding, or null if it has none. */
 export const trustedDisk = (context: RaftContext, id: NodeId): DiskId | null =>
   memberIn(trustedConfiguration(context), id)?.diskId ?? null;
 
-/** Whether it takes part by the latest configuration in the log. */
+/** Whether the node is a voter or learner in the latest configuration. */
 export const isMember = (context: RaftContext, id: NodeId): boolean =>
   memberIn(configurationOf(context), id) !== undefined;
 
-/** Whether the member was removed for good, so that its messages are ignored. */
+/** Whether the member's removal is committed. Its messages are then ignored. */
 export const isRemoved = (context: RaftContext, id: NodeId): boolean =>
   !isMember(context, id) &&
   trustedConfiguration(context).removed.some((member) => member.id === id);
@@ -141,7 +145,7 @@ function cannotBeMember(context: RaftContext, id: NodeId): boolean {
   return voters.length === 1 && voters[0]?.id === context.id;
 }
 
-/** Who sent a message, by the greeting of its link. */
+/** The sender of a message, as identified in the link's handshake. */
 export interface Sender {
   readonly from: NodeId;
   readonly incarnation: Incarnation;
@@ -149,42 +153,47 @@ export interface Sender {
 }
 
 /**
- * Whether a message must be ignored: it comes from this node itself, a removed member, a replaced
- * disk, an earlier start of the peer, or a node that cannot be a member. A sender that this log
- * does not know may have joined meanwhile: "a server accepts AppendEntries requests from a leader
- * that is not part of the server's latest configuration", and "a server also grants its vote to a
- * candidate that is not part of" it (Thesis §4.1).
+ * Whether a message must be ignored because it comes from this node itself, a removed member, a
+ * replaced disk, an earlier incarnation of the peer, or a node that cannot be a member.
+ *
+ * An unknown sender is accepted, because it may have joined recently: "a server accepts
+ * AppendEntries requests from a leader that is not part of the server's latest configuration", and
+ * "a server also grants its vote to a candidate that is not part of" it (Thesis §4.1).
  */
 export function isUntrusted(context: RaftContext, { diskId, from, incarnation }: Sender): boolean {
   if (from === context.id || isRemoved(context, from) || cannotBeMember(context, from)) return true;
   const trusted = trustedDisk(context, from);
   if (trusted !== null && trusted !== diskId) return true;
-  const met = context.peers.get(from);
-  return met !== undefined && incarnation < met.incarnation;
+  const knownPeer = context.peers.get(from);
+  return knownPeer !== undefined && incarnation < knownPeer.incarnation;
 }
 
-/** Whether a message comes from a member, on the disk and in the life in which it was last met. */
+/** Whether the sender is a member, on its bound disk and in its last known incarnation. */
 export function isFromMember(context: RaftContext, sender: Sender): boolean {
-  const met = context.peers.get(sender.from) ?? sender;
-  const isAsMet = met.incarnation === sender.incarnation;
-  return isAsMet && boundDisk(context, sender.from) === sender.diskId;
+  const knownPeer = context.peers.get(sender.from) ?? sender;
+  const isSameIncarnation = knownPeer.incarnation === sender.incarnation;
+  return isSameIncarnation && boundDisk(context, sender.from) === sender.diskId;
 }
 
-/** The disk that the log binds the member to, committed or not; null for an unbound one. */
+/** Returns the member's latest disk binding, committed or not, or null if it has none. */
 const boundDisk = (context: RaftContext, id: NodeId): DiskId | null =>
   memberIn(configurationOf(context), id)?.diskId ?? null;
 
-/** The same of a voter; null for a learner, which is not asked for its vote. */
+/** Returns a voter's disk binding. Returns null for an unbound voter and for a learner. */
 export const voterDisk = (context: RaftContext, id: NodeId): DiskId | null =>
   votersOf(context).find((voter) => voter.id === id)?.diskId ?? null;
 
 /**
- * Whether a voter's votes and acknowledgements count: its disk is the one the log binds it to. "A
- * server always uses the latest configuration in its log, regardless of whether the entry is
- * committed" (Raft §6) holds for bindings as for members: they come one at a time and never before
- * the leader has committed in its term, so two logs with different ones cannot both win.
- * Until any binding is known to be committed this is plain Raft and every voter counts, but for one
- * whose disk contradicts a binding in this log, because a replaced disk has forgotten.
+ * Whether a voter's votes and acknowledgements count toward a quorum, which requires it to run on
+ * the disk that the log binds it to.
+ *
+ * "A server always uses the latest configuration in its log, regardless of whether the entry is
+ * committed" (Raft §6) also applies to bindings. They are added one at a time, and only after the
+ * leader has committed in its term, so two logs with different bindings cannot both win an
+ * election.
+ *
+ * Until a binding is committed, every voter counts, as in standard Raft. The exception is a voter
+ * whose disk contradicts a binding in this log, because a replaced disk has lost its state.
  */
 export function counts(context: RaftContext, id: NodeId, disk: DiskId): boolean {
   if (!isVoter(context, id)) return false;
@@ -192,11 +201,13 @@ export function counts(context: RaftContext, id: NodeId, disk: DiskId): boolean 
   return bound === null ? !hasBindings(trustedConfiguration(context)) : bound === disk;
 }
 
-/** Whether its answers are believed: a voter that counts, or a learner on its own disk. */
+/**
+ * Whether the node's replies are accepted: it is a voter that counts, or runs on its bound disk.
+ */
 export const isTrusted = (context: RaftContext, id: NodeId, disk: DiskId): boolean =>
   boundDisk(context, id) === disk || counts(context, id, disk);
 
-/** Whether the latest configuration still waits to be committed: one change at a time. */
+/** Whether the latest configuration is uncommitted, which blocks further membership changes. */
 export function isConfigurationPending(context: RaftContext): boolean {
   return (context.configurations.at(-1)?.index ?? 0) > context.commitIndex;
 }
@@ -215,28 +226,28 @@ function isStillNeeded(context: RaftContext): boolean {
   return own.diskId === null ? !hasBindings(before) : own.diskId === context.diskId;
 }
 
-/** Whether this node takes part in elections, with the disk that it has. */
+/** Whether this node takes part in elections with its current disk. */
 export const takesPart = (context: RaftContext): boolean =>
   counts(context, context.id, context.diskId) || isStillNeeded(context);
 
-/** Whether it may vote and campaign: only if it remembers all that it acknowledged. */
+/** Whether this node may vote and campaign. It may not while it lacks entries it acknowledged. */
 export const mayVote = (context: RaftContext): boolean =>
   context.forgotten === null && takesPart(context);
 
-/** The same by the log of a peer, in which this node is a voter with `disk`. */
+/** Whether a peer's log binds this node to its current disk, and this node has lost no entries. */
 export const isVouchedFor = (context: RaftContext, disk: DiskId | null): boolean =>
   disk === context.diskId && context.forgotten === null;
 
-/** How many of `voters` are a majority: 2 of 3, 3 of 4, 3 of 5. */
+/** Returns the quorum size: 2 of 3, 3 of 4, 3 of 5. */
 export const majority = (voters: number): number => Math.floor(voters / 2) + 1;
 
-/** The highest value that a majority has reached: of 3 voters the 2nd highest, of 4 the 3rd. */
+/** Returns the highest value that a majority has reached, such as the second highest of three. */
 export const quorumValue = (reached: readonly number[]): number =>
   reached.toSorted((a, b) => b - a)[majority(reached.length) - 1] ?? 0;
 
 /**
- * The full disks that this node can know of. Followers do not talk to each other, so only a leader
- * knows of all; a follower knows of its own and its leader's.
+ * Returns the nodes known to have a full disk. Followers do not talk to each other, so a follower
+ * has current information only about itself and its leader.
  */
 export function knownFull(context: RaftContext): RaftContext["fullDisks"] {
   const { fullDisks, id, leaderId, leadership } = context;
@@ -244,10 +255,10 @@ export function knownFull(context: RaftContext): RaftContext["fullDisks"] {
   return new Set([...fullDisks].filter((full) => full === id || full === leaderId));
 }
 
-/** Whether a majority of voters has disk space to spare, as far as this node can know. */
+/** Whether a majority of voters has free disk space, according to this node's information. */
 export function quorumHasRoom(context: RaftContext): boolean {
   const voters = votersOf(context);
   const full = knownFull(context);
-  const roomy = voters.filter(({ id }) => !full.has(id));
-  return roomy.length >= majority(voters.length);
+  const withFreeSpace = voters.filter(({ id }) => !full.has(id));
+  return withFreeSpace.length >= majority(voters.length);
 }

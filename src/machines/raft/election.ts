@@ -1,4 +1,4 @@
-/** Leader election (Raft §5.2, §5.4.1), with a pre-vote before it (Thesis §9.6). */
+/** Leader election (Raft §5.2, §5.4.1) with pre-vote (Thesis §9.6). */
 import type { RequestVote } from "../../model/messages";
 import type { LogIndex, NodeId, Term } from "../../model/types";
 import { drawRandom } from "../random";
@@ -18,29 +18,30 @@ import { inTerm, nextTerm } from "./terms";
 import type { On, RaftContext, RaftUpdate } from "./types";
 
 /**
- * "Raft uses randomized election timeouts to ensure that split votes are rare" (§5.2): each whole
- * wait is drawn from [t, 2t). After a leader's lease, which lasted t, only the rest is left.
+ * "Raft uses randomized election timeouts to ensure that split votes are rare" (§5.2). The total
+ * timeout is drawn from [t, 2t). If a leader lease has just expired, t has already elapsed.
  *
- * Deviation: a node whose disk is full waits t longer, so that any other that can win campaigns
- * first. Where only its log is up to date it campaigns all the same: "Raft needs a server with a
- * sufficiently up-to-date log to become leader, which might not be the most preferred one" (Thesis
- * §3.10).
+ * Deviation: a node with a full disk waits an extra t, so that other nodes campaign first. It still
+ * campaigns if no other log is up to date: "Raft needs a server with a sufficiently up-to-date log
+ * to become leader, which might not be the most preferred one" (Thesis §3.10).
  */
 export function drawElectionTimeout(context: RaftContext): RaftUpdate {
   const { electionTimeoutMs } = context.timing;
   const [draw, random] = drawRandom(context.random);
-  const least = context.leaderId === null ? electionTimeoutMs : 0;
-  const longer = context.fullDisks.has(context.id) ? electionTimeoutMs : 0;
-  const electionDelayMs = least + longer + Math.floor(draw * electionTimeoutMs);
+  const minimumMs = context.leaderId === null ? electionTimeoutMs : 0;
+  const fullDiskPenaltyMs = context.fullDisks.has(context.id) ? electionTimeoutMs : 0;
+  const electionDelayMs = minimumMs + fullDiskPenaltyMs + Math.floor(draw * electionTimeoutMs);
   return { context: { random, electionDelayMs } };
 }
 
-/** A node that may not campaign, such as a learner, also notices that there is no leader. */
+/**
+ * Clears the leader after an election timeout on a node that cannot campaign, such as a learner.
+ */
 export const forgetLeader = (): RaftUpdate => ({ context: { leaderId: null } });
 
 /**
  * "If a follower receives no communication over a period of time … then it assumes there is no
- * viable leader" (§5.2). The only voter knows that without waiting.
+ * viable leader" (§5.2). The only voter in a cluster does not need to wait for that timeout.
  */
 export const isLoneVoter = (context: RaftContext): boolean =>
   mayVote(context) && rivalsOf(context).length === 0;
@@ -65,7 +66,7 @@ export function isAtLeastAsUpToDate(candidate: LastEntry, own: LastEntry): boole
   return candidate.lastLogIndex >= own.lastLogIndex;
 }
 
-/** What a candidate tells each voter. */
+/** The fields that PreVote and RequestVote share. */
 type Candidacy = Pick<RequestVote, "lastLogIndex" | "lastLogTerm" | "voterDisk">;
 
 const candidacyTo = (context: RaftContext, voter: NodeId): Candidacy => ({
@@ -74,25 +75,27 @@ const candidacyTo = (context: RaftContext, voter: NodeId): Candidacy => ({
 });
 
 /**
- * Whether this founder holds only what it was founded with: an empty log, or one that ends with the
- * snapshot of a backup, and no entry that binds a disk.
+ * Whether this founding member still has only its initial state: an empty log or a restored backup,
+ * and no disk bindings.
  */
-function isBlank(context: RaftContext): boolean {
+function hasOnlyInitialState(context: RaftContext): boolean {
   const { log, snapshot } = context;
   return log.lastIndex === (snapshot?.lastIndex ?? 0) && !hasBindings(configurationOf(context));
 }
 
 /**
- * Deviation: a founder with an empty log may have lost its disk. It votes, for itself too, only if
- * the candidate's log is at least as up to date as that of every peer it has met.
+ * Deviation: a founding member with an empty log may have lost its disk. It votes for a candidate,
+ * including itself, only if that log is at least as up to date as the log of every connected peer.
  */
 const isAheadOfPeers = (context: RaftContext, log: LastEntry): boolean =>
-  !isBlank(context) || [...context.peers.values()].every((met) => isAtLeastAsUpToDate(log, met));
+  !hasOnlyInitialState(context) ||
+  [...context.peers.values()].every((peer) => isAtLeastAsUpToDate(log, peer));
 
 /**
- * Whether this node would elect the candidate. Its log must be up to date, and this node must be a
- * voter that remembers what it acknowledged. The candidate's log may know that better: a voter that
- * has not heard of its promotion must vote, or a majority of healthy voters elects nobody.
+ * Whether this node would vote for the candidate. The candidate's log must be up to date, and this
+ * node must be a voter that has lost no acknowledged entries. The candidate's configuration can
+ * prove that this node is a voter: a node that has not yet received its own promotion must vote, or
+ * a healthy majority could fail to elect a leader.
  */
 export function wouldElect(context: RaftContext, candidate: Candidacy): boolean {
   const isVouched = isVouchedFor(context, candidate.voterDisk);
@@ -108,7 +111,7 @@ export function wouldElect(context: RaftContext, candidate: Candidacy): boolean 
 export const grantsVote = (context: RaftContext, from: NodeId, message: RequestVote): boolean =>
   (context.votedFor === null || context.votedFor === from) && wouldElect(context, message);
 
-/** The host sends no message before the hard state that it depends on is durable. */
+/** Grants the vote. The host holds the reply until the new hard state is durable. */
 export function grantVote(context: RaftContext, { sender }: On<"RequestVote">): RaftUpdate {
   const { currentTerm: term } = context;
   const votedFor = sender.from;
@@ -129,9 +132,9 @@ export function denyVote(context: RaftContext, { sender }: On<"RequestVote">): R
 
 /**
  * "A candidate only increments its term if it first learns from a majority of the cluster that they
- * would be willing to grant the candidate their votes" (Thesis §9.6). So a node that was cut off
- * comes back without disturbing anyone's term. It forgets its leader, because that lease must not
- * keep it from answering other candidates.
+ * would be willing to grant the candidate their votes" (Thesis §9.6). A partitioned node therefore
+ * rejoins without raising the term. The node also clears its leader, so that the expired lease does
+ * not stop it from replying to other candidates.
  */
 export function beginPreCampaign(context: RaftContext): RaftUpdate {
   const term = nextTerm(context.currentTerm);
@@ -146,8 +149,8 @@ export function beginPreCampaign(context: RaftContext): RaftUpdate {
 }
 
 /**
- * A grant promises nothing: it spends no vote and changes no term. It names the term asked for. A
- * denial names this node's own term, so that a node that was left behind learns it.
+ * Replies to a PreVote without changing `votedFor` or `currentTerm`. A grant carries the requested
+ * term. A denial carries this node's term, so that an outdated sender can catch up.
  */
 export function answerPreVote(context: RaftContext, event: On<"PreVote">): RaftUpdate {
   const { sender, message } = event;
@@ -158,7 +161,7 @@ export function answerPreVote(context: RaftContext, event: On<"PreVote">): RaftU
   };
 }
 
-/** Counts grants for the next term only: a late one is for another. */
+/** Counts a pre-vote only if it is for the next term. Other replies are stale. */
 export function recordPreVote(context: RaftContext, event: On<"PreVoteReply">): RaftUpdate {
   const { sender, message } = event;
   if (!message.granted || message.term !== nextTerm(context.currentTerm)) return nothing;
@@ -195,7 +198,7 @@ export function beginCampaign(context: RaftContext): RaftUpdate {
   };
 }
 
-/** A completion of an older hard state says nothing about this campaign. */
+/** Counts this node's own vote once it is durable. Completions of earlier writes are ignored. */
 export function recordOwnVote(context: RaftContext, event: On<"hardState.durable">): RaftUpdate {
   const { term, votedFor } = event.hardState;
   if (term !== context.currentTerm || votedFor !== context.id) return nothing;
@@ -208,7 +211,7 @@ export function recordVote(context: RaftContext, event: On<"RequestVoteReply">):
   return recordGrant(context, sender.from);
 }
 
-/** Grants are a set of voters, so a repeated one adds nothing. */
+/** Records a vote. Votes are stored as a set, so duplicates have no effect. */
 export function recordGrant({ election }: RaftContext, voter: NodeId): RaftUpdate {
   if (election === null) return nothing;
   const granted = new Set(election.granted).add(voter);
@@ -223,12 +226,12 @@ export function hasVoteQuorum(context: RaftContext): boolean {
   return voters.filter((voter) => granted.has(voter.id)).length >= majority(voters.length);
 }
 
-/** The leader itself asked for this campaign, so its lease does not prevent it (Thesis §4.2.3). */
+/** Starts an election that the leader requested, which bypasses its lease (Thesis §4.2.3). */
 export const campaignAtOnce = (): RaftUpdate => ({
   context: { election: { granted: new Set(), transfer: true } },
 });
 
-/** Another node leads, or may: this node's earlier leadership has no further effect. */
+/** Clears the election and hand-over state when the node becomes a follower. */
 export const endCampaign = (): RaftUpdate => ({
   context: { election: null, lastHandOver: null },
 });

@@ -1,4 +1,4 @@
-/** Log replication at a follower (Raft §5.3): what it appends, commits and acknowledges. */
+/** Log replication on a follower (Raft §5.3): appending, committing and acknowledging entries. */
 import { assert } from "../../base/assert";
 import type { AppendEntries, AppendEntriesReply } from "../../model/messages";
 import type { ConfigurationEntry, LogEntry, LogIndex } from "../../model/types";
@@ -8,19 +8,19 @@ import { append, firstIndexOfTerm, type SizedEntry, termAt, truncateFrom } from 
 import { abandonOvertaken } from "./snapshots";
 import type { Forgotten, On, RaftContext, RaftUpdate } from "./types";
 
-/** What a follower does with each message of its leader. */
+/** Handles AppendEntries from the leader. */
 export function receiveEntries(context: RaftContext, event: On<"AppendEntries">): RaftUpdate {
   if (!matchesPrevious(context, event.message)) {
     return inOrder(context, event, followLeader, rejectEntries);
   }
   return isCommitNotification(context, event.message)
     ? inOrder(context, event, followLeader, commit)
-    : inOrder(context, event, followLeader, replaceTail, commit, acknowledgeHeld);
+    : inOrder(context, event, followLeader, replaceTail, commit, acknowledgeIfDurable);
 }
 
 /**
- * Whether the commit index is the only news in a message. A response would repeat the previous one.
- * Heartbeats are always answered, because each opens a new round.
+ * Whether the message only advances the commit index. It needs no reply, which would repeat the
+ * previous one. Heartbeats always get a reply, because each starts a new round.
  */
 const isCommitNotification = (context: RaftContext, message: AppendEntries): boolean =>
   message.entries.length === 0 &&
@@ -28,9 +28,9 @@ const isCommitNotification = (context: RaftContext, message: AppendEntries): boo
   message.round === context.leaderRound &&
   message.prevLogIndex <= context.verifiedIndex;
 
-/** What a follower does when entries have reached its disk. */
+/** Acknowledges entries once they are durable. */
 export function acknowledgeDurable(context: RaftContext, event: On<"log.durable">): RaftUpdate {
-  // The entries that became durable were replaced in the log since.
+  // The log was truncated after this write began.
   if (event.generation !== context.generation) return nothing;
   return inOrder(context, event, noteDurable, acknowledge);
 }
@@ -52,7 +52,7 @@ function matchesPrevious(context: RaftContext, message: AppendEntries): boolean 
   return termAt(context.log, prevLogIndex) === prevLogTerm;
 }
 
-/** Names the conflicting term and its first index, so that one round trip skips all of it. */
+/** Rejects with the conflicting term and its first index, so the leader can skip the whole term. */
 function rejectEntries(context: RaftContext, { message, sender }: On<"AppendEntries">): RaftUpdate {
   const { prevLogIndex, round } = message;
   const conflictTerm = termAt(context.log, prevLogIndex);
@@ -78,17 +78,21 @@ function replaceTail(context: RaftContext, { message }: On<"AppendEntries">): Ra
   const { baseIndex, lastIndex } = context.log;
   const isNew = ({ index, term }: LogEntry) =>
     index > baseIndex && termAt(context.log, index) !== term;
-  const known = message.entries.findIndex(isNew);
-  if (known < 0) return nothing;
-  const fresh = message.entries.slice(known);
-  const firstIndex = indexPlus(message.prevLogIndex, known + 1);
+  const firstNew = message.entries.findIndex(isNew);
+  if (firstNew < 0) return nothing;
+  const newEntries = message.entries.slice(firstNew);
+  const firstIndex = indexPlus(message.prevLogIndex, firstNew + 1);
   assert(firstIndex > context.commitIndex, "a committed entry is never replaced");
   assert(firstIndex <= lastIndex + 1, "the log has no holes");
   const kept = firstIndex <= lastIndex ? truncate(context, firstIndex) : context;
-  const log = append(kept.log, fresh.map(sizeOf));
-  const isPlain = fresh.every(({ configuration }) => configuration === null);
-  const configurations = isPlain ? kept.configurations : withConfigurations(kept, fresh);
-  const effects = [{ type: "appendEntries", entries: fresh, generation: kept.generation }] as const;
+  const log = append(kept.log, newEntries.map(sizeOf));
+  const hasNoConfiguration = newEntries.every(({ configuration }) => configuration === null);
+  const configurations = hasNoConfiguration
+    ? kept.configurations
+    : withConfigurations(kept, newEntries);
+  const effects = [
+    { type: "appendEntries", entries: newEntries, generation: kept.generation },
+  ] as const;
   return { context: { ...kept, log, configurations }, effects };
 }
 
@@ -107,7 +111,7 @@ const sizeOf = ({ record, term }: LogEntry): SizedEntry => ({ term, byteLength: 
 
 /**
  * "If leaderCommit > commitIndex, set commitIndex = min(leaderCommit, index of last new entry)"
- * (figure 2): never beyond what messages of this leader have verified.
+ * (figure 2). The commit index never passes the last entry verified against this leader.
  */
 function commit(context: RaftContext, event: On<"AppendEntries">): RaftUpdate {
   const verifiedIndex = logIndex(Math.max(context.verifiedIndex, lastIndexOf(event.message)));
@@ -122,38 +126,38 @@ function commit(context: RaftContext, event: On<"AppendEntries">): RaftUpdate {
 const lastIndexOf = ({ entries, prevLogIndex }: AppendEntries): LogIndex =>
   indexPlus(prevLogIndex, entries.length);
 
-/** Entries that are not on disk yet are acknowledged when they are. */
-function acknowledgeHeld(context: RaftContext, { message }: On<"AppendEntries">): RaftUpdate {
-  const isHeld = context.durableIndex >= lastIndexOf(message);
-  return isHeld || message.entries.length === 0 ? acknowledge(context) : nothing;
+/** Acknowledges now if the entries are already durable. Otherwise `acknowledgeDurable` does. */
+function acknowledgeIfDurable(context: RaftContext, { message }: On<"AppendEntries">): RaftUpdate {
+  const isDurable = context.durableIndex >= lastIndexOf(message);
+  return isDurable || message.entries.length === 0 ? acknowledge(context) : nothing;
 }
 
-/** A configuration is in force from its entry on, and only while the entry is in the log. */
+/** Adds the configurations in new entries. Each takes effect as soon as it is appended. */
 function withConfigurations(
   { configurations }: RaftContext,
-  fresh: readonly LogEntry[],
+  newEntries: readonly LogEntry[],
 ): readonly ConfigurationEntry[] {
-  const added = fresh.flatMap(({ index, configuration }) =>
+  const added = newEntries.flatMap(({ index, configuration }) =>
     configuration === null ? [] : [{ index, configuration }],
   );
   return [...configurations, ...added];
 }
 
 export function noteDurable(context: RaftContext, event: On<"log.durable">): RaftUpdate {
-  // The entries that became durable were replaced in the log since.
+  // The log was truncated after this write began.
   if (event.generation !== context.generation) return nothing;
   return { context: { durableIndex: logIndex(Math.max(context.durableIndex, event.lastIndex)) } };
 }
 
 /**
- * Tells the leader how far this log matches its own, as far as the disk holds it: "a follower must
- * write its entries to stable storage before acknowledging" (thesis §10.2.1).
+ * Sends the leader the highest index that both matches its log and is durable: "a follower must
+ * write its entries to stable storage before acknowledging" (Thesis §10.2.1).
  */
 export function acknowledge(context: RaftContext): RaftUpdate {
   const { leaderId, currentTerm, leaderRound } = context;
   if (leaderId === null) return nothing;
   const matchIndex = logIndex(Math.min(context.verifiedIndex, context.durableIndex));
-  const forgotten = context.forgotten && stillForgotten(context, context.forgotten, matchIndex);
+  const forgotten = context.forgotten && remainingLoss(context, context.forgotten, matchIndex);
   const reply = { type: "AppendEntriesReply", term: currentTerm, round: leaderRound } as const;
   const message = { ...reply, accepted: true, matchIndex, counts: forgotten === null } as const;
   const send = { type: "send", to: leaderId, message } as const;
@@ -162,16 +166,18 @@ export function acknowledge(context: RaftContext): RaftUpdate {
 }
 
 /**
- * A node that may have acknowledged what it no longer holds counts again when it holds as much as
- * then; or when it holds, durably, an entry of a leader of a later term, because that leader's log
- * had every entry that those acknowledgements helped to commit (Leader Completeness, §5.4.3).
+ * Returns null once a node that lost acknowledged entries may count toward quorums again. That is
+ * the case when its log has regained its former length, or when it durably holds an entry from the
+ * leader of a later term. That leader's log contains every entry that the lost acknowledgements
+ * helped to commit (Leader Completeness, §5.4.3).
  */
-function stillForgotten(
+function remainingLoss(
   { currentTerm, log }: RaftContext,
   forgotten: Forgotten,
   matchIndex: LogIndex,
 ): Forgotten | null {
   if (matchIndex >= forgotten.upTo) return null;
-  const isOfLaterLeader = currentTerm > forgotten.inTerm && termAt(log, matchIndex) === currentTerm;
-  return isOfLaterLeader ? null : forgotten;
+  const isFromLaterLeader =
+    currentTerm > forgotten.inTerm && termAt(log, matchIndex) === currentTerm;
+  return isFromLaterLeader ? null : forgotten;
 }

@@ -1,7 +1,8 @@
 /**
- * Full disks, and a leader that has one. "A leader in Raft can periodically check to see whether
- * one of its available followers would be more suitable, and if so, transfer its leadership to that
- * server" (Thesis §3.10). This serves progress only: no safety depends on it.
+ * Tracks full disks, and transfers leadership away from a leader whose disk is full. "A leader in
+ * Raft can periodically check to see whether one of its available followers would be more suitable,
+ * and if so, transfer its leadership to that server" (Thesis §3.10). This affects only liveness,
+ * not safety.
  */
 import { assert } from "../../base/assert";
 import type { NodeId } from "../../model/types";
@@ -10,8 +11,8 @@ import { transferTargets } from "./leadership";
 import type { On, RaftContext, RaftEvent, RaftUpdate } from "./types";
 
 /**
- * Checks of the quorum before a full leader tries to hand over again. Writes wait in vain from one
- * check to the next while it tries, so that they wait a tenth of the time.
+ * Number of quorum checks before a leader with a full disk retries a failed transfer. Each attempt
+ * blocks writes for one check interval, so writes are blocked at most a tenth of the time.
  */
 export const HAND_OVER_REST_CHECKS = 10;
 
@@ -25,27 +26,29 @@ export const noteFreed = ({ fullDisks }: RaftContext, { node }: On<"disk.freed">
 });
 
 /**
- * The voters that could take over from a leader whose disk is full, the best first, and the one
- * that was last told in vain at the end. None unless the voters that are heard and have room are a
- * majority without this leader: otherwise another leader would be no better off, and two full ones
- * would hand over to each other without end.
+ * Returns the voters that could replace a leader whose disk is full, best first. The target of the
+ * last failed transfer comes last.
+ *
+ * The list is empty unless the responsive voters with free space form a majority without this
+ * leader. Otherwise a new leader could not commit either, and two full nodes would transfer
+ * leadership back and forth forever.
  */
 export function roomySuccessors(context: RaftContext): readonly NodeId[] {
   const { fullDisks, id, lastHandOver, leadership } = context;
   if (leadership === null || !fullDisks.has(id)) return [];
-  const heard = new Set([...leadership.heard, ...leadership.heardBefore]);
-  const isRoomy = (voter: NodeId) => heard.has(voter) && !fullDisks.has(voter);
-  const roomy = rivalsOf(context).filter(isRoomy);
-  if (roomy.length < majority(votersOf(context).length)) return [];
+  const responsive = new Set([...leadership.heard, ...leadership.heardBefore]);
+  const isEligible = (voter: NodeId) => responsive.has(voter) && !fullDisks.has(voter);
+  const eligible = rivalsOf(context).filter(isEligible);
+  if (eligible.length < majority(votersOf(context).length)) return [];
   return transferTargets(context)
-    .filter(isRoomy)
+    .filter(isEligible)
     .sort((a, b) => Number(a === lastHandOver?.to) - Number(b === lastHandOver?.to));
 }
 
 /**
- * At a check of the quorum only peers heard since the last one count. As a disk fills, those heard
- * before it count too: right after a check no peer is heard, and a disk that is full to the last
- * byte cannot wait for the next.
+ * A quorum check considers only peers that replied since the previous check. `disk.filled` also
+ * considers the interval before that, because the set is empty right after a check and a completely
+ * full disk cannot wait for the next one.
  */
 function successorsAt(context: RaftContext, event: RaftEvent): readonly NodeId[] {
   const { leadership } = context;
@@ -58,7 +61,7 @@ function successorsAt(context: RaftContext, event: RaftEvent): readonly NodeId[]
   });
 }
 
-/** Whether a leader should hand over because its disk is full, and did not just try in vain. */
+/** Whether the leader should transfer leadership because its disk is full, and may retry by now. */
 export const shouldLeaveFullDisk = (context: RaftContext, event: RaftEvent): boolean =>
   (context.lastHandOver?.checks ?? HAND_OVER_REST_CHECKS) >= HAND_OVER_REST_CHECKS &&
   successorsAt(context, event).length > 0;

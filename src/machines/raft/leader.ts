@@ -1,6 +1,6 @@
 /**
- * Log replication and reads at a leader (Raft §5.3, §5.4.2, §8): it appends, sends, counts answers,
- * commits, and confirms that it still leads.
+ * Log replication and reads on the leader (Raft §5.3, §5.4.2, §8): appending and sending entries,
+ * advancing the commit index, and confirming leadership for reads.
  */
 import { assert } from "../../base/assert";
 import { type EntryDraft, indexPlus, logIndex, type NodeId } from "../../model/types";
@@ -10,9 +10,9 @@ import { append, termAt } from "./log-shape";
 import { tellPeers } from "./replicator";
 import type { Leadership, On, RaftContext, RaftEffect, RaftUpdate, WaitingRead } from "./types";
 
-/** What a record adds to its command, roughly. Only windows are measured with it. */
+/** Estimated size of a record's header. Used only for flow control. */
 const RECORD_OVERHEAD_BYTES = 32;
-/** The size of an entry that is no command, roughly. */
+/** Estimated size of a no-op or configuration entry. */
 const OTHER_ENTRY_BYTES = 256;
 
 export function appendProposals(context: RaftContext, event: On<"client.proposed">): RaftUpdate {
@@ -27,32 +27,35 @@ export function appendDrafts(context: RaftContext, drafts: readonly EntryDraft[]
   const firstIndex = indexPlus(context.log.lastIndex, 1);
   const sizes = drafts.map((draft) => ({ term, byteLength: sizeOf(draft) }));
   const log = append(context.log, sizes);
-  const told = tellPeers({ ...context, log }, "log.grew", null);
-  const own = { type: "appendDrafts", term, firstIndex, drafts, generation } as const;
-  return { context: { ...told.context, log }, effects: [own, ...told.effects] };
+  const replication = tellPeers({ ...context, log }, "log.grew", null);
+  const appendEffect = { type: "appendDrafts", term, firstIndex, drafts, generation } as const;
+  return {
+    context: { ...replication.context, log },
+    effects: [appendEffect, ...replication.effects],
+  };
 }
 
 const sizeOf = (draft: EntryDraft): number =>
   draft.kind === "command" ? RECORD_OVERHEAD_BYTES + draft.command.length : OTHER_ENTRY_BYTES;
 
-/** Nothing was appended: the host may offer the commands to another leader. */
+/** Rejects the commands without appending them, so the host can safely retry on another leader. */
 export const declineProposals = (_: RaftContext, event: On<"client.proposed">): RaftUpdate => ({
   effects: [{ type: "declineProposals", commands: event.commands }],
 });
 
-/** What a leader does with each answer of a follower. */
+/** Handles a follower's reply to AppendEntries. */
 export const receiveReply = (context: RaftContext, event: On<"AppendEntriesReply">): RaftUpdate =>
   inOrder(context, event, recordReply, advanceCommitIndex, confirmReads, sendNext);
 
-/** What a leader does when its own entries have reached its disk. */
+/** Counts the leader's own entries toward the quorum once they are durable. */
 export const countOwnDisk = (context: RaftContext, event: On<"log.durable">): RaftUpdate =>
   inOrder(context, event, noteDurable, advanceCommitIndex);
 
-type Answer = On<"AppendEntriesReply" | "InstallSnapshotReply">;
+type Reply = On<"AppendEntriesReply" | "InstallSnapshotReply">;
 
-/** `matchIndex` only grows, and only by answers that count: a late one changes nothing. */
+/** Raises `matchIndex` for a reply that counts toward the quorum. A stale reply never lowers it. */
 function recordReply(context: RaftContext, event: On<"AppendEntriesReply">): RaftUpdate {
-  const leadership = afterAnswer(context, event);
+  const leadership = recordContact(context, event);
   if (leadership === null) return nothing;
   const { message, sender } = event;
   if (!message.accepted || !message.counts) return { context: { leadership } };
@@ -62,10 +65,10 @@ function recordReply(context: RaftContext, event: On<"AppendEntriesReply">): Raf
 }
 
 /**
- * Any answer in this term confirms that its sender still follows. null for a sender whose answers
- * do not count: it cannot help to commit anything, so it must not keep a leader in place either.
+ * Records that the sender still follows this leader, which any reply in this term proves. Returns
+ * null for an untrusted sender: it cannot help to commit, so it must not keep the leader in office.
  */
-function afterAnswer(context: RaftContext, { message, sender }: Answer): Leadership | null {
+function recordContact(context: RaftContext, { message, sender }: Reply): Leadership | null {
   const { leadership } = context;
   const { diskId, from } = sender;
   assert(leadership !== null, "only a leader hears replies");
@@ -79,7 +82,7 @@ function raise<T extends number>(map: ReadonlyMap<NodeId, T>, id: NodeId, value:
   return (map.get(id) ?? 0) >= value ? map : new Map(map).set(id, value);
 }
 
-/** An answer like any other. A later AppendEntriesReply says that the snapshot is installed. */
+/** Handles a reply to a snapshot chunk. A later AppendEntriesReply confirms the installation. */
 export const receiveChunkReply = (
   context: RaftContext,
   event: On<"InstallSnapshotReply">,
@@ -87,12 +90,12 @@ export const receiveChunkReply = (
   inOrder(
     context,
     event,
-    (now) => ({ context: { leadership: afterAnswer(now, event) ?? now.leadership } }),
+    (current) => ({ context: { leadership: recordContact(current, event) ?? current.leadership } }),
     confirmReads,
-    (now) => tellPeers(now, "chunk.acknowledged", event.message, event.sender.from),
+    (current) => tellPeers(current, "chunk.acknowledged", event.message, event.sender.from),
   );
 
-/** No entry that was compacted is sent any more. */
+/** Moves each peer's `nextIndex` past the entries that were compacted. */
 export const skipCompacted = (context: RaftContext): RaftUpdate =>
   tellPeers(context, "log.compacted", null);
 
@@ -103,37 +106,38 @@ function sendNext(context: RaftContext, { message, sender }: On<"AppendEntriesRe
 
 /**
  * "If there exists an N such that N > commitIndex, a majority of matchIndex[i] >= N, and
- * log[N].term == currentTerm: set commitIndex = N" (figure 2). The leader counts itself by what its
- * own disk holds. An entry of an earlier term is never committed by counting, but with the first
- * one of this term (§5.4.2, figure 8).
+ * log[N].term == currentTerm: set commitIndex = N" (figure 2). The leader counts only its own
+ * durable entries. Entries from earlier terms are committed indirectly, together with the first
+ * entry of this term (§5.4.2, figure 8).
  */
 export function advanceCommitIndex(context: RaftContext): RaftUpdate {
   const { leadership } = context;
   if (leadership === null || context.commitIndex === context.log.lastIndex) return nothing;
-  const held = votersOf(context).map(({ id }) =>
+  const matchIndexes = votersOf(context).map(({ id }) =>
     id === context.id ? context.durableIndex : (leadership.matchIndex.get(id) ?? 0),
   );
-  const commitIndex = logIndex(quorumValue(held));
+  const commitIndex = logIndex(quorumValue(matchIndexes));
   if (commitIndex <= context.commitIndex) return nothing;
   if (termAt(context.log, commitIndex) !== context.currentTerm) return nothing;
-  const awaited = [leadership.firstIndex, context.configurations.at(-1)?.index ?? 0];
-  const isAwaited = awaited.some((index) => context.commitIndex < index && index <= commitIndex);
-  const events = isAwaited ? ([{ type: "barrier.committed" }] as const) : [];
+  const barriers = [leadership.firstIndex, context.configurations.at(-1)?.index ?? 0];
+  const commitsBarrier = barriers.some(
+    (index) => context.commitIndex < index && index <= commitIndex,
+  );
+  const events = commitsBarrier ? ([{ type: "barrier.committed" }] as const) : [];
   return { context: { commitIndex }, effects: [{ type: "applyCommitted", commitIndex }], events };
 }
 
 /**
- * "If the leader has not yet marked an entry from its current term committed, it waits until it
- * has done so" (Thesis §6.4), because its commitIndex may be behind what clients were told.
+ * "If the leader has not yet marked an entry from its current term committed, it waits until it has
+ * done so" (Thesis §6.4), because its `commitIndex` may not cover all acknowledged writes yet.
  */
 export const hasCommittedInTerm = (context: RaftContext): boolean =>
   context.leadership !== null && context.commitIndex >= context.leadership.firstIndex;
 
 /**
- * A linearizable read: "the leader saves its current commitIndex in a local variable readIndex",
- * then "issues a new round of heartbeats and waits for their acknowledgments from a majority"
- * (Thesis §6.4). An answer to a round confirms the reads of that round and of earlier ones, never
- * of later ones.
+ * Starts a linearizable read: "the leader saves its current commitIndex in a local variable
+ * readIndex", then "issues a new round of heartbeats and waits for their acknowledgments from a
+ * majority" (Thesis §6.4). A reply confirms the reads of its own round and of earlier rounds only.
  */
 export function requestRead(context: RaftContext, event: On<"client.readRequested">): RaftUpdate {
   const { leadership } = context;
@@ -143,7 +147,7 @@ export function requestRead(context: RaftContext, event: On<"client.readRequeste
   return startReads({ ...context, leadership: { ...leadership, waitingReads } });
 }
 
-/** Opens a round for the reads that have none, once the term has a committed entry. */
+/** Starts a heartbeat round for new reads, once an entry of this term is committed. */
 export function startReads(context: RaftContext): RaftUpdate {
   const { leadership } = context;
   const isWaiting = leadership?.waitingReads.some(({ token }) => token === null);
@@ -155,7 +159,7 @@ export function startReads(context: RaftContext): RaftUpdate {
   return openRound({ ...context, leadership: { ...leadership, waitingReads } }, "round.opened");
 }
 
-/** A heartbeat is a round too, so that its answers show how fresh the leader's copy is. */
+/** Sends heartbeats as a new round, so that the replies bound the staleness of local reads. */
 export const sendHeartbeats = (context: RaftContext): RaftUpdate =>
   openRound(context, "heartbeat.due");
 
@@ -176,23 +180,23 @@ function openRound(context: RaftContext, type: "heartbeat.due" | "round.opened")
       context: { leadership: { ...leadership, round } },
       effects: [{ type: "openRound", round }],
     }),
-    (now) => tellPeers(now, type, null),
-    // A single voter has answered itself.
+    (current) => tellPeers(current, type, null),
+    // A single voter is its own quorum.
     confirmReads,
   );
 }
 
-/** Confirms the reads whose round a quorum has answered. */
+/** Confirms the reads whose round a quorum has acknowledged. */
 function confirmReads(context: RaftContext): RaftUpdate {
   const { leadership } = context;
   if (leadership === null || leadership.quorumRound === leadership.round) return nothing;
-  const answered = votersOf(context).map(({ id }) =>
+  const acknowledgedRounds = votersOf(context).map(({ id }) =>
     id === context.id ? leadership.round : (leadership.answeredRound.get(id) ?? 0),
   );
-  const quorumRound = quorumValue(answered);
+  const quorumRound = quorumValue(acknowledgedRounds);
   if (quorumRound <= leadership.quorumRound) return nothing;
   const effects: RaftEffect[] = [];
-  // Before the term has committed anything, this copy may lack what clients were told.
+  // Until an entry of this term is committed, the local state may lack acknowledged writes.
   if (hasCommittedInTerm(context)) effects.push({ type: "confirmRound", round: quorumRound });
   const waitingReads = leadership.waitingReads.filter(({ read, token }) => {
     if (token === null || token.round > quorumRound) return true;

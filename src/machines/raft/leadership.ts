@@ -1,6 +1,4 @@
-/**
- * Becoming a leader, staying one, and handing leadership over (Raft §5.3, §8; Thesis §3.10, §6.2).
- */
+/** Taking, keeping and transferring leadership (Raft §5.3, §8; Thesis §3.10, §6.2). */
 import { assert } from "../../base/assert";
 import type { NodeId } from "../../model/types";
 import { indexPlus } from "../../model/types";
@@ -22,7 +20,9 @@ import { beginProgress } from "./progress";
 import { abandonReceiving } from "./snapshots";
 import type { On, OwnDisk, RaftContext, RaftUpdate } from "./types";
 
-/** An elected node holds all that is committed, so it needs no other node's snapshot. */
+/**
+ * Initializes leader state. A leader has every committed entry, so it drops any incoming snapshot.
+ */
 export function becomeLeader(context: RaftContext): RaftUpdate {
   assert(takesPart(context), "only a voter that counts can lead");
   const firstIndex = indexPlus(context.log.lastIndex, 1);
@@ -53,9 +53,9 @@ export function becomeLeader(context: RaftContext): RaftUpdate {
 }
 
 /**
- * "…having each leader commit a blank no-op entry into the log at the start of its term" (§8). In a
- * cluster without any bindings the entry binds the founders met so far. Behind a configuration that
- * is not committed yet it stays blank, because there is one change at a time.
+ * "…having each leader commit a blank no-op entry into the log at the start of its term" (§8). If
+ * the cluster has no disk bindings yet, this entry binds the connected founding members instead. It
+ * stays a no-op while another configuration is uncommitted, because only one change may be pending.
  */
 export function appendFirstEntry(context: RaftContext): RaftUpdate {
   const isUnbound = !hasBindings(configurationOf(context)) && !isConfigurationPending(context);
@@ -65,7 +65,7 @@ export function appendFirstEntry(context: RaftContext): RaftUpdate {
     : appendConfiguration(context, bound);
 }
 
-/** Waiting reads are declined at once, so that they find the next leader. */
+/** Clears leader state and declines pending reads, so that they retry on the next leader. */
 export function stepDown(context: RaftContext): RaftUpdate {
   const waiting = context.leadership?.waitingReads ?? [];
   return {
@@ -78,34 +78,35 @@ export function stepDown(context: RaftContext): RaftUpdate {
 }
 
 /**
- * Checks of the quorum in a row in which the leader's own disk may write nothing before the leader
- * no longer counts itself. So many that a slow disk does not cost an election: one that syncs at
- * all within six election timeouts is only slow.
+ * Number of consecutive quorum checks without disk progress after which the leader stops counting
+ * itself. A disk that syncs within six election timeouts is merely slow and should not cause an
+ * election.
  */
 export const STUCK_CHECKS_MAX = 6;
 
 /**
  * "A leader in Raft steps down if an election timeout elapses without a successful round of
- * heartbeats to a majority of its cluster" (Thesis §6.2), so that clients try elsewhere. Deviation:
- * the leader is one of the majority only while its disk works. With a disk that hangs it could
- * commit by the others alone; where they are no majority either, another node must lead.
+ * heartbeats to a majority of its cluster" (Thesis §6.2), so that clients retry elsewhere.
+ *
+ * Deviation: the leader counts itself only while its disk works. With a hung disk it can still
+ * commit if the followers alone form a majority. Otherwise it must step down.
  */
 export function hasHeardQuorum(context: RaftContext): boolean {
   const voters = votersOf(context);
-  const isHeard = (id: NodeId) =>
+  const isResponsive = (id: NodeId) =>
     id === context.id ? !isOwnDiskStuck(context) : context.leadership?.heard.has(id) === true;
-  return voters.filter(({ id }) => isHeard(id)).length >= majority(voters.length);
+  return voters.filter(({ id }) => isResponsive(id)).length >= majority(voters.length);
 }
 
 export const isOwnDiskStuck = (context: RaftContext): boolean =>
-  ownDiskNow(context).stuckChecks >= STUCK_CHECKS_MAX;
+  checkOwnDisk(context).stuckChecks >= STUCK_CHECKS_MAX;
 
-/** Until the next check the peers must be heard anew. */
+/** Starts a new quorum check interval, in which every peer must reply again. */
 export function forgetHeard(context: RaftContext): RaftUpdate {
   const { lastHandOver: last, leadership } = context;
   assert(leadership !== null, "only a leader checks its quorum");
   const { heard: heardBefore } = leadership;
-  const ownDisk = ownDiskNow(context);
+  const ownDisk = checkOwnDisk(context);
   return {
     context: {
       leadership: { ...leadership, heard: new Set(), heardBefore, ownDisk },
@@ -114,31 +115,31 @@ export function forgetHeard(context: RaftContext): RaftUpdate {
   };
 }
 
-/** A disk is stuck if entries wait for it, and it has written none since the check before. */
-function ownDiskNow({ durableIndex, leadership, log }: RaftContext): OwnDisk {
+/** The disk is stuck if entries are pending and none became durable since the previous check. */
+function checkOwnDisk({ durableIndex, leadership, log }: RaftContext): OwnDisk {
   const before = leadership?.ownDisk ?? null;
   const isStuck = durableIndex < log.lastIndex && durableIndex === before?.durableIndex;
   return { durableIndex, stuckChecks: isStuck ? before.stuckChecks + 1 : 0 };
 }
 
-/** The voters that could lead, the best first: with room on the disk, then with the longest log. */
+/** Returns the possible transfer targets, sorted by free disk space and then by log length. */
 export function transferTargets(context: RaftContext): readonly NodeId[] {
   const { fullDisks, leadership } = context;
   if (leadership === null) return [];
   const match = (id: NodeId): number => leadership.matchIndex.get(id) ?? 0;
-  const isSentSnapshot = (id: NodeId) => Boolean(leadership.progress.get(id)?.transfer);
+  const isReceivingSnapshot = (id: NodeId) => Boolean(leadership.progress.get(id)?.transfer);
   const fullness = (id: NodeId): number => Number(fullDisks.has(id));
   return (
     rivalsOf(context)
-      // A peer that is sent a snapshot is far behind, whatever it once acknowledged.
-      .filter((id) => context.peers.has(id) && match(id) > 0 && !isSentSnapshot(id))
+      // A peer that is receiving a snapshot lags far behind, regardless of its `matchIndex`.
+      .filter((id) => context.peers.has(id) && match(id) > 0 && !isReceivingSnapshot(id))
       .sort((a, b) => fullness(a) - fullness(b) || match(b) - match(a))
   );
 }
 
-/** The voter asked for, or the best of those heard from; null if there is none. */
-export const transferTarget = (context: RaftContext, wanted: NodeId | null): NodeId | null =>
-  transferTargets(context).find((id) => wanted === null || id === wanted) ?? null;
+/** Returns the requested voter if it is eligible, the best voter if none was requested, or null. */
+export const transferTarget = (context: RaftContext, requested: NodeId | null): NodeId | null =>
+  transferTargets(context).find((id) => requested === null || id === requested) ?? null;
 
 /**
  * "The leader stops accepting new client requests", brings the target's log up to date, and "sends
@@ -154,22 +155,21 @@ function transferTo({ leadership }: RaftContext, to: NodeId | null): RaftUpdate 
   return { context: { leadership: { ...leadership, transferTo: to } } };
 }
 
-const holdsAll = ({ leadership, log }: RaftContext, id: NodeId): boolean =>
+const hasWholeLog = ({ leadership, log }: RaftContext, id: NodeId): boolean =>
   leadership?.matchIndex.get(id) === log.lastIndex;
 
 /**
- * Tells the target to campaign once it holds the whole log, and again with every answer, in case
- * the message was lost. Deviation: everything must be committed too, so that no client is left in
- * doubt.
+ * Sends TimeoutNow once the target has the whole log, and repeats it on every reply in case it was
+ * lost. Deviation: all entries must also be committed, so that no write has an unknown outcome.
  */
 export function sendTimeoutNow(context: RaftContext): RaftUpdate {
   const { currentTerm, leadership, log } = context;
   const to = leadership?.transferTo ?? null;
-  // A leader that is removed tells one node as it leaves (`transferOnRemoval`).
+  // A removed leader sends its only TimeoutNow in `transferOnRemoval`.
   if (leadership === null || to === null || isRemoved(context, context.id)) return nothing;
-  // To a node whose link has closed nothing would leave, and nothing need be feared of it later.
+  // Without a link the message cannot be delivered, so do not record it as sent.
   if (!context.peers.has(to)) return nothing;
-  if (!holdsAll(context, to) || context.commitIndex < log.lastIndex) return nothing;
+  if (!hasWholeLog(context, to) || context.commitIndex < log.lastIndex) return nothing;
   return {
     context: { leadership: { ...leadership, hasSentTimeoutNow: true } },
     effects: [{ type: "send", to, message: { type: "TimeoutNow", term: currentTerm } }],
@@ -177,13 +177,13 @@ export function sendTimeoutNow(context: RaftContext): RaftUpdate {
 }
 
 /**
- * "A leader that is removed from the configuration steps down" once that is committed (Thesis
- * §4.2.2). Deviation: it tells a node with the whole log to campaign at once, so that the cluster
- * need not wait for an election timeout.
+ * "A leader that is removed from the configuration steps down" once the removal is committed
+ * (Thesis §4.2.2). Deviation: it sends TimeoutNow to an up-to-date voter, so that the cluster does
+ * not wait for an election timeout.
  */
 export function transferOnRemoval(context: RaftContext): RaftUpdate {
   if (!isRemoved(context, context.id)) return nothing;
-  const to = transferTargets(context).find((id) => holdsAll(context, id));
+  const to = transferTargets(context).find((id) => hasWholeLog(context, id));
   if (to === undefined) return nothing;
   return {
     effects: [{ type: "send", to, message: { type: "TimeoutNow", term: context.currentTerm } }],

@@ -1,9 +1,9 @@
 /**
- * What the protocol needs to know of a log, without its payloads: where each term begins, where it
- * ends, and roughly how many bytes lie between two indexes. An immutable value: every change
- * gives a new one, so that a replicator may keep looking at the log it was told of.
+ * Log metadata without the payloads: the index range, the first index of each term, and approximate
+ * byte offsets. The value is immutable, so every change returns a new one.
  *
- * Terms never fall along a log (Raft §5.3), so one start per term describes all of them.
+ * Terms never decrease along a log (Raft §5.3), so one start index per term gives the term of every
+ * entry.
  */
 import { assert } from "../../base/assert";
 import {
@@ -19,34 +19,36 @@ interface TermStart {
   readonly term: Term;
   readonly firstIndex: LogIndex;
 }
-/** `bytesThrough` counts everything up to and with `index`. */
+/** Cumulative log size at `index`, including that entry. */
 interface SizeMark {
   readonly index: LogIndex;
   readonly bytesThrough: number;
 }
 
 export interface LogShape {
-  /** The entry before the first one held; 0 and term 0 for a whole log. */
+  /** Index of the entry before the first retained one. 0 if the log was never compacted. */
   readonly baseIndex: LogIndex;
   readonly baseTerm: Term;
   /** Invariant: `baseIndex <= lastIndex`. */
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
-  /** Ascending in term and index. The first is in force at the base, of a whole log at entry 1. */
+  /**
+   * Sorted by term and index. The first element covers the base, or entry 1 if there is no base.
+   */
   readonly termStarts: readonly TermStart[];
-  /** Ascending; coarse, so that a long log has few. */
+  /** Sorted by index. Marks are sparse, so that a long log needs few of them. */
   readonly sizeMarks: readonly SizeMark[];
-  /** Bytes through `lastIndex`. */
+  /** Cumulative size up to and including `lastIndex`. */
   readonly bytesThrough: number;
 }
 
-/** Units: bytes of its record. */
+/** An entry's term and the size of its encoded record. */
 export interface SizedEntry {
   readonly term: Term;
   readonly byteLength: number;
 }
 
-/** Size marks lie at least this many bytes apart. */
+/** Minimum distance between size marks. */
 export const SIZE_MARK_SPACING_BYTES = 64 * 1024;
 
 export const emptyLogShape: LogShape = {
@@ -59,7 +61,7 @@ export const emptyLogShape: LogShape = {
   bytesThrough: 0,
 };
 
-/** The log with `entries` behind its last one. */
+/** Returns the log with `entries` appended. */
 export function append(shape: LogShape, entries: readonly SizedEntry[]): LogShape {
   let { bytesThrough, lastIndex, lastTerm, sizeMarks, termStarts } = shape;
   for (const { byteLength, term } of entries) {
@@ -77,7 +79,7 @@ export function append(shape: LogShape, entries: readonly SizedEntry[]): LogShap
   return { ...shape, bytesThrough, lastIndex, lastTerm, sizeMarks, termStarts };
 }
 
-/** The log with everything from `firstIndex` on removed. */
+/** Returns the log without the entries at and after `firstIndex`. */
 export function truncateFrom(shape: LogShape, firstIndex: LogIndex): LogShape {
   if (firstIndex > shape.lastIndex) return shape;
   assert(firstIndex > shape.baseIndex, "a compacted entry is committed and never removed");
@@ -94,31 +96,31 @@ export function truncateFrom(shape: LogShape, firstIndex: LogIndex): LogShape {
 }
 
 /**
- * The log without the entries up to and with `baseIndex`. What is known of those behind stays
- * exact: the term in force at the base is kept with its start, and the last size mark before it.
+ * Returns the log without the entries up to and including `baseIndex`. It keeps the last term start
+ * and size mark at or before the base, so that lookups of the remaining entries do not change.
  */
 export function compact(shape: LogShape, baseIndex: LogIndex): LogShape {
   if (baseIndex <= shape.baseIndex) return shape;
   const baseTerm = termAt(shape, baseIndex);
   assert(baseTerm !== null, "a log is compacted only as far as it reaches");
   const isLater = ({ firstIndex }: TermStart): boolean => firstIndex > baseIndex;
-  const isBehind = ({ index }: SizeMark): boolean => index > baseIndex;
+  const isAfterBase = ({ index }: SizeMark): boolean => index > baseIndex;
   return {
     ...shape,
     baseIndex,
     baseTerm,
-    termStarts: lastBeforeAndAll(shape.termStarts, isLater),
-    sizeMarks: lastBeforeAndAll(shape.sizeMarks, isBehind),
+    termStarts: trimPrefix(shape.termStarts, isLater),
+    sizeMarks: trimPrefix(shape.sizeMarks, isAfterBase),
   };
 }
 
-/** The last element before the first that `isLater`, and from there on all. */
-function lastBeforeAndAll<T>(ascending: readonly T[], isLater: (item: T) => boolean) {
+/** Drops the items before the first that satisfies `isLater`, except for the last of them. */
+function trimPrefix<T>(ascending: readonly T[], isLater: (item: T) => boolean) {
   const first = ascending.findIndex(isLater);
   return ascending.slice(Math.max(0, (first < 0 ? ascending.length : first) - 1));
 }
 
-/** An empty log behind the last entry that a snapshot stands for. */
+/** Returns an empty log whose base is the snapshot's last entry. */
 export function shapeBehind({
   lastIndex,
   lastTerm,
@@ -134,7 +136,7 @@ export function shapeBehind({
   };
 }
 
-/** The term of the entry at `index`; null where the log does not reach or is compacted. */
+/** Returns the term of the entry at `index`, or null if it is compacted or past the end. */
 export function termAt(shape: LogShape, index: LogIndex): Term | null {
   if (index === shape.lastIndex) return shape.lastTerm;
   if (index > shape.lastIndex || index < shape.baseIndex) return null;
@@ -143,14 +145,14 @@ export function termAt(shape: LogShape, index: LogIndex): Term | null {
 }
 
 /**
- * First index that holds `wanted`, or null where no entry does. The base counts as an entry; of its
- * term the start may lie before it.
+ * Returns the first index of a term, or null if the log has no entry of that term. For the base's
+ * term, the result can be lower than `baseIndex`.
  */
 export function firstIndexOfTerm(shape: LogShape, wanted: Term): LogIndex | null {
   return shape.termStarts.findLast((start) => start.term === wanted)?.firstIndex ?? null;
 }
 
-/** What a peer says of entries that do not fit behind its log. */
+/** The conflict hint in a rejected AppendEntries reply. */
 export interface Rejection {
   readonly prevLogIndex: LogIndex;
   readonly conflictTerm: Term | null;
@@ -158,8 +160,9 @@ export interface Rejection {
 }
 
 /**
- * Where a leader looks next after a rejection, in one round trip per conflicting term (Raft §5.3):
- * behind its own entries of that term if it has any, else at the follower's first of them.
+ * Returns the next index to probe after a rejection, skipping one conflicting term per round trip
+ * (Raft §5.3). This is the index after the leader's last entry of that term or, if it has none, the
+ * follower's first index of that term.
  */
 export function nextIndexToProbe(
   shape: LogShape,
@@ -168,25 +171,25 @@ export function nextIndexToProbe(
 ): LogIndex {
   let next = conflictIndex;
   if (conflictTerm !== null && firstIndexOfTerm(shape, conflictTerm) !== null) {
-    const behindTerm = indexPlus(lastIndexUpToTerm(shape, conflictTerm), 1);
-    if (behindTerm <= prevLogIndex) next = behindTerm;
+    const afterTerm = indexPlus(lastIndexUpToTerm(shape, conflictTerm), 1);
+    if (afterTerm <= prevLogIndex) next = afterTerm;
   }
   return logIndex(Math.max(matchIndex + 1, Math.min(next, prevLogIndex)));
 }
 
-/** Last index whose term is at most `wanted`: where a conflict of that term may end. */
+/** Returns the last index whose term is at most `wanted`. */
 export function lastIndexUpToTerm(shape: LogShape, wanted: Term): LogIndex {
   const next = shape.termStarts.find((start) => start.term > wanted);
   return next ? indexPlus(next.firstIndex, -1) : shape.lastIndex;
 }
 
-/** Bytes of `firstIndex…lastIndex`, to within one size mark. */
+/** Returns the size of an inclusive index range, accurate to one size mark. */
 export function bytesBetween(shape: LogShape, firstIndex: LogIndex, lastIndex: LogIndex): number {
   const before = bytesThroughIndex(shape, indexPlus(firstIndex, -1));
   return Math.max(0, bytesThroughIndex(shape, lastIndex) - before);
 }
 
-/** The last index to send from `firstIndex` on, within about `bytesMax`; at least `firstIndex`. */
+/** Returns the end of a batch of about `bytesMax` from `firstIndex`. A batch is never empty. */
 export function lastIndexWithin(shape: LogShape, firstIndex: LogIndex, bytesMax: number): LogIndex {
   const before = bytesThroughIndex(shape, indexPlus(firstIndex, -1));
   if (shape.bytesThrough - before <= bytesMax) return shape.lastIndex;
@@ -195,7 +198,7 @@ export function lastIndexWithin(shape: LogShape, firstIndex: LogIndex, bytesMax:
   return reached > firstIndex ? reached : firstIndex;
 }
 
-/** Bytes through `index`: exact at the end and at marks, the mark before it otherwise. */
+/** Returns the cumulative size at `index`, rounded down to a size mark except at the log's end. */
 function bytesThroughIndex(shape: LogShape, index: LogIndex): number {
   if (index >= shape.lastIndex) return shape.bytesThrough;
   return shape.sizeMarks.findLast((mark) => mark.index <= index)?.bytesThrough ?? 0;

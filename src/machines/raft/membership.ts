@@ -1,7 +1,8 @@
 /**
- * Membership changes that a leader makes by itself (Raft §6, Thesis §4). Deviation: a member is an
- * id bound to the disk that remembers its votes and acknowledgements. Bindings, addresses and
- * promotions are entries in the log like any other.
+ * Membership changes that the leader makes automatically (Raft §6, Thesis §4).
+ *
+ * Deviation: each member id is bound to the disk that stores its votes and acknowledged entries.
+ * Bindings, address changes and promotions are all configuration entries in the log.
  */
 import type { Address, Configuration, DiskId, Learner, Member, NodeId } from "../../model/types";
 import { membersOf } from "../../model/types";
@@ -21,15 +22,17 @@ import { beginProgress } from "./progress";
 import { tellPeers } from "./replicator";
 import type { CatchUp, Leadership, On, RaftContext, RaftUpdate } from "./types";
 
-/** The disk that a member greeted with, or this node's own; null for a member not met. */
-const metDisk = (context: RaftContext, id: NodeId): DiskId | null =>
+/**
+ * Returns the disk id of this node or of a connected peer, or null if the peer is not connected.
+ */
+const connectedDisk = (context: RaftContext, id: NodeId): DiskId | null =>
   id === context.id ? context.diskId : (context.peers.get(id)?.diskId ?? null);
 
-/** Where a member says it is reached now; null where it says nothing. */
-const metAddress = (context: RaftContext, id: NodeId): Address | null =>
+/** Returns the address that a member currently advertises, or null if it advertises none. */
+const advertisedAddress = (context: RaftContext, id: NodeId): Address | null =>
   id === context.id ? context.peerAddress : (context.peers.get(id)?.peerAddress ?? null);
 
-/** The configuration with one member, voter or learner, as `changed` has it. */
+/** Returns the configuration with one voter or learner updated. */
 export function withMember(configuration: Configuration, changed: Member): Configuration {
   const replace = <T extends Member>(member: T): T =>
     member.id === changed.id ? { ...member, ...changed } : member;
@@ -37,7 +40,7 @@ export function withMember(configuration: Configuration, changed: Member): Confi
   return { voters: voters.map(replace), learners: learners.map(replace), removed };
 }
 
-/** The configuration with one more voter that was a learner. */
+/** Returns the configuration with a learner promoted to voter. */
 export function withVoter(configuration: Configuration, learner: Learner): Configuration {
   const { diskId, id, peerAddress } = learner;
   const voters = [...configuration.voters, { id, peerAddress, diskId }].sort((a, b) => a.id - b.id);
@@ -46,17 +49,19 @@ export function withVoter(configuration: Configuration, learner: Learner): Confi
 }
 
 /**
- * "At most one uncommitted" change at a time, and none before the leader has committed in its own
- * term (Thesis §4.1, Ongaro 2015): two leaders' changes could otherwise make majorities that do not
- * meet. In force, and counted by, as soon as it is appended.
+ * Whether the leader may append a configuration. Only one change may be uncommitted, and the leader
+ * must first commit an entry in its own term (Thesis §4.1, Ongaro 2015). Otherwise changes by two
+ * leaders could produce disjoint majorities.
  */
 export const mayChange = (context: RaftContext): boolean =>
   hasCommittedInTerm(context) &&
   !isConfigurationPending(context) &&
   !isRemoved(context, context.id);
 
-/** A leader changes nothing by itself during a transfer: its successor would lack the entry. */
-const mayChangeItself = (context: RaftContext): boolean =>
+/**
+ * Automatic changes pause during a leadership transfer, because the target would lack the entry.
+ */
+const mayChangeAutomatically = (context: RaftContext): boolean =>
   mayChange(context) && context.leadership?.transferTo === null;
 
 /**
@@ -74,12 +79,14 @@ export const appendConfiguration = (
     ({ configurations, log }) => ({
       context: { configurations: [...configurations, { index: log.lastIndex, configuration }] },
     }),
-    (now) => ({ context: { leadership: now.leadership && withPeers(now, now.leadership) } }),
+    (current) => ({
+      context: { leadership: current.leadership && withPeers(current, current.leadership) },
+    }),
   );
 
 /**
- * Forgets all about peers that have left, because answers of an earlier membership must not count
- * for a later one. New peers begin like any other.
+ * Initializes replication state for new peers and drops it for removed ones, so that replies from
+ * an earlier membership do not count for a later one.
  */
 function withPeers(context: RaftContext, leadership: Leadership): Leadership {
   const peers = peersOf(context);
@@ -98,58 +105,60 @@ function withPeers(context: RaftContext, leadership: Leadership): Leadership {
 }
 
 /**
- * The configuration with every founder bound that was met, for a cluster without bindings. null
- * where that is no majority: from then on only bound members count, and too few of them could never
- * bind another.
+ * Returns the first configuration with bindings, in which every connected founding member is bound
+ * to its disk. Returns null if they are not a majority: only bound voters count afterwards, and a
+ * minority could never commit another binding.
  */
 export function bindFounders(context: RaftContext): Configuration | null {
   const voters = votersOf(context).map((member) => ({
     ...member,
-    diskId: metDisk(context, member.id),
+    diskId: connectedDisk(context, member.id),
   }));
   const bound = voters.filter(({ diskId }) => diskId !== null).length;
   return bound >= majority(voters.length) ? { ...configurationOf(context), voters } : null;
 }
 
 /**
- * The configuration with one more member bound that was met; null where there is none. One at a
- * time, for each voter adds to those who decide: "majorities of the old and new configurations
- * overlap" (Thesis §4.1) only then.
+ * Returns the configuration with one more connected member bound, or null if none is unbound. Each
+ * binding adds a voter that counts, so they are added one at a time to ensure that "majorities of
+ * the old and new configurations overlap" (Thesis §4.1).
  */
 export function bindNext(context: RaftContext): Configuration | null {
   const configuration = configurationOf(context);
   const next = membersOf(configuration).find(
-    ({ diskId, id }) => diskId === null && metDisk(context, id) !== null,
+    ({ diskId, id }) => diskId === null && connectedDisk(context, id) !== null,
   );
   if (next === undefined) return null;
-  return withMember(configuration, { ...next, diskId: metDisk(context, next.id) });
+  return withMember(configuration, { ...next, diskId: connectedDisk(context, next.id) });
 }
 
-/** Binds members met for the first time. A cluster without bindings binds its founders at once. */
+/** Binds newly connected members to their disks. The founding members are bound in one entry. */
 export function bindNewMembers(context: RaftContext): RaftUpdate {
-  if (!mayChangeItself(context)) return nothing;
-  const isYoung = !hasBindings(configurationOf(context));
-  const configuration = isYoung ? bindFounders(context) : bindNext(context);
+  if (!mayChangeAutomatically(context)) return nothing;
+  const isUnbound = !hasBindings(configurationOf(context));
+  const configuration = isUnbound ? bindFounders(context) : bindNext(context);
   return configuration === null ? nothing : appendConfiguration(context, configuration);
 }
 
-const staysAt = (context: RaftContext, id: NodeId, address: Address): boolean =>
-  (metAddress(context, id) ?? address) === address;
+const keepsAddress = (context: RaftContext, id: NodeId, address: Address): boolean =>
+  (advertisedAddress(context, id) ?? address) === address;
 
-/** Stores the new address of a member that greets from another one. */
+/** Updates the address of a member that advertises a new one. */
 export function moveMembers(context: RaftContext): RaftUpdate {
-  if (!mayChangeItself(context)) return nothing;
+  if (!mayChangeAutomatically(context)) return nothing;
   const configuration = configurationOf(context);
   const members = membersOf(configuration);
-  // Two members may have swapped addresses: each leaves its old one to the other.
+  // An address is free if its owner has moved, which lets two members swap addresses.
   const isTaken = (address: Address) =>
-    members.some(({ id, peerAddress }) => peerAddress === address && staysAt(context, id, address));
+    members.some(
+      ({ id, peerAddress }) => peerAddress === address && keepsAddress(context, id, address),
+    );
   const moved = members.find((member) => {
-    const address = metAddress(context, member.id);
+    const address = advertisedAddress(context, member.id);
     return address !== null && address !== member.peerAddress && !isTaken(address);
   });
   if (moved === undefined) return nothing;
-  const peerAddress = metAddress(context, moved.id) ?? moved.peerAddress;
+  const peerAddress = advertisedAddress(context, moved.id) ?? moved.peerAddress;
   return appendConfiguration(context, withMember(configuration, { ...moved, peerAddress }));
 }
 
@@ -161,39 +170,39 @@ export function moveMembers(context: RaftContext): RaftUpdate {
 export function advanceCatchUp(context: RaftContext): ReadonlyMap<NodeId, CatchUp> {
   const { leadership, log } = context;
   const { learners } = configurationOf(context);
-  const fresh = { target: log.lastIndex, checks: 0, keepsUp: false };
+  const newRound = { target: log.lastIndex, checks: 0, keepsUp: false };
   return new Map(
     learners.map(({ id }) => {
       const round = leadership?.catchUp.get(id);
-      if (round === undefined) return [id, fresh];
+      if (round === undefined) return [id, newRound];
       const match = leadership?.matchIndex.get(id) ?? 0;
       if (match < round.target) return [id, { ...round, checks: round.checks + 1, keepsUp: false }];
       // "If the last round lasts less than an election timeout, then the leader adds the new
       // server to the cluster, under the assumption that there are not enough unreplicated entries
       // to create a significant availability gap."
-      return [id, { ...fresh, keepsUp: round.checks === 0 }];
+      return [id, { ...newRound, keepsUp: round.checks === 0 }];
     }),
   );
 }
 
-/** Makes a voter of a learner that keeps up. */
+/** Promotes a learner that has caught up. */
 export function promoteLearners(context: RaftContext): RaftUpdate {
   const { leadership } = context;
   const configuration = configurationOf(context);
   if (leadership === null || configuration.learners.length === 0) return nothing;
   const catchUp = advanceCatchUp(context);
-  const noted = { ...context, leadership: { ...leadership, catchUp } };
+  const withCatchUp = { ...context, leadership: { ...leadership, catchUp } };
   const ready = configuration.learners.find(
     ({ diskId, id, stays }) =>
       !stays && diskId !== null && leadership.heard.has(id) && catchUp.get(id)?.keepsUp === true,
   );
-  if (ready === undefined || !mayChangeItself(context)) return { context: noted };
-  return appendConfiguration(noted, withVoter(configuration, ready));
+  if (ready === undefined || !mayChangeAutomatically(context)) return { context: withCatchUp };
+  return appendConfiguration(withCatchUp, withVoter(configuration, ready));
 }
 
 export function notePeerMet(context: RaftContext, event: On<"peer.met">): RaftUpdate {
-  const { type: _, peer, ...met } = event;
-  return { context: { peers: new Map(context.peers).set(peer, met) } };
+  const { type: _, peer, ...peerInfo } = event;
+  return { context: { peers: new Map(context.peers).set(peer, peerInfo) } };
 }
 
 export function notePeerLost(context: RaftContext, event: On<"peer.lost">): RaftUpdate {
@@ -203,6 +212,6 @@ export function notePeerLost(context: RaftContext, event: On<"peer.lost">): Raft
     context,
     event,
     () => ({ context: { peers } }),
-    (now) => tellPeers(now, "link.lost", null, event.peer),
+    (current) => tellPeers(current, "link.lost", null, event.peer),
   );
 }

@@ -1,7 +1,7 @@
 /**
- * A peer's progress: what the leader knows of the peer's log, and which entries it sends next (Raft
- * §5.3). `replicator.ts` says what is done when. Nothing is committed by it: that follows from the
- * leader's own `matchIndex`.
+ * Per-peer replication progress on the leader (Raft §5.3), and the rules that update it.
+ * `replicator.ts` selects the rule for each event. Commitment does not depend on this state; it
+ * uses `Leadership.matchIndex`.
  */
 import type { IndexRange, LogIndex, NodeId, SnapshotInfo } from "../../model/types";
 import { indexPlus, logIndex } from "../../model/types";
@@ -14,15 +14,15 @@ import {
   SIZE_MARK_SPACING_BYTES,
 } from "./log-shape";
 
-/** How much may be on its way to one peer. */
+/** Flow control limits for one peer. */
 export interface WindowLimits {
-  /** Of entries; measured by the size marks of the log. */
+  /** Maximum bytes of entries in flight, measured with the log's size marks. */
   readonly bytesMax: number;
-  /** Of entries in one AppendEntries; at least one entry is always sent. */
+  /** Maximum bytes of entries per AppendEntries. A larger entry is sent alone. */
   readonly messageBytesMax: number;
-  /** Chunks of a snapshot on their way at once. */
+  /** Maximum number of snapshot chunks in flight. */
   readonly snapshotChunksMax: number;
-  /** Of one chunk; the last one of a snapshot is shorter. */
+  /** Size of each snapshot chunk except the last. */
   readonly snapshotChunkBytes: number;
 }
 export const defaultWindow: WindowLimits = {
@@ -33,19 +33,19 @@ export const defaultWindow: WindowLimits = {
 };
 
 export type ProgressState =
-  /** Where the logs agree is unknown, and the peer has not been asked. */
+  /** The match point is unknown, and no probe has been sent. */
   | "probe.idle"
-  /** The peer was asked. One message with entries is sent at a time. */
+  /** A probe was sent. Only one message with entries is in flight at a time. */
   | "probe.waiting"
-  /** The logs agree, optimistically, up to `nextIndex - 1`: messages are pipelined. */
+  /** The logs are assumed to match up to `nextIndex - 1`, and messages are pipelined. */
   | "replicate"
-  /** The peer lacks entries that are compacted. One chunk asks how much of a snapshot it has. */
+  /** The peer needs compacted entries. A single chunk probes how much of the snapshot it has. */
   | "snapshot.probing"
   /** Chunks are pipelined, in order. */
   | "snapshot.streaming"
-  /** The peer has less of the snapshot than before: it was restarted, or could not use it. */
+  /** The peer lost snapshot data, because it restarted or could not use the file. */
   | "snapshot.setBack"
-  /** Chunks may be lost, or the peer is gone: none are sent until it answers. */
+  /** Chunks may have been lost, or the peer is down. Sending pauses until it replies. */
   | "snapshot.silent";
 
 export interface Progress {
@@ -53,46 +53,47 @@ export interface Progress {
   readonly state: ProgressState;
   /** Invariant: `matchIndex < nextIndex` and `log.baseIndex < nextIndex <= log.lastIndex + 1`. */
   readonly nextIndex: LogIndex;
-  /** As the peer last said, whether its answers count or not. */
+  /** The index that the peer last reported, even if the peer does not count toward the quorum. */
   readonly matchIndex: LogIndex;
   /**
-   * The first entry of the last probe, or where an empty one stood: an answer from there on ends
-   * probing. Not its last entry, because a probe is repeated with more before a slow answer.
+   * First index of the last probe, or its `prevLogIndex` if it was empty. Probing ends when the
+   * peer acknowledges this index. The last index would not work, because a repeated probe can grow
+   * before a slow reply arrives.
    */
   readonly probedIndex: LogIndex;
   /** True from sending a probe with entries until the peer accepts any message. */
   readonly isProbeInFlight: boolean;
-  /** The snapshot on its way; null but in `snapshot`. */
+  /** The snapshot being sent. Null outside the `snapshot.*` states. */
   readonly transfer: Transfer | null;
 }
 
-/** Invariant: `acknowledgedBytes <= sentBytes <= snapshot.byteLength`. Units: bytes. */
+/** Invariant: `acknowledgedBytes <= sentBytes <= snapshot.byteLength`. */
 export interface Transfer {
   readonly snapshot: SnapshotInfo;
   readonly acknowledgedBytes: number;
   readonly sentBytes: number;
-  /** Heartbeats since the peer last answered a chunk. */
+  /** Heartbeats since the peer last acknowledged a chunk. */
   readonly quietBeats: number;
 }
 
-/** What the leader has while it looks at a peer's progress. */
+/** The part of the leader's context that progress rules read. */
 export interface Leader {
   readonly log: LogShape;
   readonly window: WindowLimits;
   readonly snapshot: SnapshotInfo | null;
 }
 
-/** What a peer is sent: an AppendEntries behind an entry, or a chunk of a snapshot. */
+/** A message to send to the peer: an AppendEntries or a snapshot chunk. */
 export type Sending =
   | { readonly prevLogIndex: LogIndex; readonly range: IndexRange | null }
   | { readonly snapshot: SnapshotInfo; readonly offset: number; readonly byteLength: number };
 
-/** A peer's log matches so far. */
+/** A successful reply: the peer's log matches up to `matchIndex`. */
 export interface Acceptance {
   readonly matchIndex: LogIndex;
 }
 
-/** What follows from an event: the fields that change, and what the peer is sent. */
+/** The result of a rule: changed fields and messages to send. */
 export interface Next {
   readonly progress?: Partial<Progress>;
   readonly sendings?: readonly Sending[];
@@ -129,15 +130,15 @@ export function awaitsLargeProbe(progress: Progress, { log, window }: Leader): b
   return bytesBetween(log, nextIndex, lastIndex) >= LARGE_PROBE_BYTES;
 }
 
-/** Most answers are to heartbeats, and say nothing new. */
+/** Whether the reply acknowledges nothing new, as is usual for heartbeats. */
 export const isKnown = (progress: Progress, _: Leader, { matchIndex }: Acceptance) =>
   matchIndex <= progress.matchIndex;
 
-/** What the peer lacks is still in the log. */
+/** Whether the log still contains every entry that the peer lacks. */
 export const isWithinLog = (_: Progress, { log }: Leader, { matchIndex }: Acceptance) =>
   matchIndex >= log.baseIndex;
 
-/** A rejection of what was acknowledged since, or of what was never sent, says nothing. */
+/** Whether the rejection refers to entries that were since acknowledged, or were never sent. */
 export const isStale = (
   { matchIndex, nextIndex }: Progress,
   _: Leader,
@@ -150,7 +151,7 @@ export const isOfOtherProbe = ({ nextIndex }: Progress, _: Leader, { prevLogInde
 export const needsCompacted = (progress: Progress, leader: Leader, rejection: Rejection) =>
   afterRejection(progress, leader, rejection).nextIndex <= leader.log.baseIndex;
 
-/** Compacted entries cannot be sent. The peer is asked at the log's base whether it has them. */
+/** Moves `nextIndex` past compacted entries, so that the next probe starts at the log's base. */
 export const skipCompacted = ({ nextIndex }: Progress, { log }: Leader): Next => ({
   progress: { nextIndex: logIndex(Math.max(nextIndex, log.baseIndex + 1)) },
 });
@@ -161,7 +162,7 @@ export function noteMatch(progress: Progress, _: Leader, event: Acceptance): Nex
   return { progress: { matchIndex, nextIndex, isProbeInFlight: false } };
 }
 
-/** Sends again whatever the peer has not acknowledged and the log still holds. */
+/** Rewinds `nextIndex` to the first unacknowledged entry that is still in the log. */
 export const restartBehindMatch = ({ matchIndex }: Progress, { log }: Leader): Next => ({
   progress: { nextIndex: logIndex(Math.max(matchIndex, log.baseIndex) + 1) },
 });
@@ -171,15 +172,15 @@ export const stepBack = (progress: Progress, leader: Leader, rejection: Rejectio
 });
 
 /**
- * A peer that rejects the very index it acknowledged last has lost its tail (its disk was damaged):
- * nothing is known of its log any more. Probing at `matchIndex` would go on for ever.
+ * A peer that rejects its own `matchIndex` has lost the tail of its log to disk damage.
+ * `matchIndex` is then reset to 0, because probing at the old value would never succeed.
  */
 function afterRejection({ matchIndex: before }: Progress, { log }: Leader, rejection: Rejection) {
   const matchIndex = rejection.prevLogIndex === before ? logIndex(0) : before;
   return { matchIndex, nextIndex: nextIndexToProbe(log, matchIndex, rejection) };
 }
 
-/** Empty: renews the peer's lease, carries the round, and uncovers a lost message. */
+/** Sends an empty AppendEntries, which renews the lease, carries the round and detects losses. */
 export const sendHeartbeat = ({ nextIndex }: Progress): Next => ({
   sendings: [{ prevLogIndex: indexPlus(nextIndex, -1), range: null }],
 });
@@ -195,13 +196,13 @@ export function sendProbe(progress: Progress, { log, window }: Leader): Next {
   return { progress: { probedIndex: firstIndex, isProbeInFlight: true }, sendings };
 }
 
-/** Entries that were sent and are not acknowledged. */
+/** Returns the number of entries that were sent but not yet acknowledged. */
 export const entriesInFlight = ({ matchIndex, nextIndex, state }: Progress): number =>
   state === "replicate" ? nextIndex - 1 - matchIndex : 0;
 
 /** Sends the entries that still fit into the window. */
 export function sendEntries({ matchIndex, nextIndex }: Progress, { log, window }: Leader): Next {
-  // What is compacted is no longer measured.
+  // Compacted entries have no size marks, so they do not count toward the window.
   const firstInFlight = logIndex(Math.max(matchIndex, log.baseIndex) + 1);
   const sendings: Sending[] = [];
   let firstIndex = nextIndex;

@@ -1,6 +1,6 @@
 /**
- * Raft as a statechart: what a node does with each event in each state, and which state follows.
- * `setup.ts` binds the names in it to functions. Transitions marked `fastIn` form the fast path.
+ * The Raft statechart: roles, and the transitions for each event. `setup.ts` binds its action and
+ * guard names to functions. Transitions marked `fastIn` form the fast path.
  */
 import { ignoring } from "../ignoring";
 import { initialContext } from "./context";
@@ -16,7 +16,7 @@ const fastIn = (state: "follower.leased" | "leader.serving") => ({ meta: { fastI
  * "If the leader's term … is at least as large as the candidate's current term, then the candidate
  * recognizes the leader as legitimate and returns to follower state" (Raft §5.2).
  */
-const onLeader = {
+const onLeaderMessage = {
   AppendEntries: { target: "#raft.follower.leased", actions: "receiveEntries" },
   InstallSnapshot: [
     {
@@ -28,14 +28,14 @@ const onLeader = {
   ],
 } as const;
 
-const onClientElsewhere = {
+const declineClientRequests = {
   "client.proposed": { actions: "declineProposals" },
   "client.readRequested": { actions: "declineRead" },
   "member.changeRequested": { actions: "declineChange" },
 } as const;
 
-/** What only a leader acts on. */
-const ofLeader = ignoring(
+/** Events that only a leader handles. */
+const ignoreLeaderEvents = ignoring(
   "AppendEntriesReply",
   "InstallSnapshotReply",
   "heartbeat.due",
@@ -53,10 +53,10 @@ const follower = raftSetup.createStateConfig({
   entry: "endCampaign",
   initial: "awaiting",
   states: {
-    // A leader was heard less than an election timeout ago, so no candidate is listened to.
+    // The leader made contact within the last election timeout, so candidates are ignored.
     leased: {
       after: { leaderLease: "awaiting" },
-      // The leader of an earlier term has no lease any more.
+      // A new term invalidates the previous leader's lease.
       on: { "term.superseded": "awaiting" },
     },
     awaiting: {
@@ -71,8 +71,8 @@ const follower = raftSetup.createStateConfig({
     },
   },
   on: {
-    ...onLeader,
-    AppendEntries: { ...onLeader.AppendEntries, ...fastIn("follower.leased") },
+    ...onLeaderMessage,
+    AppendEntries: { ...onLeaderMessage.AppendEntries, ...fastIn("follower.leased") },
     "snapshot.loaded": [{ guard: "isAwaited", actions: ["installSnapshot", "acknowledge"] }, {}],
     "snapshot.failed": { actions: "forgetReceiving" },
     RequestVote: [
@@ -82,15 +82,15 @@ const follower = raftSetup.createStateConfig({
     PreVote: { actions: "answerPreVote" },
     TimeoutNow: { guard: "mayCampaign", target: "#raft.candidate", actions: "campaignAtOnce" },
     "log.durable": { actions: "acknowledgeDurable", ...fastIn("follower.leased") },
-    ...onClientElsewhere,
-    ...ofLeader,
+    ...declineClientRequests,
+    ...ignoreLeaderEvents,
     ...ignoring("PreVoteReply", "RequestVoteReply", "term.superseded", "hardState.durable"),
   },
 });
 
 /**
- * A snapshot that was received before the leader was lost: what it stands for was committed, so
- * this node must not campaign with the log that it replaces.
+ * A snapshot can finish loading after the leader is lost. Its entries are committed, so the node
+ * must stop campaigning with the log that the snapshot replaces.
  */
 const onLateSnapshot = {
   "snapshot.loaded": [
@@ -100,7 +100,7 @@ const onLateSnapshot = {
   "snapshot.failed": { actions: "forgetReceiving" },
 } as const;
 
-/** Asks whether an election could be won, before any node's term is disturbed (Thesis §9.6). */
+/** Runs a pre-vote to check that an election can be won before raising the term (Thesis §9.6). */
 const preCandidate = raftSetup.createStateConfig({
   entry: ["beginPreCampaign", "drawElectionTimeout"],
   always: { guard: "hasVoteQuorum", target: "candidate" },
@@ -114,18 +114,18 @@ const preCandidate = raftSetup.createStateConfig({
     PreVote: { actions: "answerPreVote" },
     "term.superseded": "follower",
     "log.durable": { actions: "noteDurable" },
-    ...onLeader,
+    ...onLeaderMessage,
     ...onLateSnapshot,
-    ...onClientElsewhere,
-    ...ofLeader,
+    ...declineClientRequests,
+    ...ignoreLeaderEvents,
     ...ignoring("RequestVoteReply", "TimeoutNow", "hardState.durable"),
   },
 });
 
 /**
- * "A candidate continues in this state until one of three things happens: (a) it wins the
- * election, (b) another server establishes itself as leader, or (c) a period of time goes by with
- * no winner" (Raft §5.2). Then it asks again before it disturbs another term.
+ * "A candidate continues in this state until one of three things happens: (a) it wins the election,
+ * (b) another server establishes itself as leader, or (c) a period of time goes by with no winner"
+ * (Raft §5.2). After a timeout it runs another pre-vote before raising the term again.
  */
 const candidate = raftSetup.createStateConfig({
   entry: ["beginCampaign", "drawElectionTimeout"],
@@ -138,18 +138,16 @@ const candidate = raftSetup.createStateConfig({
     PreVote: { actions: "answerPreVote" },
     "term.superseded": "follower",
     "log.durable": { actions: "noteDurable" },
-    ...onLeader,
+    ...onLeaderMessage,
     ...onLateSnapshot,
-    ...onClientElsewhere,
-    ...ofLeader,
+    ...declineClientRequests,
+    ...ignoreLeaderEvents,
     ...ignoring("PreVoteReply", "TimeoutNow"),
   },
 });
 
-/**
- * There is one change of members at a time, so the next begins when the one before is committed.
- */
-const ownChanges = ["bindNewMembers", "moveMembers"] as const;
+/** Automatic membership changes. Only one can be pending, so they run again after each commit. */
+const automaticChanges = ["bindNewMembers", "moveMembers"] as const;
 
 /** "The leader handles all client requests" (Raft §5.1). */
 const leader = raftSetup.createStateConfig({
@@ -159,7 +157,7 @@ const leader = raftSetup.createStateConfig({
   initial: "serving",
   states: {
     serving: {
-      entry: ownChanges,
+      entry: automaticChanges,
       always: { guard: "isLeaving", target: "leaving" },
       on: {
         "client.proposed": { actions: "appendProposals", ...fastIn("leader.serving") },
@@ -184,8 +182,9 @@ const leader = raftSetup.createStateConfig({
     transferring: {
       exit: "endTransfer",
       after: {
-        // A target that was frozen may still wake up and campaign for the next term. So the leader
-        // takes that term itself: it cannot be won twice, and every write waits until it is won.
+        // A stalled target could still receive TimeoutNow later and campaign for the next term. The
+        // leader prevents that by campaigning for the term itself. Writes wait until the election
+        // ends.
         transferTimeout: [
           { guard: "hasSentTimeoutNow", target: "#raft.candidate", actions: "campaignAtOnce" },
           { target: "serving" },
@@ -199,9 +198,9 @@ const leader = raftSetup.createStateConfig({
         ...ignoring("transfer.requested"),
       },
     },
-    // Deviation: the thesis (§4.2.2) lets a leader that is being removed go on as before. Entries
-    // behind its removal could not be committed before the removal, and would only keep the next
-    // leader from holding the whole log. So it appends nothing more, for a round trip or two.
+    // Deviation: the thesis (§4.2.2) lets a leader keep accepting writes during its removal. Those
+    // entries could not commit before the removal, and would keep its successor from having the
+    // whole log. So the leader appends nothing for the remaining round trip or two.
     leaving: {
       on: {
         "client.proposed": { actions: "declineProposals" },
@@ -214,7 +213,7 @@ const leader = raftSetup.createStateConfig({
     AppendEntriesReply: { actions: "receiveReply", ...fastIn("leader.serving") },
     InstallSnapshotReply: { actions: "receiveChunkReply" },
     "log.durable": { actions: "countOwnDisk", ...fastIn("leader.serving") },
-    "barrier.committed": { actions: ["startReads", ...ownChanges] },
+    "barrier.committed": { actions: ["startReads", ...automaticChanges] },
     "heartbeat.due": { actions: ["sendHeartbeats", "awaitHeartbeat"] },
     "commitNotification.due": { actions: "notifyCommit", ...fastIn("leader.serving") },
     "quorumCheck.due": [
@@ -229,7 +228,7 @@ const leader = raftSetup.createStateConfig({
     RequestVote: { actions: "denyVote" },
     AppendEntries: { actions: "assertSoleLeader" },
     InstallSnapshot: { actions: "assertSoleLeader" },
-    // A PreVote never passes the leader's own lease.
+    // `isDisruptive` filters out every PreVote before it reaches a leader.
     ...ignoring("PreVote", "PreVoteReply", "RequestVoteReply", "TimeoutNow"),
     ...ignoring("hardState.durable", "snapshot.loaded", "snapshot.failed"),
   },
@@ -241,12 +240,12 @@ export const raftMachine = raftSetup.createMachine({
   initial: "follower",
   states: { follower, preCandidate, candidate, leader },
   on: {
-    // Every message passes these rules, in this order, and reaches the state in the same step.
+    // These rules check every message, in order, and deliver it to the role in the same step.
     received: [
       { guard: "isUntrusted" },
-      // Within a leader's lease no candidate is answered, and no term adopted (Thesis §4.2.3).
+      // During a leader lease, ignore candidates and their terms (Thesis §4.2.3).
       { guard: "isDisruptive" },
-      // Asking about a term does not enter it (Thesis §9.6).
+      // A pre-vote does not change the receiver's term (Thesis §9.6).
       { guard: "isAboutFutureTerm", actions: "deliver" },
       // "If a server receives a request with a stale term number, it rejects the request" (§5.1).
       { guard: "isFromLowerTerm", actions: "answerWithOwnTerm" },
@@ -255,11 +254,11 @@ export const raftMachine = raftSetup.createMachine({
       { guard: "isFromHigherTerm", actions: ["adoptTerm", "supersedeTerm", "deliver"] },
       { actions: "deliver" },
     ],
-    "peer.met": { actions: ["notePeerMet", ...ownChanges] },
+    "peer.met": { actions: ["notePeerMet", ...automaticChanges] },
     "peer.lost": { actions: "notePeerLost" },
     "disk.filled": { actions: "noteFilled" },
     "disk.freed": { actions: "noteFreed" },
-    // Each node takes its own, whatever its role: "consensus has already been reached when
+    // Every node takes its own snapshots, in any role: "consensus has already been reached when
     // snapshotting, so no decisions conflict" (§7).
     "snapshot.published": { actions: ["cutLog", "skipCompacted"] },
   },

@@ -1,7 +1,6 @@
 /**
- * What a leader does for one peer: which rules follow from which event in which state, and which
- * state comes next. A table, because the dashboard draws the statechart from it. It is no XState
- * machine, because it runs for every batch and every peer.
+ * The leader's per-peer replication state machine. It is a transition table so that the dashboard
+ * can draw it, and avoids XState because it runs for every batch and peer.
  */
 import { assert } from "../../base/assert";
 import type { NodeId } from "../../model/types";
@@ -11,14 +10,16 @@ import * as log from "./progress";
 import * as snapshot from "./snapshot-transfer";
 import type { RaftContext, RaftEffect, RaftUpdate } from "./types";
 
-/** What a peer's progress hears of, with what is told of it. */
+/** The replicator's events and their payloads. */
 export interface ProgressEvents {
-  /** The leader has appended. */
+  /** The leader appended entries. */
   readonly "log.grew": null;
   readonly "log.compacted": null;
-  /** Every peer is sent a heartbeat; lost probes are repeated with it. */
+  /** Sends each peer a heartbeat, and repeats probes that may have been lost. */
   readonly "heartbeat.due": null;
-  /** The same for a round of reads, which may come a thousand times a second. */
+  /**
+   * A heartbeat round for reads. It can occur a thousand times a second, so it repeats no probe.
+   */
   readonly "round.opened": null;
   /** Only a peer whose log is known to match can use the commit index. */
   readonly "commitNotification.due": null;
@@ -32,7 +33,7 @@ export interface ProgressEvents {
 export interface Transition<Event> {
   readonly if?: (progress: Progress, leader: Leader, event: Event) => boolean;
   readonly do?: readonly ((progress: Progress, leader: Leader, event: Event) => Next)[];
-  /** Absent where the state stays as it is. */
+  /** The target state. Omitted if the state does not change. */
   readonly to?: ProgressState;
 }
 /** An event that is not listed changes nothing in that state. */
@@ -40,7 +41,7 @@ export type Transitions = {
   readonly [Type in keyof ProgressEvents]?: readonly Transition<ProgressEvents[Type]>[];
 };
 
-/** The peer's log does not match before the entry that was sent. */
+/** Handles a rejection: the peer's log does not match at `prevLogIndex`. */
 const onMismatch: readonly Transition<Rejection>[] = [
   {
     if: log.needsCompacted,
@@ -65,11 +66,12 @@ const probe: Transitions = {
 };
 
 /**
- * Heartbeats stand at the log's base. They renew the peer's lease, carry the rounds, and one of
- * them is accepted once the peer has what it lacked.
+ * Transitions shared by the snapshot states. Heartbeats use the log's base as `prevLogIndex`. They
+ * renew the lease and carry read rounds, and the peer accepts one once it has installed the
+ * snapshot.
  */
 const transfer: Transitions = {
-  // The transfer continues: what the log holds behind the snapshot it began with is kept for it.
+  // The transfer continues, because the leader retains the entries after this snapshot.
   "log.compacted": [{ do: [log.skipCompacted] }],
   "round.opened": [{ do: [log.sendHeartbeat] }],
   "reply.accepted": [
@@ -87,7 +89,7 @@ const transfer: Transitions = {
   ],
 };
 
-/** Chunks are on their way: the peer should answer one every few heartbeats. */
+/** Chunks are in flight, so the peer should acknowledge one every few heartbeats. */
 const activeTransfer: Transitions = {
   ...transfer,
   "heartbeat.due": [
@@ -141,8 +143,8 @@ export const transitions: { readonly [State in ProgressState]: Transitions } = {
     ...activeTransfer,
     "chunk.acknowledged": [...onSetBack, { do: [snapshot.noteReceived, snapshot.sendChunks] }],
   },
-  // The peer is asked again with a heartbeat, because an answer at once would be answered at once,
-  // without end. One that has nothing gets the newest snapshot: this one's file may be damaged.
+  // Wait for the next heartbeat before probing, because an immediate retry could loop forever. A
+  // peer that lost everything gets the newest snapshot, in case the current file is damaged.
   "snapshot.setBack": {
     ...transfer,
     "heartbeat.due": [
@@ -184,7 +186,7 @@ export function tellPeers<Type extends keyof ProgressEvents>(
   for (const [peer, before] of leadership.progress) {
     if (only !== null && peer !== only) continue;
     const options: Transitions[Type] = transitions[before.state][type];
-    const transition = options?.find((one) => one.if?.(before, context, event) !== false);
+    const transition = options?.find((option) => option.if?.(before, context, event) !== false);
     let progress = before;
     for (const rule of transition?.do ?? []) {
       const next = rule(progress, context, event);

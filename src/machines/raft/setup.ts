@@ -1,4 +1,4 @@
-/** Binds the names that the statechart uses to the functions that do the work. */
+/** Binds the statechart's action, guard and delay names to their implementations. */
 import { and, or, setup, stateIn } from "xstate";
 import * as changes from "./change-members";
 import { isMember, isRemoved, isUntrusted, mayVote } from "./context";
@@ -32,14 +32,14 @@ export function ruleOf(bound: object | undefined, eventType: string): Rule | nul
   return source && (source.types?.has(eventType) ?? true) ? source.rule : null;
 }
 
-/** An action from a function that needs no event. */
+/** Creates an action from a rule that does not read the event. */
 export function action(rule: (context: RaftContext) => RaftUpdate) {
   const bound = bind(rule);
   rules.set(bound, { rule, types: null });
   return bound;
 }
 
-/** An action from a function on events of these types. Others are a mistake in the chart. */
+/** Creates an action from a rule for the given event types. It throws on any other event. */
 export function actionOn<Type extends RaftEvent["type"]>(
   types: readonly Type[],
   rule: (context: RaftContext, event: On<Type>) => RaftUpdate,
@@ -63,17 +63,16 @@ const bind = (rule: Rule) =>
     for (const raised of events) enqueue.raise(raised);
   });
 
-interface Facts {
+interface GuardArgs {
   readonly context: RaftContext;
   readonly event: RaftEvent;
 }
 
-/** Conditions on a message that has just come in. */
 const guards = {
-  isUntrusted: ({ context, event }: Facts) =>
+  isUntrusted: ({ context, event }: GuardArgs) =>
     event.type === "received" && isUntrusted(context, event),
-  /** The message asks for an election that no leader asked for. */
-  isChallenge: ({ event }: Facts) =>
+  /** The message is a vote request that is not part of a leadership transfer. */
+  isChallenge: ({ event }: GuardArgs) =>
     event.type === "received" &&
     (event.message.type === "PreVote" ||
       (event.message.type === "RequestVote" && !event.message.transfer)),
@@ -83,36 +82,37 @@ const guards = {
    */
   isWithinLease: or([stateIn({ follower: "leased" }), stateIn("leader")]),
   isDisruptive: and(["isChallenge", "isWithinLease"]),
-  /** A PreVote or a granted PreVoteReply names a term that no node is in yet. */
-  isAboutFutureTerm: ({ event }: Facts) =>
+  /** A PreVote or a granted PreVoteReply carries a term that has not started yet. */
+  isAboutFutureTerm: ({ event }: GuardArgs) =>
     event.type === "received" &&
     (event.message.type === "PreVote" ||
       (event.message.type === "PreVoteReply" && event.message.granted)),
-  isFromLowerTerm: ({ context, event }: Facts) =>
+  isFromLowerTerm: ({ context, event }: GuardArgs) =>
     event.type === "received" && event.message.term < context.currentTerm,
-  isFromHigherTerm: ({ context, event }: Facts) =>
+  isFromHigherTerm: ({ context, event }: GuardArgs) =>
     event.type === "received" && event.message.term > context.currentTerm,
 
-  grantsVote: ({ context, event }: Facts) =>
+  grantsVote: ({ context, event }: GuardArgs) =>
     event.type === "RequestVote" && election.grantsVote(context, event.sender.from, event.message),
-  isStaleSnapshot: ({ context, event }: Facts) =>
+  isStaleSnapshot: ({ context, event }: GuardArgs) =>
     event.type === "InstallSnapshot" && snapshots.isStaleSnapshot(context, event.message),
-  isAwaited: ({ context, event }: Facts) =>
+  isAwaited: ({ context, event }: GuardArgs) =>
     event.type === "snapshot.loaded" && snapshots.isAwaited(context, event.snapshot),
-  mayCampaign: ({ context }: Facts) => mayVote(context),
-  isLoneVoter: ({ context }: Facts) => election.isLoneVoter(context),
-  hasVoteQuorum: ({ context }: Facts) => election.hasVoteQuorum(context),
+  mayCampaign: ({ context }: GuardArgs) => mayVote(context),
+  isLoneVoter: ({ context }: GuardArgs) => election.isLoneVoter(context),
+  hasVoteQuorum: ({ context }: GuardArgs) => election.hasVoteQuorum(context),
 
-  /** "…steps down once the C_new entry is committed" that it is no part of (Thesis §4.2.2). */
-  hasLeft: ({ context }: Facts) => isRemoved(context, context.id),
+  /** A removed leader "steps down once the C_new entry is committed" (Thesis §4.2.2). */
+  hasLeft: ({ context }: GuardArgs) => isRemoved(context, context.id),
   /** The leader's removal is in its log, and not committed yet. */
-  isLeaving: ({ context }: Facts) => !isMember(context, context.id),
-  hasHeardQuorum: ({ context }: Facts) => leadership.hasHeardQuorum(context),
-  hasTransferTarget: ({ context, event }: Facts) =>
+  isLeaving: ({ context }: GuardArgs) => !isMember(context, context.id),
+  hasHeardQuorum: ({ context }: GuardArgs) => leadership.hasHeardQuorum(context),
+  hasTransferTarget: ({ context, event }: GuardArgs) =>
     event.type === "transfer.requested" && leadership.transferTarget(context, event.to) !== null,
-  /** Another node may campaign for the next term, because this leader has asked it to. */
-  hasSentTimeoutNow: ({ context }: Facts) => context.leadership?.hasSentTimeoutNow === true,
-  shouldLeaveFullDisk: ({ context, event }: Facts) => fullDisks.shouldLeaveFullDisk(context, event),
+  /** The transfer target may campaign for the next term at any time. */
+  hasSentTimeoutNow: ({ context }: GuardArgs) => context.leadership?.hasSentTimeoutNow === true,
+  shouldLeaveFullDisk: ({ context, event }: GuardArgs) =>
+    fullDisks.shouldLeaveFullDisk(context, event),
 };
 
 export const raftSetup = base.extend({
@@ -142,7 +142,7 @@ export const raftSetup = base.extend({
     noteDurable: actionOn(["log.durable"], follower.noteDurable),
     acknowledge: action(follower.acknowledge),
 
-    // A leader's two timers: each is set again when it has fired.
+    // The leader's two timers. The chart restarts each one when it fires.
     awaitHeartbeat: base.raise(
       { type: "heartbeat.due" },
       { id: "heartbeat", delay: ({ context }) => context.timing.heartbeatIntervalMs },
@@ -192,7 +192,7 @@ export const raftSetup = base.extend({
     installSnapshot: actionOn(["snapshot.loaded"], snapshots.installSnapshot),
     forgetReceiving: actionOn(["snapshot.failed"], snapshots.forgetReceiving),
 
-    /** Raft's Election Safety (§5.2): at most one leader in a term. Two are a broken promise. */
+    /** Election Safety (§5.2) allows at most one leader per term. A violation stops the node. */
     assertSoleLeader: ({ context, event }) => {
       if (event.type !== "AppendEntries" && event.type !== "InstallSnapshot") return;
       throw new Error(

@@ -1,42 +1,48 @@
 /**
- * A snapshot on its way to one peer (Raft §7). The peer says how many bytes it holds, and that
- * alone decides what is sent next. So a transfer continues where it stopped, after a lost
- * connection and under another leader with the same file.
+ * Rules for sending a snapshot to one peer (Raft §7). The next chunk depends only on the byte count
+ * that the peer reports, so a transfer can resume after a reconnect, or under another leader that
+ * has the same file.
  */
 import { assert } from "../../base/assert";
 import { isSameSnapshot, type SnapshotInfo } from "../../model/types";
 import type { Acceptance, Leader, Next, Progress, Sending, Transfer } from "./progress";
 
-/** Heartbeats without an answer to a chunk: some may be lost, and no more are sent. */
+/** Sending pauses after this many heartbeats without an acknowledged chunk. */
 export const QUIET_BEATS_MAX = 4;
-/** Heartbeats without any answer: the peer is gone, and the snapshot's file need not be kept. */
+/**
+ * After this many such heartbeats the transfer is aborted, and the snapshot file can be deleted.
+ */
 export const SILENT_BEATS_MAX = 64;
 
-/** A peer's answer to a chunk. */
+/** A peer's acknowledgement of a chunk. */
 export interface Receipt {
   readonly snapshot: SnapshotInfo;
   readonly receivedBytes: number;
 }
 
-function transferOf({ transfer }: Progress): Transfer {
+function activeTransfer({ transfer }: Progress): Transfer {
   assert(transfer !== null, "a snapshot is on its way");
   return transfer;
 }
 
-/** The snapshot is installed, and the log was compacted beyond it meanwhile. */
+/**
+ * Whether the peer has installed the snapshot. It needs another if the log was compacted further.
+ */
 export const hasSnapshot = (progress: Progress, _: Leader, { matchIndex }: Acceptance) =>
-  matchIndex >= transferOf(progress).snapshot.lastIndex;
+  matchIndex >= activeTransfer(progress).snapshot.lastIndex;
 
 export const isOfOtherSnapshot = (progress: Progress, _: Leader, { snapshot }: Receipt) =>
-  !isSameSnapshot(snapshot, transferOf(progress).snapshot);
+  !isSameSnapshot(snapshot, activeTransfer(progress).snapshot);
 
-/** The peer has lost what it had: it was restarted, or could not use it. */
+/** Whether the peer lost acknowledged bytes, because it restarted or could not use the file. */
 export const hasLostBytes = (progress: Progress, _: Leader, { receivedBytes }: Receipt) =>
-  receivedBytes < transferOf(progress).acknowledgedBytes;
+  receivedBytes < activeTransfer(progress).acknowledgedBytes;
 
-export const hasLostAll = (progress: Progress) => transferOf(progress).acknowledgedBytes === 0;
-export const isQuiet = (progress: Progress) => transferOf(progress).quietBeats >= QUIET_BEATS_MAX;
-export const isGone = (progress: Progress) => transferOf(progress).quietBeats >= SILENT_BEATS_MAX;
+export const hasLostAll = (progress: Progress) => activeTransfer(progress).acknowledgedBytes === 0;
+export const isQuiet = (progress: Progress) =>
+  activeTransfer(progress).quietBeats >= QUIET_BEATS_MAX;
+export const isGone = (progress: Progress) =>
+  activeTransfer(progress).quietBeats >= SILENT_BEATS_MAX;
 
 /**
  * "…the leader must occasionally send snapshots to followers that lag behind. This happens when
@@ -52,9 +58,11 @@ export function beginTransfer(_: Progress, { snapshot }: Leader): Next {
 
 export const endTransfer = (): Next => ({ progress: { transfer: null } });
 
-/** The peer answered a chunk that was sent alone: whatever else was sent is lost. */
+/**
+ * Resumes at the offset that the peer reported for a probe. Other chunks in flight count as lost.
+ */
 export function resumeTransfer(progress: Progress, _: Leader, { receivedBytes }: Receipt): Next {
-  const { snapshot } = transferOf(progress);
+  const { snapshot } = activeTransfer(progress);
   return {
     progress: {
       transfer: {
@@ -67,9 +75,9 @@ export function resumeTransfer(progress: Progress, _: Leader, { receivedBytes }:
   };
 }
 
-/** The peer holds so much, and more is on its way. */
+/** Records an acknowledgement without resending the chunks that are still in flight. */
 export function noteReceived(progress: Progress, _: Leader, { receivedBytes }: Receipt): Next {
-  const { sentBytes: before, snapshot } = transferOf(progress);
+  const { sentBytes: before, snapshot } = activeTransfer(progress);
   const sentBytes = Math.max(before, receivedBytes);
   return {
     progress: {
@@ -79,16 +87,16 @@ export function noteReceived(progress: Progress, _: Leader, { receivedBytes }: R
 }
 
 export function countBeat(progress: Progress): Next {
-  const transfer = transferOf(progress);
+  const transfer = activeTransfer(progress);
   return { progress: { transfer: { ...transfer, quietBeats: transfer.quietBeats + 1 } } };
 }
 
 /**
- * Sends one chunk to learn where the peer stands: the next that it needs. A peer that had all, and
- * does not say that the snapshot is installed, gets the last byte again.
+ * Sends the next chunk that the peer needs, to discover its offset. If the peer has every byte but
+ * has not confirmed the installation, this resends the last byte.
  */
 export function sendProbingChunk(progress: Progress, { window }: Leader): Next {
-  const { acknowledgedBytes, snapshot } = transferOf(progress);
+  const { acknowledgedBytes, snapshot } = activeTransfer(progress);
   const offset = Math.min(acknowledgedBytes, snapshot.byteLength - 1);
   const byteLength = Math.min(window.snapshotChunkBytes, snapshot.byteLength - offset);
   return {
@@ -101,7 +109,7 @@ export function sendProbingChunk(progress: Progress, { window }: Leader): Next {
 
 /** Sends the chunks that still fit into the window. */
 export function sendChunks(progress: Progress, { window }: Leader): Next {
-  const transfer = transferOf(progress);
+  const transfer = activeTransfer(progress);
   const { acknowledgedBytes, snapshot } = transfer;
   const windowEnd = acknowledgedBytes + window.snapshotChunksMax * window.snapshotChunkBytes;
   const sendings: Sending[] = [];

@@ -1,6 +1,6 @@
 /**
- * Snapshots (Raft §7): the log is cut behind a node's own, and a node that lags is sent the
- * leader's, chunk by chunk (InstallSnapshot, figure 13).
+ * Snapshot rules (Raft §7): compacting the log after a local snapshot, and receiving the leader's
+ * snapshot in chunks (InstallSnapshot, figure 13).
  */
 import { assert } from "../../base/assert";
 import type { InstallSnapshot } from "../../model/messages";
@@ -12,8 +12,9 @@ import type { On, RaftContext, RaftEffect, RaftUpdate } from "./types";
 
 /**
  * "Once a server completes writing a snapshot, it may delete all log entries up through the last
- * included index" (§7). Deviation: up to an earlier snapshot only, so that the log also connects to
- * that one, and a slow follower can catch up with it. An overtaken snapshot changes nothing.
+ * included index" (§7). Deviation: the log is compacted only up to the previous snapshot, so that
+ * snapshot stays usable and slow followers can catch up from the log. A snapshot older than the
+ * current one is ignored.
  */
 export function cutLog(context: RaftContext, event: On<"snapshot.published">): RaftUpdate {
   const { snapshot } = event;
@@ -28,13 +29,13 @@ export function cutLog(context: RaftContext, event: On<"snapshot.published">): R
   };
 }
 
-/** Log kept for peers that are catching up, besides a quarter of the snapshot's bytes. */
+/** The leader retains this much log for lagging peers, plus a quarter of the snapshot's size. */
 export const HELD_BYTES_MAX = 1024 * 1024;
 
 /**
- * Deviation: a leader keeps what a peer that answers is about to need, or a busy cluster would send
- * it one snapshot after the other. Past the limit the log is cut all the same, because the snapshot
- * is cheaper to send by then.
+ * Deviation: the leader retains entries that a responsive peer still needs, because a busy cluster
+ * would otherwise send it one snapshot after another. Above the limit it compacts anyway, because
+ * the snapshot is then cheaper to send.
  */
 function baseIndexFor(context: RaftContext, event: On<"snapshot.published">): LogIndex {
   const { leadership, log } = context;
@@ -49,7 +50,7 @@ function baseIndexFor(context: RaftContext, event: On<"snapshot.published">): Lo
   return bytes <= HELD_BYTES_MAX + snapshot.byteLength / 4 ? held : baseIndex;
 }
 
-/** The configuration in force at `index`, and all behind it. */
+/** Returns the configuration in effect at `index` and all later ones. */
 function configurationsFrom(
   configurations: readonly ConfigurationEntry[],
   index: LogIndex,
@@ -58,13 +59,13 @@ function configurationsFrom(
   return inForce > 0 ? configurations.slice(inForce) : configurations;
 }
 
-/** Whether all that the snapshot stands for is committed here: installing it would lose entries. */
+/** Whether this node has already committed past the snapshot. Installing it would lose entries. */
 export const isStaleSnapshot = (context: RaftContext, { snapshot }: InstallSnapshot): boolean =>
   snapshot.lastIndex <= context.commitIndex;
 
 /**
- * Receives nothing. But every later leader has what is committed, so this log is known to match the
- * leader's as far as the snapshot goes, and the answer says so.
+ * Skips a stale snapshot. Its entries are committed and therefore match the leader's log, so the
+ * reply can acknowledge the snapshot's last index.
  */
 export function refuseSnapshot(context: RaftContext, event: On<"InstallSnapshot">): RaftUpdate {
   const { lastIndex } = event.message.snapshot;
@@ -74,15 +75,15 @@ export function refuseSnapshot(context: RaftContext, event: On<"InstallSnapshot"
 /**
  * "Create new snapshot file if first chunk (offset is 0). Write data into snapshot file at given
  * offset. Reply and wait for more data chunks" (figure 13, steps 2 to 4). Deviation: chunks are
- * taken in order only, and every reply says where the next one must begin.
+ * accepted only in order, and each reply contains the next expected offset.
  */
 export function receiveChunk(context: RaftContext, event: On<"InstallSnapshot">): RaftUpdate {
   const { message, sender } = event;
   const { bytes, offset, round, snapshot } = message;
   if (bytes.length === 0 || offset + bytes.length > snapshot.byteLength) return nothing;
-  const held = heldBytes(context, snapshot);
-  const isWanted = offset === (held ?? 0) && (held !== null || supersedes(context, message));
-  const receivedBytes = isWanted ? offset + bytes.length : (held ?? 0);
+  const held = bytesReceived(context, snapshot);
+  const isExpected = offset === (held ?? 0) && (held !== null || supersedes(context, message));
+  const receivedBytes = isExpected ? offset + bytes.length : (held ?? 0);
   const reply: RaftEffect = {
     type: "send",
     to: sender.from,
@@ -94,7 +95,7 @@ export function receiveChunk(context: RaftContext, event: On<"InstallSnapshot">)
       receivedBytes,
     },
   };
-  if (!isWanted) return { effects: [reply] };
+  if (!isExpected) return { effects: [reply] };
   const { effects: abandoned = [] }: RaftUpdate = held === null ? abandonReceiving(context) : {};
   return {
     context: { receiving: { snapshot, receivedBytes, inTerm: context.currentTerm } },
@@ -102,8 +103,8 @@ export function receiveChunk(context: RaftContext, event: On<"InstallSnapshot">)
   };
 }
 
-/** How much of the snapshot was received; null where another one, or none, is. */
-const heldBytes = ({ receiving }: RaftContext, snapshot: SnapshotInfo): number | null =>
+/** Returns the bytes received of this snapshot, or null if it is not the one being received. */
+const bytesReceived = ({ receiving }: RaftContext, snapshot: SnapshotInfo): number | null =>
   receiving !== null && isSameSnapshot(receiving.snapshot, snapshot)
     ? receiving.receivedBytes
     : null;
@@ -118,16 +119,16 @@ function supersedes({ receiving }: RaftContext, { snapshot, term }: InstallSnaps
   return snapshot.lastIndex >= receiving.snapshot.lastIndex;
 }
 
-/** Whether this snapshot was received whole, and nothing has replaced it since. */
+/** Whether this snapshot was received completely and has not been superseded. */
 export const isAwaited = (context: RaftContext, snapshot: SnapshotInfo): boolean =>
-  heldBytes(context, snapshot) === snapshot.byteLength;
+  bytesReceived(context, snapshot) === snapshot.byteLength;
 
-/** The snapshot could not be used. The leader will find that nothing of it is here. */
+/** Discards an unusable snapshot. The next reply reports zero bytes, so the leader starts over. */
 export const forgetReceiving = (
   context: RaftContext,
   { snapshot }: On<"snapshot.failed">,
 ): RaftUpdate =>
-  heldBytes(context, snapshot) === null ? nothing : { context: { receiving: null } };
+  bytesReceived(context, snapshot) === null ? nothing : { context: { receiving: null } };
 
 export function abandonReceiving({ receiving }: RaftContext): RaftUpdate {
   if (receiving === null) return nothing;
@@ -137,7 +138,7 @@ export function abandonReceiving({ receiving }: RaftContext): RaftUpdate {
   };
 }
 
-/** Abandons a snapshot that the log has reached by itself. */
+/** Aborts an incoming snapshot once the commit index has reached its last entry. */
 export function abandonOvertaken(context: RaftContext): RaftUpdate {
   const { commitIndex, receiving } = context;
   if (receiving === null || receiving.snapshot.lastIndex > commitIndex) return nothing;
@@ -146,9 +147,9 @@ export function abandonOvertaken(context: RaftContext): RaftUpdate {
 
 /**
  * "If existing log entry has same index and term as snapshot's last included entry, retain log
- * entries following it"; else "discard the entire log" (figure 13, steps 6 and 7), a conflicting
- * suffix included. "Reset state machine using snapshot contents (and load snapshot's cluster
- * configuration)" (step 8). From here on the snapshot itself is what this node holds durably.
+ * entries following it"; otherwise "discard the entire log" (figure 13, steps 6 and 7), including
+ * any conflicting suffix. "Reset state machine using snapshot contents (and load snapshot's cluster
+ * configuration)" (step 8). The snapshot's entries count as durable from this point.
  */
 export function installSnapshot(context: RaftContext, event: On<"snapshot.loaded">): RaftUpdate {
   const { configuration, snapshot } = event;
@@ -174,7 +175,7 @@ export function installSnapshot(context: RaftContext, event: On<"snapshot.loaded
   };
 }
 
-/** The log begins anew, in another generation: completions of what it held are ignored. */
+/** Discards the log and starts a new generation, so that pending write completions are ignored. */
 const withoutLog = (context: RaftContext, snapshot: SnapshotInfo): RaftContext => ({
   ...context,
   log: shapeBehind(snapshot),

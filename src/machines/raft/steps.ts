@@ -15,7 +15,7 @@ import type { RaftContext, RaftEvent, RaftUpdate } from "./types";
 type Machine = typeof raftMachine;
 type Definition = NonNullable<AnyStateNode["always"]>[number];
 
-/** The chart's state as XState gives it, and what the node knows. */
+/** An XState snapshot of the Raft machine: its state value and context. */
 interface State {
   readonly value: string | { readonly [outer: string]: unknown };
   readonly context: RaftContext;
@@ -40,7 +40,7 @@ interface StateSteps {
 export class FastPath {
   static readonly #derived = new WeakMap<Machine, FastPath>();
   readonly #states: readonly StateSteps[];
-  /** False if the machine replaces a rule for incoming messages, which `admitted` would skip. */
+  /** False if the machine overrides a rule for incoming messages, which `unwrapMessage` skips. */
   readonly #admitsMessages: boolean;
 
   /** Derives the fast path once per machine. Throws if a mark is on an unsuitable transition. */
@@ -62,10 +62,10 @@ export class FastPath {
     const { context } = state;
     // Any step could commit the configuration, and then the eventless transitions must be checked.
     if (isConfigurationPending(context)) return null;
-    const heard = this.#admitsMessages ? admitted(context, event) : event;
-    const step = this.#stepFor(state, heard);
+    const unwrapped = this.#admitsMessages ? unwrapMessage(context, event) : event;
+    const step = this.#stepFor(state, unwrapped);
     if (step === undefined) return null;
-    const update = step.rule(context, heard);
+    const update = step.rule(context, unwrapped);
     // A raised event may change the state. Rules are pure, so the chart can run this one again.
     if (update.events?.length) return null;
     if (step.reenters) timers.restart();
@@ -80,8 +80,8 @@ export class FastPath {
   }
 }
 
-/** A member's message of this term reaches the state as it is. The chart decides about others. */
-function admitted(context: RaftContext, event: RaftEvent): RaftEvent {
+/** Unwraps a member's message in the current term. The chart must check all other messages. */
+function unwrapMessage(context: RaftContext, event: RaftEvent): RaftEvent {
   if (event.type !== "received" || event.message.term !== context.currentTerm) return event;
   return isFromMember(context, event) ? delivered(event) : event;
 }

@@ -1,19 +1,19 @@
-/** Terms (Raft §5.1): the logical clock that tells stale information from fresh. */
+/** Rules for terms (Raft §5.1), the logical clock that identifies stale messages. */
 import type { OutgoingRaftMessage, RaftMessage } from "../../model/messages";
 import { logIndex, type Term, term } from "../../model/types";
 import { nothing } from "./context";
 import type { Delivered, On, RaftContext, RaftUpdate, Received } from "./types";
 
 /**
- * "If RPC request or response contains term T > currentTerm: set currentTerm = T" (figure 2). The
- * vote belongs to the term: it is forgotten with the old one, and never cleared by an equal one.
+ * "If RPC request or response contains term T > currentTerm: set currentTerm = T" (figure 2).
+ * `votedFor` is cleared only when the term increases.
  */
 export const adoptTerm = (_: RaftContext, { message }: On<"received">): RaftUpdate => ({
   context: { ...inTerm(message.term), leaderId: null },
   effects: [{ type: "persistHardState", hardState: { term: message.term, votedFor: null } }],
 });
 
-/** What begins anew with a term. */
+/** Returns the fields that are reset at the start of a term. */
 export const inTerm = (currentTerm: Term) =>
   ({ currentTerm, votedFor: null, verifiedIndex: logIndex(0), leaderRound: 0 }) as const;
 
@@ -21,14 +21,14 @@ export const nextTerm = (current: Term): Term => term(current + 1);
 
 /**
  * "If a server receives a request with a stale term number, it rejects the request" (§5.1). The
- * answer carries this node's term, so that the sender steps down. A stale reply gets no answer.
+ * rejection carries this node's term, so that the sender steps down. Stale replies are dropped.
  */
 export function answerWithOwnTerm(context: RaftContext, event: On<"received">): RaftUpdate {
-  const message = rejectionOf(event.message, context.currentTerm);
+  const message = buildRejection(event.message, context.currentTerm);
   return message === null ? nothing : { effects: [{ type: "send", to: event.from, message }] };
 }
 
-function rejectionOf(message: RaftMessage, currentTerm: Term): OutgoingRaftMessage | null {
+function buildRejection(message: RaftMessage, currentTerm: Term): OutgoingRaftMessage | null {
   switch (message.type) {
     case "PreVote":
       return { type: "PreVoteReply", term: currentTerm, granted: false };
@@ -38,7 +38,7 @@ function rejectionOf(message: RaftMessage, currentTerm: Term): OutgoingRaftMessa
       return {
         type: "AppendEntriesReply",
         term: currentTerm,
-        // The request's round belongs to an earlier term. Answering it would confirm a later read.
+        // The request's round is from an earlier term. Echoing it could confirm a later read.
         round: 0,
         accepted: false,
         prevLogIndex: message.prevLogIndex,
@@ -61,11 +61,11 @@ function rejectionOf(message: RaftMessage, currentTerm: Term): OutgoingRaftMessa
 /** A candidate or leader becomes a follower in a higher term. */
 export const supersedeTerm = (): RaftUpdate => ({ events: [{ type: "term.superseded" }] });
 
-/** The role hears the message within the same step. */
+/** Passes the message to the current role within the same step. */
 export const deliver = (_: RaftContext, event: On<"received">): RaftUpdate => ({
   events: [delivered(event)],
 });
 
-/** A message's event has its type. That both belong together is beyond the compiler. */
+/** Wraps a message as an event of the same type. TypeScript cannot correlate the two types. */
 export const delivered = (sender: Received): Delivered =>
   ({ type: sender.message.type, sender, message: sender.message }) as Delivered;

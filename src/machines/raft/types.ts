@@ -1,4 +1,4 @@
-/** What the Raft machine knows, what it hears, and what it asks its host to do. */
+/** The Raft machine's context, events and effects. */
 import type { OutgoingRaftMessage, RaftMessage } from "../../model/messages";
 import type {
   Address,
@@ -18,9 +18,9 @@ import type { RandomState } from "../random";
 import type { LogShape } from "./log-shape";
 import type { Progress, WindowLimits } from "./progress";
 
-/** Durations that shape elections. Units: ms. Invariant: heartbeat <= a third of the timeout. */
+/** Invariant: the heartbeat interval is at most a third of the election timeout. */
 export interface RaftTiming {
-  /** Lower bound of an election timeout; each wait is drawn from [t, 2t). */
+  /** Minimum election timeout t. Each timeout is drawn from [t, 2t). */
   readonly electionTimeoutMs: number;
   readonly heartbeatIntervalMs: number;
 }
@@ -28,42 +28,42 @@ export interface RaftTiming {
 export interface RaftContext {
   readonly id: NodeId;
   readonly diskId: DiskId;
-  /** Where this node says it is reached; null where the configuration's address holds. */
+  /** The address that this node advertises, or null to use the one in the configuration. */
   readonly peerAddress: Address | null;
   readonly timing: RaftTiming;
   readonly window: WindowLimits;
   readonly random: RandomState;
-  /** The wait drawn for the election timer that runs now. Units: ms. */
+  /** The randomized duration of the current election timer. */
   readonly electionDelayMs: number;
 
   readonly currentTerm: Term;
   readonly votedFor: NodeId | null;
-  /** Ascending by index, never empty. The last is in force (Raft §6: as soon as appended). */
+  /** Sorted by index and never empty. The last is in effect as soon as it is appended (Raft §6). */
   readonly configurations: readonly ConfigurationEntry[];
   readonly log: LogShape;
-  /** Counts truncations, so that a completion of an overwritten append is recognised. */
+  /** Incremented on each truncation, to detect write completions for overwritten entries. */
   readonly generation: number;
   /** Invariant: `durableIndex <= log.lastIndex`. */
   readonly durableIndex: LogIndex;
   readonly forgotten: Forgotten | null;
-  /** Invariant: `commitIndex <= log.lastIndex`. Never regresses. */
+  /** Never decreases. Invariant: `commitIndex <= log.lastIndex`. */
   readonly commitIndex: LogIndex;
 
   readonly leaderId: NodeId | null;
   /** Last index known to match the leader of `currentTerm`; 0 at the start of a term. */
   readonly verifiedIndex: LogIndex;
-  /** Highest round heard from that leader. */
+  /** Highest heartbeat round received from the current leader. */
   readonly leaderRound: number;
   readonly peers: ReadonlyMap<NodeId, MetPeer>;
-  /** The nodes that use the reserve of their disk, this one included, as each last said. */
+  /** Nodes whose last report was a full disk, which can include this node. */
   readonly fullDisks: ReadonlySet<NodeId>;
   readonly election: Election | null;
   readonly leadership: Leadership | null;
-  /** Kept while this node campaigns for its next term as leader. */
+  /** The last transfer attempt caused by a full disk. It survives this leader's re-election. */
   readonly lastHandOver: HandOver | null;
-  /** The newest snapshot published here. Invariant: its `lastIndex >= log.baseIndex`. */
+  /** The newest local snapshot. Invariant: `snapshot.lastIndex >= log.baseIndex`. */
   readonly snapshot: SnapshotInfo | null;
-  /** Invariant: its snapshot's `lastIndex > commitIndex`; null while leading. */
+  /** The incoming snapshot, whose `lastIndex` exceeds `commitIndex`. Always null on a leader. */
   readonly receiving: Receiving | null;
 }
 
@@ -73,66 +73,69 @@ export type RaftInput = Pick<
   | ("commitIndex" | "forgotten" | "snapshot")
 > & { readonly seed: string; readonly hardState: HardState };
 
-/** Where the log once reached, as far as this node may have acknowledged it. */
+/** Records that this node lost log entries up to `upTo`, which it may have acknowledged. */
 export interface Forgotten {
   readonly upTo: LogIndex;
-  /** The term the node was in when it forgot. */
+  /** The node's term when the entries were lost. */
   readonly inTerm: Term;
 }
 
-/** A peer as its last greeting introduced it; dropped when the link is lost. */
+/** The details from a peer's last handshake. They are removed when the link is lost. */
 export interface MetPeer {
   readonly incarnation: Incarnation;
   readonly diskId: DiskId;
   readonly lastLogIndex: LogIndex;
   readonly lastLogTerm: Term;
-  /** Where it says it is reached; null where it says nothing. */
+  /** The address that the peer advertises, if any. */
   readonly peerAddress: Address | null;
 }
 
-/** A (pre-)campaign under way. */
+/** An election or pre-vote in progress. */
 export interface Election {
-  /** Who granted in this round; this node too, once its own vote is durable. */
+  /** Voters that granted their vote. Includes this node once its own vote is durable. */
   readonly granted: ReadonlySet<NodeId>;
-  /** The leader asked for it (TimeoutNow), so leases do not prevent it. */
+  /** Whether the leader requested this election with TimeoutNow, which bypasses leases. */
   readonly transfer: boolean;
 }
 
-/** What only a leader knows (Raft figure 2, "volatile state on leaders"). */
+/** Leader-only state (Raft figure 2, "volatile state on leaders"). */
 export interface Leadership {
-  /** Index of the term's first entry: until it commits nothing is known to be committed. */
+  /** Index of the term's first entry. `commitIndex` may be outdated until it commits. */
   readonly firstIndex: LogIndex;
-  /** What each peer is sent next. */
+  /** Replication progress per peer. */
   readonly progress: ReadonlyMap<NodeId, Progress>;
-  /** Durable and matching, per peer. Only grows, and only by trusted replies that count. */
+  /** Highest durable matching index per peer. Only replies that count toward a quorum raise it. */
   readonly matchIndex: ReadonlyMap<NodeId, LogIndex>;
-  /** Last round sent. With the term it is the token of a read (Thesis §6.4). */
+  /**
+   * The last heartbeat round sent. A term and round identify a read's confirmation (Thesis §6.4).
+   */
   readonly round: number;
-  /** Highest round each peer has answered. */
+  /** Highest round that each peer has acknowledged. */
   readonly answeredRound: ReadonlyMap<NodeId, number>;
-  /** Highest round a quorum has answered. Invariant: `quorumRound <= round`. */
+  /** Highest round that a quorum has acknowledged. Invariant: `quorumRound <= round`. */
   readonly quorumRound: number;
   readonly waitingReads: readonly WaitingRead[];
-  /** Peers heard from since the last check of the quorum, and between the two checks before. */
+  /** Peers that replied since the last quorum check. */
   readonly heard: ReadonlySet<NodeId>;
+  /** Peers that replied in the previous quorum check interval. */
   readonly heardBefore: ReadonlySet<NodeId>;
   readonly transferTo: NodeId | null;
   /** Whether a TimeoutNow was sent in this term. It may arrive at any later time. */
   readonly hasSentTimeoutNow: boolean;
-  /** As the last check of the quorum found it; null before the first. */
+  /** The leader's disk progress at the last quorum check, or null before the first check. */
   readonly ownDisk: OwnDisk | null;
-  /** How the learners keep up, from their first check on. */
+  /** Catch-up progress per learner, starting at its first quorum check. */
   readonly catchUp: ReadonlyMap<NodeId, CatchUp>;
 }
 
-/** A read that waits for proof that this node still leads. */
+/** A read that is waiting for a quorum to confirm this node's leadership. */
 export interface WaitingRead {
   readonly read: number;
-  /** The round that confirms it and its index; null before the first commit of the term. */
+  /** The confirming round and the read index. Null until an entry of this term is committed. */
   readonly token: { readonly round: number; readonly readIndex: LogIndex } | null;
 }
 
-/** A leader's last try to leave a full disk, and the checks of the quorum since. */
+/** A leadership transfer caused by a full disk, and the number of quorum checks since then. */
 export interface HandOver {
   readonly to: NodeId;
   readonly checks: number;
@@ -140,31 +143,31 @@ export interface HandOver {
 
 /** A learner's round of replication (Thesis §4.2.1). */
 export interface CatchUp {
-  /** The end of the leader's log when the round began. */
+  /** The leader's last index when the round began. */
   readonly target: LogIndex;
-  /** How many checks of the quorum have found the round unfinished. */
+  /** Number of quorum checks at which the round was still unfinished. */
   readonly checks: number;
-  /** Whether the round before ended within one check, an election timeout. */
+  /** Whether the previous round finished within one election timeout. */
   readonly keepsUp: boolean;
 }
 
-/** Whether a leader's own disk makes progress. */
+/** Write progress of the leader's own disk. */
 export interface OwnDisk {
   readonly durableIndex: LogIndex;
-  /** Checks in a row that found entries waiting for the disk, and none written since. */
+  /** Consecutive quorum checks at which entries were pending and none had become durable. */
   readonly stuckChecks: number;
 }
 
 /** A snapshot that is being received, chunk by chunk. */
 export interface Receiving {
   readonly snapshot: SnapshotInfo;
-  /** Invariant: `receivedBytes <= snapshot.byteLength`; equal while it is checked and loaded. */
+  /** At most `snapshot.byteLength`, and equal to it while the file is verified and loaded. */
   readonly receivedBytes: number;
-  /** Of the leader that sent the last chunk. */
+  /** Term of the leader that sent the last chunk. */
   readonly inTerm: Term;
 }
 
-/** Why an operator's change is refused; `detail` is for people. */
+/** The reason for refusing a membership change. `detail` is human-readable. */
 export interface ChangeRefusal {
   readonly code:
     | ("not_leader" | "not_ready" | "change_under_way" | "unknown_member" | "id_in_use")
@@ -173,7 +176,7 @@ export interface ChangeRefusal {
   readonly detail: string;
 }
 
-/** A message, and who sent it by the greeting of its link. */
+/** A message and its sender, as identified in the link's handshake. */
 export interface Received {
   readonly from: NodeId;
   readonly incarnation: Incarnation;
@@ -181,7 +184,7 @@ export interface Received {
   readonly message: RaftMessage;
 }
 
-/** A message that has passed the rules of terms. */
+/** A message that has passed the sender and term checks. */
 export type Delivered = {
   readonly [T in RaftMessage["type"]]: {
     readonly type: T;
@@ -193,11 +196,11 @@ export type Delivered = {
 export type RaftEvent =
   | ({ readonly type: "received" } & Received)
   | Delivered
-  /** A message has shown a higher term. */
+  /** A message with a higher term arrived. */
   | { readonly type: "term.superseded" }
   | ({ readonly type: "peer.met"; readonly peer: NodeId } & MetPeer)
   | { readonly type: "peer.lost"; readonly peer: NodeId }
-  /** A disk, perhaps this node's own, is down to its reserve; or has room again. */
+  /** A node's free disk space fell to its reserve. The node can be this one. */
   | { readonly type: "disk.filled"; readonly node: NodeId }
   | { readonly type: "disk.freed"; readonly node: NodeId }
   | { readonly type: "hardState.durable"; readonly hardState: HardState }
@@ -205,41 +208,41 @@ export type RaftEvent =
   | { readonly type: "log.durable"; readonly lastIndex: LogIndex; readonly generation: number }
   /** A batch of encoded commands. A serving leader runs `appendProposals` in `leader.ts`. */
   | { readonly type: "client.proposed"; readonly commands: readonly Uint8Array[] }
-  /** All reads that wait in this turn share one `read`. */
+  /** All reads from one event loop turn share one `read` id. */
   | { readonly type: "client.readRequested"; readonly read: number }
   | { readonly type: "transfer.requested"; readonly to: NodeId | null }
-  /** `reachable`: the members that the host hears from, itself included. */
+  /** `reachable` lists the members that the host is in contact with, including itself. */
   | {
       readonly type: "member.changeRequested";
       readonly request: number;
       readonly change: MembershipChange;
       readonly reachable: readonly NodeId[];
     }
-  /** The term's first entry or the latest configuration is committed: reads and changes waited. */
+  /** The term's first entry or the latest configuration committed, unblocking reads and changes. */
   | { readonly type: "barrier.committed" }
   | { readonly type: "heartbeat.due" }
   /** No message has carried the current commit index to this peer yet. */
   | { readonly type: "commitNotification.due"; readonly peer: NodeId }
   | { readonly type: "quorumCheck.due" }
-  /** This node's own snapshot is durable; the log up to and with `baseIndex` may go. */
+  /** A local snapshot is durable, so entries up to and including `baseIndex` can be deleted. */
   | {
       readonly type: "snapshot.published";
       readonly snapshot: SnapshotInfo;
       readonly baseIndex: LogIndex;
     }
-  /** The received snapshot is whole, durable under a temporary name, and checked. */
+  /** The received snapshot is complete, verified, and durable under a temporary name. */
   | {
       readonly type: "snapshot.loaded";
       readonly snapshot: SnapshotInfo;
       readonly configuration: ConfigurationEntry;
     }
-  /** The received snapshot cannot be used: damaged, or the disk had no room. */
+  /** The received snapshot is unusable, because it is corrupt or the disk is full. */
   | { readonly type: "snapshot.failed"; readonly snapshot: SnapshotInfo };
 
 export type RaftEffect =
   | { readonly type: "persistHardState"; readonly hardState: HardState }
   | { readonly type: "send"; readonly to: NodeId; readonly message: OutgoingRaftMessage }
-  /** A leader's own entries: the host encodes and appends them. */
+  /** Encodes and appends the leader's new entries. */
   | {
       readonly type: "appendDrafts";
       readonly term: Term;
@@ -247,57 +250,57 @@ export type RaftEffect =
       readonly drafts: readonly EntryDraft[];
       readonly generation: number;
     }
-  /** A follower's: already encoded; the first may replace a tail. */
+  /** Appends encoded entries on a follower. The first entry may overwrite a conflicting suffix. */
   | {
       readonly type: "appendEntries";
       readonly entries: readonly LogEntry[];
       readonly generation: number;
     }
-  /** Nothing that this node may have acknowledged is missing any more. */
+  /** Clears the stored record of lost entries, because the node has recovered them. */
   | { readonly type: "clearForgotten" }
-  /** Store a chunk; with the last one sync, check and load the whole. */
+  /** Stores a chunk. After the last chunk, the host syncs, verifies and loads the file. */
   | {
       readonly type: "receiveChunk";
       readonly snapshot: SnapshotInfo;
       readonly offset: number;
       readonly bytes: Uint8Array;
     }
-  /** What was received of this snapshot is no longer needed. */
+  /** Deletes a partially received snapshot. */
   | { readonly type: "abandonSnapshot"; readonly snapshot: SnapshotInfo }
   /**
-   * Publish the loaded snapshot durably and take over its state. `replacesLog` where the log does
-   * not hold the snapshot's last entry, and begins anew behind it.
+   * Publishes the loaded snapshot durably and replaces the state with it. `replacesLog` is true if
+   * the log lacks the snapshot's last entry and must restart after it.
    */
   | {
       readonly type: "installSnapshot";
       readonly snapshot: SnapshotInfo;
       readonly replacesLog: boolean;
     }
-  /** No peer needs the entries up to and with `baseIndex`. */
+  /** Deletes log entries up to and including `baseIndex`. */
   | { readonly type: "cutLog"; readonly baseIndex: LogIndex }
   | { readonly type: "applyCommitted"; readonly commitIndex: LogIndex }
   /** The requested change is the entry at `index`. */
   | { readonly type: "changeAppended"; readonly request: number; readonly index: LogIndex }
   | { readonly type: "declineChange"; readonly request: number; readonly refusal: ChangeRefusal }
-  /** None of these was appended: the host may offer them to another leader. */
+  /** The commands were not appended, so the host can retry them on another leader. */
   | { readonly type: "declineProposals"; readonly commands: readonly Uint8Array[] }
   | { readonly type: "confirmRead"; readonly read: number; readonly readIndex: LogIndex }
-  /** The read must find another leader. */
+  /** The host must retry the read on another leader. */
   | { readonly type: "declineRead"; readonly read: number }
   | { readonly type: "openRound"; readonly round: number }
-  /** A quorum has answered `round`: everything up to it is confirmed. */
+  /** A quorum acknowledged `round`, which also confirms all earlier rounds. */
   | { readonly type: "confirmRound"; readonly round: number }
   | { readonly type: "becomeLeader"; readonly term: Term; readonly firstIndex: LogIndex }
   | { readonly type: "stepDown" };
 
-/** An event of one type. */
+/** Selects the event with the given type. */
 export type On<Type extends RaftEvent["type"]> = Extract<RaftEvent, { readonly type: Type }>;
 
-/** What follows from an event. */
+/** The result of a rule. */
 export interface RaftUpdate {
   /** The fields that change, or the whole context. */
   readonly context?: Partial<RaftContext>;
   readonly effects?: readonly RaftEffect[];
-  /** For the chart itself, within the same step. */
+  /** Events that the chart processes within the same step. */
   readonly events?: readonly RaftEvent[];
 }

@@ -1,25 +1,26 @@
-/** When a snapshot is due, and the names that the compaction chart uses. */
+/** Snapshot scheduling, and the actions and guards of the snapshot statechart. */
 import { assign, emit, setup } from "xstate";
 import { assert } from "../../base/assert";
 import { type LogIndex, logIndex } from "../../model/types";
 
-/** The size of a snapshot, and where it ends. */
+/** The last index and size of a snapshot. */
 export interface TakenSnapshot {
   readonly index: LogIndex;
-  /** Of its file. */
+  /** Size of the snapshot file. */
   readonly bytes: number;
-  /** How many keys and remembered answers it holds. */
+  /** Number of keys and cached results in the snapshot. */
   readonly parts: number;
-  /** What the state's keys and values take when they are not compressed. */
+  /** Uncompressed size of the keys and values. */
   readonly stateBytes: number;
 }
 
 /**
- * Applied entries between two snapshots: as many as are asked for, and of a state with more parts
- * than that at least as many as it has parts. So snapshots write one part for each entry at most,
- * on the whole, however large the state (two while it grows from nothing), and a restart seldom
- * replays more than two entries for each part that it loads. It grows by doubling: nodes whose
- * states differ a little keep to one grid.
+ * Returns the number of applied entries between snapshots: `snapshotEntries`, doubled until it is
+ * at least the number of parts in the state.
+ *
+ * Snapshots therefore write at most one part per entry on average (two while the state is growing),
+ * and a restart rarely replays more than two entries per loaded part. Doubling keeps nodes with
+ * slightly different state sizes on the same schedule.
  */
 export function entriesBetween(snapshotEntries: number, parts: number): number {
   let spacing = snapshotEntries;
@@ -27,92 +28,92 @@ export function entriesBetween(snapshotEntries: number, parts: number): number {
   return spacing;
 }
 
-/** This node's place among those of its cluster. Invariant: `0 <= rank < of`. */
+/** This node's position in the cluster's staggered schedule. Invariant: `0 <= rank < of`. */
 export interface Phase {
   readonly rank: number;
   readonly of: number;
 }
 
 /**
- * The applied entry at which a node takes its next snapshot. All nodes apply the same entries at
- * about the same time, so each has its own place on a common grid: no two pause at once. The next
- * place is never nearer than half a spacing, nor as far as one and a half.
+ * Returns the applied index at which the next snapshot is due. Nodes apply entries at about the
+ * same time, so each uses a different offset to keep their snapshots from coinciding. The result is
+ * between 0.5 and 1.5 times `spacing` after `lastIndex`.
  */
 export function dueIndexAfter(lastIndex: LogIndex, spacing: number, { of, rank }: Phase): LogIndex {
   const offset = Math.floor((rank * spacing) / of);
-  const places = Math.ceil((lastIndex + spacing / 2 - offset) / spacing);
-  return logIndex(offset + places * spacing);
+  const steps = Math.ceil((lastIndex + spacing / 2 - offset) / spacing);
+  return logIndex(offset + steps * spacing);
 }
 
 /**
- * Bytes of log after which a snapshot is due. A log that may grow by a quarter of the state keeps
- * the cost of snapshots in proportion to what is written, and a directory within four times its
- * live data. At its fullest it holds the two snapshots that are kept, a third that is about to be
- * published, and as many stretches of log: from the older one to the newer, from there to the
- * third, and what is logged until that is published, which is as much at most: `writingBytes`.
- * Each snapshot with its stretch takes five quarters of the state, so what compression saves on
- * the one may be spent on the other:
+ * Returns the log growth in bytes after which a snapshot is due. Allowing a quarter of the state
+ * size keeps the snapshot cost proportional to the write volume, and the data directory within four
+ * times the live data.
+ *
+ * At its peak the directory holds three snapshots (two retained, one being published) and the log
+ * written after each of them. `writingBytes` bounds the last of these log ranges. Each snapshot and
+ * its range may use 5/4 of the state size, so space saved by compression is available to the log:
  *
  *     3 · bytes + 3 · (stateBytes / 4 + stateBytes - bytes) = 3.75 · stateBytes
  *
- * That is so while all three compress alike. Where values come that do not, in the place of some
- * that did, there may be a state more until the third is published.
+ * The bound assumes that all three snapshots compress equally well. If incompressible values
+ * replace compressible ones, usage can exceed it by one state size until the third is published.
  */
 export const dueBytes = (
   snapshotBytesMin: number,
   { bytes, stateBytes }: Pick<TakenSnapshot, "bytes" | "stateBytes">,
 ): number =>
-  // Of tiny values the file is longer than they are, and nothing is saved.
+  // With very small values the file is larger than the data, so compression saves nothing.
   snapshotBytesMin + Math.max(bytes, stateBytes) / 4 + Math.max(0, stateBytes - bytes);
 
 /**
- * Bytes that may be logged from the turn of the log on until a snapshot is written whole: its pace
- * is set by the log. The last quarter of what may be logged between two is left for what no pace
- * can hurry, its data sync. Nothing holds the writes back meanwhile: where more is logged than
- * that, each of the three stretches may be longer by as much.
+ * Returns how many bytes the log may grow while a snapshot is being written, which sets the pace of
+ * writing. The last quarter of the budget is reserved for the final sync, which cannot be sped up.
+ * Client writes are not throttled, so each of the three log ranges can exceed its budget.
  */
 export const writingBytes = (dueBytes: number): number => (dueBytes * 3) / 4;
 
 export interface CompactionInput {
-  /** Applied entries between two snapshots; more for a large state: `entriesBetween`. */
+  /** Applied entries between snapshots. `entriesBetween` raises it for a large state. */
   readonly snapshotEntries: number;
-  /** Bytes of log between two snapshots; more behind a large one: `dueBytes`. */
+  /** Minimum log bytes between snapshots. `dueBytes` raises it for a large state. */
   readonly snapshotBytesMin: number;
   readonly intervalMs: number;
   readonly phase: Phase;
   readonly lastSnapshot: TakenSnapshot | null;
-  /** Bytes of the recovered log behind it. */
+  /** Size of the recovered log after `lastSnapshot`. */
   readonly recoveredLogBytes: number;
 }
 
 export interface CompactionContext {
   readonly settings: Omit<CompactionInput, "lastSnapshot" | "recoveredLogBytes">;
-  /** The newest snapshot here; index 0 for none. Invariant: `last.index <= appliedIndex`. */
+  /** The newest local snapshot, with index 0 if none. Invariant: `last.index <= appliedIndex`. */
   readonly last: TakenSnapshot;
   readonly appliedIndex: LogIndex;
-  /** Bytes appended to the log since the start, as last told. */
+  /** Bytes appended to the log since startup, as of the last `applied` event. */
   readonly logBytes: number;
-  /** The same when the last snapshot, or the one being written, began; or before the start. */
+  /** `logBytes` when the last snapshot began. Negative if that was before startup. */
   readonly logBytesAtLast: number;
+  /** `logBytes` when the snapshot in progress began. */
   readonly logBytesAtThis: number;
-  /** Where the log ended, as last told; applied or not. */
+  /** The log's last index, applied or not, as of the last `applied` event. */
   readonly logIndex: LogIndex;
-  /** Where it ended when the segment began that this snapshot lets the log be cut to. */
+  /** The log's last index when a new segment was started for this snapshot. */
   readonly rolledIndex: LogIndex;
   readonly waitMs: number;
 }
 
 export type CompactionEvent =
-  /** Now and then, after entries were applied. `logBytes` only grows. */
+  /** Sent periodically after entries are applied. `logBytes` never decreases. */
   | {
       readonly type: "applied";
       readonly appliedIndex: LogIndex;
       readonly logBytes: number;
       readonly logIndex: LogIndex;
     }
-  /** By a client. It shares the snapshot under way, if there is one. */
+  /** A client requested a snapshot. It joins the snapshot in progress, if there is one. */
   | { readonly type: "snapshot.requested" }
-  /** The whole of it, though not durable yet. */
+  /** The file is completely written but not yet durable. */
   | { readonly type: "snapshot.written" }
   /** The file is durable, and so is the log up to the snapshot's last entry. */
   | { readonly type: "snapshot.synced" }
@@ -122,37 +123,38 @@ export type CompactionEvent =
   | { readonly type: "snapshot.installed"; readonly snapshot: TakenSnapshot }
   | { readonly type: "room.lacking" };
 
-/** How a snapshot ended, for those who asked for it. */
+/** The result that is reported to clients that requested a snapshot. */
 export type CompactionOutcome = "published" | "nothingNew" | "abandoned" | "noRoom";
 
 export type CompactionEffect =
-  /** Begin a new segment of the log, so that those before it can soon be removed whole. */
+  /** Starts a new log segment, so that earlier segments can be deleted after the snapshot. */
   | { readonly type: "rollLog" }
   /**
-   * Cut the state as it is now, and write the whole of it before the log's bytes, as `applied`
-   * counts them, exceed `logBytesMax`. It will be about as long as the `last`.
+   * Captures the current state. Writing must finish before `logBytes` exceeds `logBytesMax`. The
+   * size of `last` serves as an estimate for the new snapshot.
    */
   | {
       readonly type: "beginSnapshot";
       readonly logBytesMax: number;
       readonly last: TakenSnapshot;
     }
-  /** Write it in slices with pauses, and say `snapshot.written` after the last. */
+  /** Writes the snapshot in slices with pauses, then sends `snapshot.written`. */
   | { readonly type: "writeSnapshot" }
   | { readonly type: "syncSnapshot" }
-  /** Give it its name, durably; then the log may be cut. */
+  /** Renames the file durably, after which the log can be compacted. */
   | { readonly type: "publishSnapshot" }
   | { readonly type: "abandonSnapshot" }
   | { readonly type: "finished"; readonly outcome: CompactionOutcome };
 
-/** A full disk is left alone for at least so long. */
+/** Minimum delay before retrying after the disk was full. */
 export const NO_ROOM_DELAY_MS_MIN = 10_000;
-/** An entry that is never committed is never applied, so it is not waited for longer. */
+/** Maximum wait for pending entries to be applied. An uncommitted entry may never be. */
 export const ALIGN_DELAY_MS = 1_000;
-/** No timer waits longer. */
+/** The longest delay that `setTimeout` supports. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
-const hasNews = ({ appliedIndex, last }: CompactionContext): boolean => appliedIndex > last.index;
+const hasNewEntries = ({ appliedIndex, last }: CompactionContext): boolean =>
+  appliedIndex > last.index;
 
 /** Whether the next snapshot is due, by the applied entries or by the log's bytes. */
 export function isDue(context: CompactionContext): boolean {
@@ -161,30 +163,30 @@ export function isDue(context: CompactionContext): boolean {
   const isReached =
     appliedIndex >= dueIndexAfter(last.index, spacing, settings.phase) ||
     logBytes >= logBytesAtLast + dueBytes(settings.snapshotBytesMin, last);
-  return hasNews(context) && isReached;
+  return hasNewEntries(context) && isReached;
 }
 
 /**
- * As if `phase` had begun that part of a spacing ago, so that nodes stay apart in what is measured
- * from each one's own last snapshot. From then on all wait equally long.
+ * Offsets the first byte and time thresholds by this node's phase, so that nodes take their
+ * snapshots at different times. Later intervals are equal on all nodes.
  */
 export function initialContext({ input }: { input: CompactionInput }): CompactionContext {
   const { lastSnapshot, recoveredLogBytes, ...settings } = input;
   const { of, rank } = settings.phase;
   assert(rank >= 0 && rank < of, "a node has its place among its cluster's nodes");
   const last = lastSnapshot ?? { index: logIndex(0), bytes: 0, parts: 0, stateBytes: 0 };
-  const part = rank / of;
-  const bytesAgo = Math.floor(part * dueBytes(settings.snapshotBytesMin, last));
+  const fraction = rank / of;
+  const byteOffset = Math.floor(fraction * dueBytes(settings.snapshotBytesMin, last));
   return {
     settings,
     last,
     appliedIndex: last.index,
     logBytes: 0,
-    logBytesAtLast: -Math.max(recoveredLogBytes, bytesAgo),
+    logBytesAtLast: -Math.max(recoveredLogBytes, byteOffset),
     logBytesAtThis: 0,
     logIndex: last.index,
     rolledIndex: last.index,
-    waitMs: Math.ceil(settings.intervalMs * (1 - part / 2)),
+    waitMs: Math.ceil(settings.intervalMs * (1 - fraction / 2)),
   };
 }
 
@@ -203,7 +205,7 @@ export const compactionSetup = setup({
   },
   guards: {
     isDue: ({ context }) => isDue(context),
-    hasNews: ({ context }) => hasNews(context),
+    hasNews: ({ context }) => hasNewEntries(context),
     isAligned: ({ context }) => context.appliedIndex >= context.rolledIndex,
   },
   actions: {
@@ -226,7 +228,7 @@ export const compactionSetup = setup({
         ? { last: event.snapshot, logBytesAtLast: context.logBytesAtThis }
         : {},
     ),
-    /** The snapshot stands for all that was logged before. */
+    /** The installed snapshot covers the whole log so far. */
     noteInstalled: assign(({ context, event }) =>
       event.type === "snapshot.installed"
         ? {

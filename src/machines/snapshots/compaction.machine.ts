@@ -1,17 +1,20 @@
 /**
- * When a node takes a snapshot of its state and cuts the log behind it (Raft §7): "servers must
- * decide when to snapshot. If a server snapshots too often, it wastes disk bandwidth and energy; if
- * it snapshots too infrequently, it risks exhausting its storage capacity". Each node decides for
- * itself, whatever its role.
+ * Schedules snapshots and the log truncation that follows them (Raft §7): "servers must decide when
+ * to snapshot. If a server snapshots too often, it wastes disk bandwidth and energy; if it
+ * snapshots too infrequently, it risks exhausting its storage capacity". Each node decides
+ * independently, in any role.
  *
- * idle → snapshotting → publishing → truncating → idle. The state is cut at one moment and written
- * in slices, between which the node serves on; `resting` where the disk had no room.
+ * The cycle is idle → snapshotting → publishing → truncating → idle. The state is captured at one
+ * index and written in slices, so that the node keeps serving requests. The machine waits in
+ * `resting` after the disk was full.
  */
 
 import { ignoring } from "../ignoring";
 import { compactionSetup, initialContext } from "./compaction-setup";
 
-/** A client is answered at once where there is nothing to do, and else by the snapshot's end. */
+/**
+ * A request starts a snapshot, or returns immediately if nothing was applied since the last one.
+ */
 const onRequest = [
   { guard: "hasNews", target: "snapshotting" },
   { actions: "answerNothingNew" },
@@ -28,7 +31,7 @@ const whileWriting = {
   ...ignoring("snapshot.requested", "log.cut"),
 } as const;
 
-const atRest = ignoring(
+const ignoreProgressEvents = ignoring(
   "snapshot.written",
   "snapshot.synced",
   "snapshot.published",
@@ -53,7 +56,7 @@ export const compactionMachine = compactionSetup.createMachine({
         applied: { actions: "noteApplied" },
         "snapshot.requested": onRequest,
         "snapshot.installed": { actions: "noteInstalled" },
-        ...atRest,
+        ...ignoreProgressEvents,
       },
     },
     snapshotting: {
@@ -65,8 +68,8 @@ export const compactionMachine = compactionSetup.createMachine({
       },
       states: {
         /**
-         * The log runs ahead of what is applied. The segment that has just begun is to hold nothing
-         * that the snapshot stands for, or each cut would leave a whole segment too much.
+         * Waits until the entries in earlier segments are applied. The snapshot then covers those
+         * segments completely, so that all of them can be deleted.
          */
         aligning: {
           always: { guard: "isAligned", target: "writing" },
@@ -88,7 +91,7 @@ export const compactionMachine = compactionSetup.createMachine({
         ...ignoring("snapshot.written"),
       },
       states: {
-        /** The log too: a snapshot of what it has lost in a crash would not connect to it. */
+        /** Syncs the log as well, because a crash must not leave a gap between log and snapshot. */
         syncing: {
           entry: "syncSnapshot",
           on: {
@@ -114,7 +117,7 @@ export const compactionMachine = compactionSetup.createMachine({
         ...ignoring("snapshot.published", "room.lacking"),
       },
     },
-    /** The disk was full. Only a client may make it try sooner. */
+    /** The disk was full. Only a client request triggers a retry before the delay ends. */
     resting: {
       after: {
         roomDelay: [{ guard: "hasNews", target: "snapshotting" }, { target: "idle" }],
@@ -123,7 +126,7 @@ export const compactionMachine = compactionSetup.createMachine({
         applied: { actions: "noteApplied" },
         "snapshot.requested": onRequest,
         "snapshot.installed": { target: "idle", actions: "noteInstalled" },
-        ...atRest,
+        ...ignoreProgressEvents,
       },
     },
   },
