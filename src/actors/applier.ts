@@ -12,7 +12,7 @@ import type { Module } from "./module";
 export const defaultApplierLimits = {
   /** Entries that are applied before other work gets a turn. */
   applySliceEntries: 2048,
-  /** How much of the log is read at once, to be applied or shown. */
+  /** Maximum bytes per log read, both for applying entries and for listing them. */
   readPageBytes: 1024 * 1024,
 };
 export type ApplierLimits = Readonly<typeof defaultApplierLimits>;
@@ -25,16 +25,16 @@ export interface ApplierOptions {
   /** The commit index that was recovered from disk. */
   readonly committedAtStart: LogIndex;
   onEntryApplied(entry: LogEntry, result: CommandResult | null): void;
-  /** A committed entry cannot be applied: nothing after it may be. */
+  /** Called if a committed entry cannot be applied. No later entry is applied. */
   onFailure(error: FatalError): void;
   /** Called after each slice of entries, and after a snapshot has replaced the state. */
   onApplied(): void;
 }
 
 /**
- * Folds committed entries into the projection, in order, each once (Raft §5.3: "once a follower
- * learns that a log entry is committed, it applies the entry to its local state machine"). A long
- * stretch is applied in slices, between which the node breathes.
+ * Applies committed entries to the projection, in order and exactly once (Raft §5.3: "once a
+ * follower learns that a log entry is committed, it applies the entry to its local state machine").
+ * It applies a backlog in slices and yields to the event loop between them.
  */
 export class Applier implements Module {
   readonly outcomes = new EntryOutcomes();
@@ -48,7 +48,7 @@ export class Applier implements Module {
 
   constructor(options: ApplierOptions) {
     this.#options = options;
-    // What a snapshot holds was applied when it was taken.
+    // Entries in the recovered snapshot are already applied.
     this.#appliedIndex = options.projection.appliedIndex;
     this.#commitIndex = this.#appliedIndex;
     this.outcomes.beginBehind(this.#appliedIndex);
@@ -63,21 +63,21 @@ export class Applier implements Module {
     this.applyThrough(this.#options.committedAtStart);
   }
 
-  /** The log is about to close: what is left is applied at the next start. */
+  /** Stops applying before the log closes. Remaining entries are applied after the next start. */
   stop(): void {
     this.#isStopped = true;
   }
 
-  /** "Reset state machine using snapshot contents" (Raft figure 13): all of it, at once. */
+  /** Replaces the whole state: "Reset state machine using snapshot contents" (Raft figure 13). */
   adopt(state: KvProjection): void {
     const { onApplied, projection } = this.#options;
     assert(state.appliedIndex >= this.#appliedIndex, "a snapshot never takes the state back");
     projection.adopt(state);
-    // The projection's: what was adopted is left blank.
+    // Read the index from the projection, because `adopt` empties `state`.
     this.#appliedIndex = projection.appliedIndex;
     this.#commitIndex = logIndex(Math.max(this.#commitIndex, this.#appliedIndex));
     this.outcomes.beginBehind(this.#appliedIndex);
-    this.#tellAccess();
+    this.#notifyAccessListeners();
     onApplied();
   }
 
@@ -103,7 +103,7 @@ export class Applier implements Module {
     if (this.#isApplying) clock.defer(() => this.#applySlice());
   }
 
-  /** False when it cannot be applied; the applier stands still then, for good. */
+  /** Returns false if the entry cannot be decoded, which stops the applier permanently. */
   #apply(entry: LogEntry): boolean {
     const { onEntryApplied, onFailure, projection } = this.#options;
     let result: CommandResult | null;
@@ -111,44 +111,44 @@ export class Applier implements Module {
       result = projection.apply(entry);
     } catch (error) {
       if (!(error instanceof MalformedError)) throw error;
-      onFailure(unreadable(entry, error));
+      onFailure(undecodableEntryError(entry, error));
       return false;
     }
     this.#appliedIndex = entry.index;
     // Most entries are sets that take effect.
-    const isPlain = result?.kind === "set" && result.index === entry.index;
-    if (result !== null && !isPlain) this.#noteOutcome(entry.index, result);
+    const isEffectiveSet = result?.kind === "set" && result.index === entry.index;
+    if (result !== null && !isEffectiveSet) this.#recordOutcome(entry.index, result);
     onEntryApplied(entry, result);
     return true;
   }
 
-  #noteOutcome(index: LogIndex, result: CommandResult): void {
+  #recordOutcome(index: LogIndex, result: CommandResult): void {
     this.outcomes.note(index, result);
-    if (result.kind === "accessChanged") this.#tellAccess();
+    if (result.kind === "accessChanged") this.#notifyAccessListeners();
   }
 
-  #tellAccess(): void {
+  #notifyAccessListeners(): void {
     for (const listener of this.accessListeners) listener();
   }
 }
 
-const unreadable = ({ index }: LogEntry, cause: MalformedError) =>
+const undecodableEntryError = ({ index }: LogEntry, cause: MalformedError) =>
   new FatalError("log_corrupted", `committed entry ${index} cannot be read: ${cause.message}`, {
     nextStep: "keep the data directory and report this; a newer version may have written it",
     cause,
   });
 
-/** How many entries without effect are remembered. */
+/** Maximum number of outcomes retained for entries that had no effect. */
 export const OUTCOMES_KEPT = 2 ** 16;
 
-/** Remembers what entries did that this node has applied since it started. */
+/** Records the outcomes of the entries that this node has applied since it started. */
 export class EntryOutcomes {
-  /** Of those that had no effect, or not again; all others had one. */
+  /** Outcomes other than `effective`, which is the default. */
   readonly #exceptions = new Map<LogIndex, EntryOutcome>();
-  /** What was applied before is unknown. */
+  /** Outcomes before this index are unknown. */
   #firstIndex = logIndex(1);
 
-  /** A snapshot stands for what was applied up to `index`. */
+  /** Discards all outcomes after loading a snapshot that ends at `index`. */
   beginBehind(index: LogIndex): void {
     this.#exceptions.clear();
     this.#firstIndex = indexPlus(index, 1);
@@ -163,14 +163,14 @@ export class EntryOutcomes {
     this.#firstIndex = indexPlus(oldest, 1);
   }
 
-  /** Of an applied entry; null where this node has not applied it since it started, or long ago. */
+  /** Returns an applied entry's outcome, or null if it predates the start or was evicted. */
   at(index: LogIndex): EntryOutcome | null {
     return index < this.#firstIndex ? null : (this.#exceptions.get(index) ?? "effective");
   }
 }
 
 function outcomeAt(index: LogIndex, result: CommandResult): EntryOutcome {
-  // A repeated request gets the first answer, which names the entry that decided it.
+  // A retried request returns its cached result, which carries the original entry's index.
   if (result.index !== index) return "repeated";
   switch (result.kind) {
     case "set":

@@ -1,11 +1,11 @@
-/** Time as the actors see it: real in production, virtual in the simulator. */
+/** Time source and scheduler. It is real in production and virtual in the simulator. */
 export interface Clock {
-  /** Monotonic, in ms, from an arbitrary start. */
+  /** Monotonic time in milliseconds, from an arbitrary origin. */
   nowMs(): number;
-  /** Wall time in ms since the epoch. May jump; decides nothing about safety. */
+  /** Milliseconds since the Unix epoch. It can jump, so safety never depends on it. */
   wallMs(): number;
   setTimeout(callback: () => void, delayMs: number): unknown;
   clearTimeout(handle: unknown): void;
-  /** Runs `callback` once after the events that are waiting now: the next turn of the loop. */
+  /** Runs `callback` in the next turn of the event loop, after pending events. */
   defer(callback: () => void): void;
 }

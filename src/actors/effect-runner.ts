@@ -1,4 +1,4 @@
-/** Carries out what the Raft machine asks for, in the order it asked. */
+/** Executes the Raft machine's effects in order. */
 
 import { encodeEntry } from "../codec/entries";
 import { encodePeerMessage } from "../codec/messages";
@@ -58,12 +58,12 @@ export interface EffectRunnerOptions {
 export class EffectRunner {
   readonly #options: EffectRunnerOptions;
   readonly #handlers: Handlers;
-  /** Whether messages tell the leader's time. */
-  #tellsTime = false;
+  /** Whether AppendEntries carries the cluster time, which requires `HISTORY_LEVEL`. */
+  #sendsTime = false;
 
   constructor(options: EffectRunnerOptions) {
     this.#options = options;
-    this.#handlers = this.#handlersWith(options);
+    this.#handlers = this.#createHandlers(options);
   }
 
   carryOut(effect: RaftEffect): void {
@@ -71,7 +71,7 @@ export class EffectRunner {
     carryOut(effect);
   }
 
-  #handlersWith(options: EffectRunnerOptions): Handlers {
+  #createHandlers(options: EffectRunnerOptions): Handlers {
     const { applier, changes, host, installer, log, proposals, reads, rounds, time } = options;
     return {
       persistHardState: ({ hardState }) => this.#persistHardState(hardState),
@@ -92,7 +92,7 @@ export class EffectRunner {
       openRound: ({ round }) => {
         rounds.onOpened(round);
         time.advance();
-        this.#tellsTime = options.projection.level >= HISTORY_LEVEL;
+        this.#sendsTime = options.projection.level >= HISTORY_LEVEL;
       },
       confirmRound: ({ round }) => {
         rounds.onConfirmed(round, host.context.commitIndex, applier.appliedIndex);
@@ -134,11 +134,11 @@ export class EffectRunner {
     const { commitNotifier, host, outbox } = this.#options;
     const { fullDisks, id } = host.context;
     if (outgoing.type === "AppendEntries") commitNotifier.onSent(to, outgoing.leaderCommit);
-    const message = this.#withContent(outgoing);
+    const message = this.#attachPayload(outgoing);
     outbox.send(to, encodePeerMessage({ kind: "raft", hasRoom: !fullDisks.has(id), message }));
   }
 
-  #withContent(outgoing: OutgoingRaftMessage): RaftMessage {
+  #attachPayload(outgoing: OutgoingRaftMessage): RaftMessage {
     const { log, rounds, snapshots, time } = this.#options;
     if (outgoing.type === "InstallSnapshot") {
       const { byteLength, ...header } = outgoing;
@@ -146,12 +146,12 @@ export class EffectRunner {
     }
     if (outgoing.type !== "AppendEntries") return outgoing;
     const { range } = outgoing;
-    // Mostly the batch that was appended in this very step.
+    // This is usually the batch that the same step appended.
     const entries = range ? log.read(range.firstIndex, range.lastIndex, ALL_BYTES) : [];
-    // A follower looks at the first message of a round, which is a heartbeat.
+    // Followers read this only from the first message of a round, which is a heartbeat.
     const confirmedAgeMs = range ? null : rounds.confirmedAgeMs();
     const message = { ...outgoing, entries, confirmedAgeMs };
-    return this.#tellsTime ? { ...message, timeMs: time.timeMs } : message;
+    return this.#sendsTime ? { ...message, timeMs: time.timeMs } : message;
   }
 
   #appendDrafts({ drafts, firstIndex, generation, term }: Effect<"appendDrafts">): void {
@@ -170,7 +170,7 @@ export class EffectRunner {
     log.append(entries, { generation, commitIndex: host.context.commitIndex });
   }
 
-  /** Of the last entry in the log, or of the last one that a snapshot stands for; 0 for neither. */
+  /** Returns the timestamp of the last entry in the log or snapshot, or 0 if both are empty. */
   #lastTimeMs(): number {
     const { log, projection } = this.#options;
     const { baseIndex, lastIndex } = log;
@@ -180,17 +180,13 @@ export class EffectRunner {
 }
 
 /**
- * Holds Raft messages back until the hard state is on disk (Raft figure 2: "updated on stable
- * storage before responding to RPCs"). An established leader has no hard state pending, so its
- * entries never wait here.
- *
- * While a disk hangs, the oldest messages are dropped past a limit, because Raft repeats what is
- * lost, and a later vote makes an earlier one obsolete.
+ * If the disk hangs, the oldest messages beyond a limit are dropped. This is safe because Raft
+ * retransmits lost messages, and a later vote supersedes an earlier one.
  */
 export class Outbox {
   readonly #transport: Pick<Transport, "send">;
   readonly #heldMessagesMax: number;
-  /** A set for its cheap front: the oldest is its first. */
+  /** A Set serves as a FIFO queue, because removing its first element is cheap. */
   readonly #held = new Set<{ readonly to: NodeId; readonly message: Uint8Array }>();
   #hardStatesPending = 0;
 

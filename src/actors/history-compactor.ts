@@ -10,7 +10,7 @@ import type { Proposals } from "./requests/proposals";
 export const defaultCompactorLimits = {
   /** How often the leader checks the size and age of the history. */
   historyCheckMs: 1000,
-  /** The same interval while compacted history still has to be freed. */
+  /** The check interval while compacted history still has to be freed. */
   collectMs: 50,
   /** Changes that one automatic compaction deletes at most. */
   eventsCompactedMax: 50_000,
@@ -83,7 +83,7 @@ export class HistoryCompactor implements Module {
     });
   }
 
-  /** The oldest revision that is to stay readable. */
+  /** Returns the oldest revision that must remain readable. */
   #revisionToKeep(): Revision {
     const { clock, history, limits, projection } = this.#options;
     let oldest = projection.compactedRevision;

@@ -36,8 +36,8 @@ export class LevelWaiters implements Module {
   }
 
   /**
-   * Calls back with the rest of `timeoutMs` once the cluster has `level`. Errors: `not_enabled`
-   * while a member cannot apply that level's commands, and those of a read.
+   * Calls back with the remaining timeout once the cluster has `level`. Fails with `not_enabled` if
+   * a member does not support that level, or with any error of a linearizable read.
    */
   wait(level: number, timeoutMs: number, done: Done<number>): void {
     const { clock, deadlines, projection, reader } = this.#options;
@@ -81,10 +81,10 @@ export class LevelWaiters implements Module {
     else if (levels.heldBackBy().length > 0) this.#settle(waiter, this.#notEnabled());
   }
 
-  #settle(waiter: Waiter, end: number | RequestError): void {
+  #settle(waiter: Waiter, result: number | RequestError): void {
     this.#waiters.delete(waiter);
     this.#options.deadlines.cancel(waiter.deadline);
-    waiter.done(end);
+    waiter.done(result);
   }
 
   #notEnabled(): RequestError {

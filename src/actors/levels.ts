@@ -52,7 +52,7 @@ export class Levels implements Module {
     this.#options = options;
     this.#level = options.projection.level;
     this.#interval = every(options.clock, options.limits.levelCheckMs, () => {
-      this.#noteLevel();
+      this.#logLevelChange();
       this.#prepareIfLeader();
     });
   }
@@ -91,7 +91,7 @@ export class Levels implements Module {
     return next === undefined ? [] : this.#membersWithout(next);
   }
 
-  /** A new cluster does not wait for members that it has not met. It rejects older ones later. */
+  /** A new cluster ignores members that have not connected yet, and rejects outdated ones later. */
   #membersWithout(level: number): readonly NodeId[] {
     const { host, identity, projection } = this.#options;
     const { answerCount, revision } = projection;
@@ -140,14 +140,14 @@ export class Levels implements Module {
   }
 
   /** Logs when a downgrade becomes impossible. A new cluster never allowed one. */
-  #noteLevel(): void {
+  #logLevelChange(): void {
     const { logger, projection } = this.#options;
     const { compactedRevision, level } = projection;
     const isRaised = level > this.#level;
     const wasNew = this.#level === BASE_LEVEL && compactedRevision === 0;
     this.#level = level;
     if (!isRaised || wasNew) return;
-    const noReturn = "versions without them can no longer open the data of this node";
-    logger("info", `commands of level ${level} are in use; ${noReturn}`);
+    const downgradeWarning = "versions without them can no longer open the data of this node";
+    logger("info", `commands of level ${level} are in use; ${downgradeWarning}`);
   }
 }

@@ -1,9 +1,9 @@
 /**
- * Runs one machine: events in, effects out, in order.
+ * Runs an XState machine and executes its effects in order.
  *
- * Effects are collected while the machine steps and performed after it, so a throw in one surfaces
- * here, at its cause, and an effect may send the next event. Timers step the machine too, hence
- * the wrapped clock.
+ * Effects are collected during a step and executed after it. An exception in an effect therefore
+ * reaches the caller, and an effect can safely send the next event. The clock is wrapped because
+ * timers also cause steps.
  */
 import {
   type ActorOptions,
@@ -19,17 +19,17 @@ import type { Clock } from "./clock";
 import type { Cause } from "./machine-watch";
 
 export interface MachineHostOptions<Machine extends AnyStateMachine> {
-  /** Names the actor in traces; without it XState counts process-wide. */
+  /** The actor's name in traces. XState's default is a process-wide counter. */
   readonly id: string;
   readonly input: InputFrom<Machine>;
   readonly clock: Clock;
   readonly perform: (effect: EmittedFrom<Machine>) => void;
-  /** Sees what each step has left, before its effects are performed. */
+  /** Observes the state after each step, before the step's effects run. */
   readonly watch?: (snapshot: SnapshotFrom<Machine>, cause: Cause<EventFromLogic<Machine>>) => void;
 }
 
 export interface MachineHost<Machine extends AnyStateMachine> {
-  /** Errors: `FatalError` `machine_failed` when an action threw; the machine is dead then. */
+  /** Throws `FatalError` (`machine_failed`) if an action throws, which stops the machine. */
   send(event: EventFromLogic<Machine>): void;
   snapshot(): SnapshotFrom<Machine>;
   /** Cancels the machine's timers. No event may be sent afterwards. */
@@ -71,13 +71,13 @@ export function hostMachine<Machine extends AnyStateMachine>(
       setTimeout: (step: () => void, delayMs: number) =>
         clock.setTimeout(() => {
           step();
-          look("a timer");
+          notifyObserver("a timer");
           drain();
         }, delayMs),
       clearTimeout: (handle: unknown) => clock.clearTimeout(handle),
     },
   };
-  // XState cannot see that a generic machine's options are complete.
+  // TypeScript cannot verify that the options of a generic machine are complete.
   const actor = createActor<AnyStateMachine>(machine, options as ActorOptions<AnyStateMachine>);
   actor.on("*", (effect) => waiting.push(effect as EmittedFrom<Machine>));
   actor.subscribe({
@@ -85,15 +85,15 @@ export function hostMachine<Machine extends AnyStateMachine>(
       failure = error;
     },
   });
-  const look = (cause: Cause<EventFromLogic<Machine>>) =>
+  const notifyObserver = (cause: Cause<EventFromLogic<Machine>>) =>
     watch(actor.getSnapshot() as SnapshotFrom<Machine>, cause);
   actor.start();
-  look("the start");
+  notifyObserver("the start");
   drain();
   return {
     send(event) {
       actor.send(event);
-      look(event);
+      notifyObserver(event);
       drain();
     },
     snapshot: () => actor.getSnapshot() as SnapshotFrom<Machine>,

@@ -1,7 +1,6 @@
 /**
- * The interface for observers of a node's machines. They are called after every step, and must find
- * out cheaply whether anything changed: a leader takes ten thousand steps a second, and changes its
- * state once a month.
+ * The interface for observers of a node's machines. They are called after every step and must
+ * detect changes cheaply: a leader can take ten thousand steps per second but rarely changes state.
  */
 import type { SnapshotFrom } from "xstate";
 import type { AcceptanceEvent, acceptanceMachine } from "../machines/links/acceptance.machine";
@@ -12,10 +11,10 @@ import type { compactionMachine } from "../machines/snapshots/compaction.machine
 import type { CompactionEvent } from "../machines/snapshots/compaction-setup";
 import type { NodeId } from "../model/types";
 
-/** What made a machine step. */
+/** The trigger of a step. */
 export type Cause<Event> = Event | "a timer" | "the start";
 
-/** The state of the chart, and what the node knows. */
+/** The Raft machine's state value and context. */
 export type RaftState = Pick<SnapshotFrom<typeof raftMachine>, "value" | "context">;
 type CompactionSnapshot = SnapshotFrom<typeof compactionMachine>;
 type ConnectionSnapshot = SnapshotFrom<typeof connectionMachine>;
@@ -23,13 +22,13 @@ type AcceptanceSnapshot = SnapshotFrom<typeof acceptanceMachine>;
 
 export interface MachineWatch {
   /**
-   * Returns the reason, in words, if the chart has entered another state; null otherwise. The
-   * context shows the progress of each peer, too.
+   * Returns a human-readable reason if the machine entered another state, and null otherwise. The
+   * context also contains each peer's replication progress.
    */
   raft(state: RaftState, cause: Cause<RaftEvent>): string | null;
   compaction(snapshot: CompactionSnapshot, cause: Cause<CompactionEvent>): void;
   /** The link on which this node sends to `peer`. */
   connection(peer: NodeId, snapshot: ConnectionSnapshot, cause: Cause<ConnectionEvent>): void;
-  /** The link on which this node receives from `peer`, once its greeting is accepted. */
+  /** The link on which this node receives from `peer`, once the handshake has succeeded. */
   acceptance(peer: NodeId, snapshot: AcceptanceSnapshot, cause: Cause<AcceptanceEvent>): void;
 }

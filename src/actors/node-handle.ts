@@ -86,9 +86,9 @@ export class NodeHandle {
       handle(request, context, done);
       return;
     }
-    this.parts.levelWaiters.wait(level, context.timeoutMs, (end) => {
-      if (end instanceof RequestError) done(end);
-      else handle(request, { account: context.account, timeoutMs: end }, done);
+    this.parts.levelWaiters.wait(level, context.timeoutMs, (result) => {
+      if (result instanceof RequestError) done(result);
+      else handle(request, { account: context.account, timeoutMs: result }, done);
     });
   }
 
@@ -100,11 +100,11 @@ export class NodeHandle {
     const { levelWaiters, reader } = this.parts;
     const begin: Done<null> = (error) => done(error ?? this.#startWatch(request, sink));
     const level = REQUEST_KINDS.watch.level({ kind: "watch", ...request, sink });
-    levelWaiters.wait(level, timeoutMs, (end) => {
+    levelWaiters.wait(level, timeoutMs, (result) => {
       const isKnown = request.from !== null && request.from <= this.options.projection.revision + 1;
-      if (end instanceof RequestError) done(end);
+      if (result instanceof RequestError) done(result);
       else if (isKnown) begin(null);
-      else reader.catchUp(end, begin);
+      else reader.catchUp(result, begin);
     });
   }
 
@@ -154,12 +154,12 @@ export class NodeHandle {
       this.parts.reader.txn(request, context.timeoutMs, done);
       return;
     }
-    this.#commit(request, context, (end) => {
-      if (end instanceof RequestError) done(end);
-      else if (projection.mustApplyFirst(command, end)) {
-        const respond = () => done(projection.resultOf(command, end, resultsBytesMax));
-        this.#whenApplied(end, context, respond);
-      } else done(projection.resultOf(command, end, resultsBytesMax));
+    this.#commit(request, context, (result) => {
+      if (result instanceof RequestError) done(result);
+      else if (projection.mustApplyFirst(command, result)) {
+        const respond = () => done(projection.resultOf(command, result, resultsBytesMax));
+        this.#whenApplied(result, context, respond);
+      } else done(projection.resultOf(command, result, resultsBytesMax));
     });
   }
 
@@ -169,14 +169,18 @@ export class NodeHandle {
     context: RequestContext,
     done: Done<CommandResult>,
   ): void {
-    this.#commit(request, context, (end) => {
-      if (end instanceof RequestError || end.kind !== "refused" || end.reason === "forbidden") {
-        done(end);
+    this.#commit(request, context, (result) => {
+      if (
+        result instanceof RequestError ||
+        result.kind !== "refused" ||
+        result.reason === "forbidden"
+      ) {
+        done(result);
         return;
       }
-      this.#whenApplied(end, context, () => {
+      this.#whenApplied(result, context, () => {
         const error = this.parts.reader.checkRevision(revision(request.command.revision));
-        done(error === null ? end : beforeWrite(error));
+        done(error === null ? result : beforeWrite(error));
       });
     });
   }
@@ -226,13 +230,13 @@ export class NodeHandle {
     const deadline = deadlines.add(clock.nowMs() + timeoutMs, () =>
       done(timedOut("the snapshot is still being taken; it goes on", "unknown")),
     );
-    snapshotter.request((end) => {
-      if (deadlines.cancel(deadline)) done(end);
+    snapshotter.request((result) => {
+      if (deadlines.cancel(deadline)) done(result);
     });
   }
 }
 
-/** The leader checks the rights of every account but `NOBODY`. */
+/** Builds the common fields of an operator request. Internal requests omit the account. */
 const operatorRequest = ({ account, timeoutMs }: RequestContext) => ({
   account: account === NOBODY ? undefined : account,
   origin: "client" as const,

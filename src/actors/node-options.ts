@@ -1,4 +1,4 @@
-/** What a node is made of, as the program and the simulator give it. */
+/** The dependencies and settings that the server or the simulator passes to a node. */
 
 import type { raftMachine } from "../machines/raft/raft.machine";
 import type { RaftTiming } from "../machines/raft/types";
@@ -16,12 +16,11 @@ import type { Logger } from "./logger";
 import type { MachineWatch } from "./machine-watch";
 import type { CompactionSettings } from "./snapshots/snapshotter";
 
-/** Everything a node needs. */
 export interface NodeOptions extends Introduction {
   readonly identity: Identity;
   readonly recovered: Recovered;
   readonly log: LogStore;
-  /** As recovered: the state of the newest snapshot, or empty. */
+  /** The state recovered from the newest snapshot, or an empty state. */
   readonly projection: KvProjection;
   readonly snapshots: SnapshotStore;
   readonly compaction: CompactionSettings;
@@ -29,27 +28,27 @@ export interface NodeOptions extends Introduction {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly timing: RaftTiming;
-  /** How much of the past is kept; `defaultHistory` where absent. */
+  /** History retention. Defaults to `defaultHistory`. */
   readonly history?: HistorySettings;
   readonly limits: NodeLimits;
-  /** Where an operator says that members are now; none unless told. See `Membership`. */
+  /** Member addresses supplied by the operator. See `Membership`. */
   readonly givenAddresses?: ReadonlyMap<NodeId, Address>;
-  /** The protocol's chart, unless a test provides other rules by name. */
+  /** Replaces the Raft machine, so that tests can override its rules. */
   readonly machine?: typeof raftMachine;
-  /** Observes the machines; none unless given. */
+  /** An optional observer of the node's machines. */
   readonly watch?: MachineWatch;
-  /** The node cannot go on; it has stopped talking. */
+  /** Called after a fatal error, once the node has stopped taking part in Raft. */
   onFailure(error: FatalError | StartupError): void;
-  /** The cluster goes on without this node; `line` is for people. */
+  /** Called when this node was removed from the cluster. `line` is a human-readable message. */
   onRemoved(line: string): void;
 }
 
-/** What a node keeps of its options: not the summaries of its log, one for every entry. */
+/** The options that a node retains. `recovered` is dropped, because it has one item per entry. */
 export interface NodeSettings extends Omit<NodeOptions, "recovered" | "watch"> {
   readonly watch: MachineWatch | null;
   readonly history: HistorySettings;
   /** The commit index as recovered. */
   readonly committedAtStart: LogIndex;
-  /** What the recovered log holds behind the newest snapshot. Units: bytes. */
+  /** Size of the recovered log after the newest snapshot. */
   readonly recoveredLogBytes: number;
 }

@@ -41,13 +41,13 @@ import { StateReader } from "./state-reader";
 import { describeNoLeader } from "./status/no-leader";
 import { Watches } from "./watches/watches";
 
-/** What the modules report to the node. */
+/** Events that the modules report to the node. */
 export interface NodeEvents extends Pick<RaftHostOptions, "onRoleChanged"> {
   onFailure(error: FatalError): void;
   onRemoved(): void;
 }
 
-/** Raft, and what this node knows about the cluster. */
+/** The Raft host and this node's view of the cluster. */
 interface ClusterParts {
   readonly host: RaftHost;
   readonly deadlines: Deadlines;
@@ -61,7 +61,7 @@ interface ClusterParts {
   readonly membership: Membership;
 }
 
-/** Where requests wait. */
+/** The request queues. */
 interface RequestParts {
   readonly proposals: Proposals;
   readonly reads: Reads;
@@ -73,7 +73,7 @@ interface RequestParts {
   readonly levelWaiters: LevelWaiters;
 }
 
-/** The replicated state, and what follows from changes to it. */
+/** The modules that apply, observe and snapshot the replicated state. */
 interface StateParts {
   readonly applier: Applier;
   readonly watches: Watches;
@@ -243,7 +243,7 @@ function stateParts(
 ): StateParts {
   const { clock, identity, limits, log, logger, projection, snapshots } = options;
   const watches = new Watches({ clock, host, lag, limits, projection });
-  const snapshotter = snapshotterOf(options, host);
+  const snapshotter = createSnapshotter(options, host);
   const comparison = new StateComparison({
     id: identity.nodeId,
     clock,
@@ -290,11 +290,11 @@ function stateParts(
   return { applier, watches, comparison, snapshotter, installer };
 }
 
-function snapshotterOf(options: NodeSettings, host: RaftHost): Snapshotter {
+function createSnapshotter(options: NodeSettings, host: RaftHost): Snapshotter {
   const { clock, identity, limits, log, logger, projection, snapshots, watch } = options;
   const { voters } = identity.founders;
   const position = voters.findIndex(({ id }) => id === identity.nodeId);
-  // Nodes take snapshots at different times. A node that joined later shares a founder's turn.
+  // Nodes stagger their snapshots. A node that joined later shares a founding member's slot.
   const rank = position >= 0 ? position : identity.nodeId % voters.length;
   // A snapshot is not deleted while it is being sent to a peer.
   snapshots.isNeeded = (info) =>

@@ -24,12 +24,12 @@ export class NodeActor {
   readonly handle: NodeHandle;
   /** For observers of the statechart. */
   readonly raft: RaftHost;
-  /** Peers found and not lost since, for the log. */
-  readonly #inTouch = new Set<NodeId>();
+  /** Currently connected peers, used to log each connection once. */
+  readonly #connectedPeers = new Set<NodeId>();
   #onSuccessor: () => void = () => {};
   #hasLeft = false;
-  /** Which peer knows another process as this node, and why; null where none does. */
-  #otherProcess: string | null = null;
+  /** A peer's report that another process uses this node's id, or null if there is none. */
+  #duplicateReport: string | null = null;
 
   constructor({ recovered, watch, ...options }: NodeOptions) {
     this.#options = {
@@ -55,7 +55,7 @@ export class NodeActor {
     return this.parts.applier.appliedIndex;
   }
 
-  /** All that can be said of the node now; some microseconds' work. */
+  /** Returns a snapshot of the node's status. It takes a few microseconds. */
   situation(): Situation {
     return situationOf(this.#options, this.parts, {
       unreadiness: this.handle.status.unreadiness(),
@@ -64,16 +64,16 @@ export class NodeActor {
     });
   }
 
-  /** Takes part, listens and dials; done when it listens. Errors: `StartupError`. */
+  /** Starts all modules and the transport. Resolves once listening, or throws `StartupError`. */
   start(): Promise<void> {
     const { gate, inbox, membership, modules } = this.parts;
     for (const module of modules) module.start?.();
     const started = this.#options.transport.start({
       hello: () => gate.hello(),
       judge: (hello) => gate.judge(hello),
-      onMet: (hello) => this.#onMet(hello),
+      onMet: (hello) => this.#onPeerConnected(hello),
       onLost: (peer, reason) => this.#onLost(peer, reason),
-      onUnheard: (peer) => this.#onUnheard(peer),
+      onUnheard: (peer) => this.#onInboundClosed(peer),
       onRefused: (peer, refusal) => this.#onRefused(peer, refusal),
       onFault: (address, fault) =>
         this.#options.logger("warn", "a link failed", { address, fault }),
@@ -83,24 +83,24 @@ export class NodeActor {
     return started;
   }
 
-  /** The log store reports: what `generation` wrote up to `lastIndex` is on disk. */
+  /** Called by the log store when the entries of `generation` up to `lastIndex` are durable. */
   onLogDurable(lastIndex: LogIndex, generation: number): void {
     this.parts.host.step({ type: "log.durable", lastIndex, generation });
   }
 
-  /** The log store reports that a data sync has begun; what comes back, that it has ended. */
+  /** Called by the log store when a sync starts. Returns a function to call when it completes. */
   onLogSyncing(): () => void {
     return this.parts.diskKeeper.syncs.began();
   }
 
-  /** The log store reports that its disk is full but for the reserve. */
+  /** Called by the log store when the disk is full and it starts to use the reserve. */
   onReserveSpent(): void {
     this.parts.diskKeeper.look();
   }
 
   /**
    * Transfers leadership if this node leads, and keeps serving. Resolves when another node leads,
-   * or when time is up.
+   * or after `handOverTimeoutMs`.
    */
   handOver(): Promise<void> {
     this.handle.status.leaving = true;
@@ -119,7 +119,7 @@ export class NodeActor {
     });
   }
 
-  /** Settles every caller, then closes links and store. */
+  /** Completes all pending requests, then closes the links and the log store. */
   async stop(): Promise<void> {
     if (this.handle.status.stopping) return;
     this.handle.status.leaving = true;
@@ -146,62 +146,62 @@ export class NodeActor {
       return transferTo === null ? leaderSentence(id, id, term) : transferSentence(transferTo);
     }
     if (state !== "follower") return noLeaderSentence(describeNoLeader(this.raft, this.parts.view));
-    const now =
+    const current =
       leaderId === null ? "this node waits for a leader" : leaderSentence(leaderId, id, term);
-    return before.state === "leader" ? `this node is no longer the leader; ${now}` : now;
+    return before.state === "leader" ? `this node is no longer the leader; ${current}` : current;
   }
 
-  #onMet(hello: Hello): void {
+  #onPeerConnected(hello: Hello): void {
     const { diskId, incarnation, lastLogIndex, lastLogTerm, nodeId: peer, peerAddress } = hello;
     const { host, modules } = this.parts;
     for (const module of modules) module.onPeerMet?.(hello);
-    if (!this.#inTouch.has(peer)) this.#options.logger("info", `node ${peer} is reachable`);
-    this.#inTouch.add(peer);
-    this.#endIfCopied();
-    const met = { diskId, incarnation, lastLogIndex, lastLogTerm, peerAddress };
-    host.step({ type: "peer.met", peer, ...met });
+    if (!this.#connectedPeers.has(peer)) this.#options.logger("info", `node ${peer} is reachable`);
+    this.#connectedPeers.add(peer);
+    this.#failIfDuplicate();
+    const peerInfo = { diskId, incarnation, lastLogIndex, lastLogTerm, peerAddress };
+    host.step({ type: "peer.met", peer, ...peerInfo });
   }
 
-  #onUnheard(peer: NodeId): void {
+  #onInboundClosed(peer: NodeId): void {
     this.parts.requests.onPeerLost(peer);
     this.parts.membership.onUnheard(peer);
   }
 
   #onLost(peer: NodeId, reason: string): void {
     this.#options.logger("warn", `node ${peer} unreachable: ${reason}`);
-    this.#inTouch.delete(peer);
+    this.#connectedPeers.delete(peer);
     for (const module of this.parts.modules) module.onPeerLost?.(peer);
     this.parts.host.step({ type: "peer.lost", peer });
   }
 
-  /** A node that is refused for good stops, and says why in one line. */
+  /** Logs a refused handshake, and stops the node if the refusal is permanent. */
   #onRefused(peer: NodeId, { code, detail }: Refusal): void {
-    if (code === "removed") this.#leaveUnlessLed(peer);
-    else if (code === "wiped") this.#fail(this.#wipedBy(peer));
+    if (code === "removed") this.#onRemovalClaimed(peer);
+    else if (code === "wiped") this.#fail(this.#replacedDiskError(peer));
     else this.#options.logger("warn", `node ${peer} refuses this node`, { code, detail });
     if (code !== "old_incarnation") return;
-    this.#otherProcess = `node ${peer} says: ${detail}`;
-    this.#endIfCopied();
+    this.#duplicateReport = `node ${peer} says: ${detail}`;
+    this.#failIfDuplicate();
   }
 
   /**
-   * Ends a node that some peers accept while others know another process in its place: the votes of
-   * both would count as those of one node. A process that no peer accepts does no harm. It keeps
-   * running, because a restart would make it look newer than the other one.
+   * Stops this node if some peers accept it while others know a different process with its id,
+   * because both processes could vote as the same node. A process that no peer accepts is harmless.
+   * It keeps running, because a restart would give it a newer incarnation than the other process.
    */
-  #endIfCopied(): void {
-    if (this.#otherProcess === null || this.#inTouch.size === 0) return;
+  #failIfDuplicate(): void {
+    if (this.#duplicateReport === null || this.#connectedPeers.size === 0) return;
     const { nodeId } = this.#options.identity;
     const message =
       `another process has run as node ${nodeId} on a copy of this data directory ` +
-      `(${this.#otherProcess}). Neither knows what the other has promised: keep only the copy ` +
+      `(${this.#duplicateReport}). Neither knows what the other has promised: keep only the copy ` +
       "that the other nodes accept. If there is no other, because this one was set back to an " +
       "earlier state, do not start it again: remove the node and add a new one under a new id";
     this.#fail(new StartupError("copied", message));
   }
 
-  /** A cluster that knows this id by another disk will not have this one. */
-  #wipedBy(peer: NodeId): StartupError {
+  /** Builds the error for a node whose id is bound to a different disk. */
+  #replacedDiskError(peer: NodeId): StartupError {
     const { nodeId } = this.#options.identity;
     const message =
       `node ${peer} knows node ${nodeId} by another disk: this data directory is new or was ` +
@@ -212,11 +212,12 @@ export class NodeActor {
   }
 
   /**
-   * A removed node hears no leader. One that still does was told wrongly, by a node that was
-   * recovered alone while a majority runs, and must not stop for it. If its own leader says so, it
-   * stops at once, so that clients need not wait for the lease to end.
+   * Handles a peer's claim that this node was removed. A node that still hears from a different
+   * leader ignores it, because the claim may come from a peer that was recovered alone while a
+   * majority kept running. If the claim comes from its own leader, the node stops immediately, so
+   * that clients do not wait for the lease to expire.
    */
-  #leaveUnlessLed(peer: NodeId): void {
+  #onRemovalClaimed(peer: NodeId): void {
     const { clock, timing } = this.#options;
     const { host } = this.parts;
     const isLedByAnother = () => host.isLed && host.standing.leaderId !== peer;
@@ -227,7 +228,7 @@ export class NodeActor {
     else leave();
   }
 
-  /** It is told once, however many say so. */
+  /** Reports this node's removal once, even if several peers announce it. */
   #leave(why: string): void {
     if (this.#hasLeft) return;
     this.#hasLeft = true;

@@ -1,6 +1,6 @@
 /**
- * Keeps the Raft chart alive: feeds it one event at a time and hands out, after each step, the
- * effects of that step in order. A failing step has no effects: the node stops instead.
+ * Runs the Raft machine. It processes one event at a time and executes each step's effects in
+ * order. If a step throws, its effects are discarded and the node stops.
  */
 import { type Actor, createActor } from "xstate";
 import { configurationOf, isConfigurationPending, updated } from "../machines/raft/context";
@@ -12,7 +12,7 @@ import type { Configuration, NodeId, Role, Term } from "../model/types";
 import type { Clock } from "./clock";
 import type { Cause, MachineWatch, RaftState } from "./machine-watch";
 
-/** The node's role, as status and log show it. */
+/** The node's role, as shown in status reports and logs. */
 export interface RoleStatus {
   readonly state: "follower" | "preCandidate" | "candidate" | "leader";
   readonly term: Term;
@@ -24,25 +24,27 @@ export interface RoleStatus {
 export interface RaftHostOptions {
   readonly input: RaftInput;
   readonly clock: Clock;
-  /** The chart to run; a test may provide other rules by name. */
+  /** The machine to run. Tests can override its rules. */
   readonly machine: typeof raftMachine;
   readonly watch: MachineWatch | null;
-  /** Goes to `EffectRunner.carryOut`, which cannot exist before the host that it steps. */
+  /**
+   * Calls `EffectRunner.run`. It is a callback because the runner is constructed after the host.
+   */
   carryOut(effect: RaftEffect): void;
-  /** Other configurations are in the log, or the latest is committed now; after the effects. */
+  /** Called after the effects of a step that changed or committed a configuration. */
   onConfigurations(): void;
-  /** After the effects of the step that changed it. */
+  /** Called after the effects of a step that changed the role status. */
   onRoleChanged(after: RoleStatus, before: RoleStatus, cause: string): void;
   onFailure(error: FatalError): void;
 }
 
-/** What XState asks of an actor. */
+/** The subset of the machine that XState needs to run an actor. */
 type RaftLogic = Pick<
   typeof raftMachine,
   "transition" | "getInitialSnapshot" | "getPersistedSnapshot" | "start"
 >;
 
-/** Something that steps the chart: an event, or a timer's. */
+/** A queued event or timer callback. */
 interface Step {
   readonly run: () => void;
   readonly cause: Cause<RaftEvent>;
@@ -61,11 +63,11 @@ export class RaftHost {
   readonly #fastPath: FastPath;
   readonly #timers: RestartableTimers;
   readonly #waiting: Step[] = [];
-  /** The chart's state, with what the steps since then have changed. */
+  /** The machine's state, including the context changes made by the fast path. */
   #state: RaftState;
   #effects: RaftEffect[] = [];
   #isStepping = false;
-  #isOver = false;
+  #isStopped = false;
   standing: RoleStatus;
   #configurations: RaftContext["configurations"];
   #isConfigurationPending: boolean;
@@ -75,12 +77,12 @@ export class RaftHost {
     const { clock, input, machine } = options;
     this.#fastPath = FastPath.of(machine);
     // Timers fire outside a step, so that each is a step of its own.
-    this.#timers = new RestartableTimers(clock, (run) => this.#take({ run, cause: "a timer" }));
-    this.#chart = createActor(this.#logicOf(machine), { id: "raft", input, clock: this.#timers });
+    this.#timers = new RestartableTimers(clock, (run) => this.#enqueue({ run, cause: "a timer" }));
+    this.#chart = createActor(this.#wrapLogic(machine), { id: "raft", input, clock: this.#timers });
     this.#chart.on("*", (effect) => this.#effects.push(effect));
     this.#chart.subscribe({ error: (error) => this.#fail(error) });
     this.#state = this.#chart.getSnapshot();
-    this.standing = this.#look();
+    this.standing = this.#readRoleStatus();
     this.#configurations = this.context.configurations;
     this.#isConfigurationPending = isConfigurationPending(this.context);
   }
@@ -92,7 +94,7 @@ export class RaftHost {
   get configuration(): Configuration {
     return configurationOf(this.context);
   }
-  /** Where requests for the leader go: to this node, to a peer, or nowhere yet. */
+  /** The destination for leader requests: this node, a peer, or null if there is none yet. */
   get route(): "here" | NodeId | null {
     if (this.isServing) return "here";
     return this.standing.state === "leader" ? null : this.standing.leaderId;
@@ -111,21 +113,21 @@ export class RaftHost {
   }
 
   start(): void {
-    this.#take({ run: () => this.#chart.start(), cause: "the start" });
+    this.#enqueue({ run: () => this.#chart.start(), cause: "the start" });
   }
 
-  /** One event, whole, with all its effects; events that its effects cause come after. */
+  /** Processes an event and its effects. Events caused by those effects are queued after it. */
   step(event: RaftEvent): void {
-    this.#take({ run: () => this.#chart.send(event), cause: event });
+    this.#enqueue({ run: () => this.#chart.send(event), cause: event });
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
     this.#chart.stop();
   }
 
-  /** The chart, which goes on from the state as it is. */
-  #logicOf(machine: RaftLogic): RaftLogic {
+  /** Wraps the machine, so that each transition starts from the context that the fast path left. */
+  #wrapLogic(machine: RaftLogic): RaftLogic {
     return {
       getInitialSnapshot: (scope, input) => machine.getInitialSnapshot(scope, input),
       getPersistedSnapshot: (snapshot) => machine.getPersistedSnapshot(snapshot),
@@ -135,14 +137,14 @@ export class RaftHost {
     };
   }
 
-  #take(step: Step): void {
+  #enqueue(step: Step): void {
     this.#waiting.push(step);
     if (this.#isStepping) return;
     this.#isStepping = true;
     try {
       for (let next = this.#waiting.shift(); next; next = this.#waiting.shift()) this.#run(next);
     } catch (error) {
-      // Effects that were not carried out are missing for good, so the node cannot go on.
+      // Some effects were not executed, so the node cannot continue safely.
       this.#fail(error);
     } finally {
       this.#isStepping = false;
@@ -150,17 +152,17 @@ export class RaftHost {
   }
 
   #run({ run, cause }: Step): void {
-    if (this.#isOver) return;
-    const plainly = this.#stepPlainly(cause);
-    const effects = plainly ?? this.#stepByChart(run);
+    if (this.#isStopped) return;
+    const fastEffects = this.#stepFastPath(cause);
+    const effects = fastEffects ?? this.#stepByChart(run);
     const why = this.#options.watch?.raft(this.#state, cause);
     for (const effect of effects) {
-      if (this.#isOver) return;
+      if (this.#isStopped) return;
       this.#options.carryOut(effect);
     }
-    if (plainly !== null && this.context.configurations === this.#configurations) return;
-    this.#noteConfigurations();
-    this.#noteRole(cause, why);
+    if (fastEffects !== null && this.context.configurations === this.#configurations) return;
+    this.#reportConfigurationChange();
+    this.#reportRoleChange(cause, why);
   }
 
   #stepByChart(run: () => void): readonly RaftEffect[] {
@@ -171,8 +173,10 @@ export class RaftHost {
     return effects;
   }
 
-  /** Does without XState what leaves the chart where it is; null for all else. */
-  #stepPlainly(cause: Cause<RaftEvent>): readonly RaftEffect[] | null {
+  /**
+   * Runs a step without XState and returns its effects, or null if the fast path does not apply.
+   */
+  #stepFastPath(cause: Cause<RaftEvent>): readonly RaftEffect[] | null {
     if (typeof cause === "string") return null;
     const { context, value } = this.#state;
     const update = this.#fastPath.step(this.#state, cause, this.#timers);
@@ -181,7 +185,7 @@ export class RaftHost {
     return update.effects ?? [];
   }
 
-  #noteConfigurations(): void {
+  #reportConfigurationChange(): void {
     const { configurations } = this.context;
     const isPending = isConfigurationPending(this.context);
     const isSame = configurations === this.#configurations;
@@ -191,9 +195,9 @@ export class RaftHost {
     this.#options.onConfigurations();
   }
 
-  #noteRole(cause: Step["cause"], why: string | null = null): void {
+  #reportRoleChange(cause: Step["cause"], why: string | null = null): void {
     const before = this.standing;
-    const after = this.#look();
+    const after = this.#readRoleStatus();
     const isSame =
       after.state === before.state &&
       after.term === before.term &&
@@ -201,10 +205,10 @@ export class RaftHost {
       after.transferTo === before.transferTo;
     if (isSame) return;
     this.standing = after;
-    this.#options.onRoleChanged(after, before, why ?? inWords(cause));
+    this.#options.onRoleChanged(after, before, why ?? describeCause(cause));
   }
 
-  #look(): RoleStatus {
+  #readRoleStatus(): RoleStatus {
     const { value, context } = this.#state;
     const state = typeof value === "string" ? value : stateOf(value);
     const { currentTerm: term, leaderId, leadership } = context;
@@ -212,8 +216,8 @@ export class RaftHost {
   }
 
   #fail(error: unknown): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isStopped) return;
+    this.#isStopped = true;
     if (error instanceof FatalError) {
       this.#options.onFailure(error);
       return;
@@ -232,12 +236,12 @@ function stateOf(value: object): RoleStatus["state"] {
   return "leader" in value ? "leader" : "follower";
 }
 
-function inWords(cause: Step["cause"]): string {
+function describeCause(cause: Step["cause"]): string {
   if (typeof cause === "string") return cause;
   return cause.type === "received" ? `${cause.message.type} from node ${cause.from}` : cause.type;
 }
 
-/** A difference of clock readings may be off by so much. */
+/** Tolerance for floating-point error when subtracting clock readings. */
 const ROUNDING_MS = 1e-6;
 
 interface Timer {
@@ -248,17 +252,17 @@ interface Timer {
 }
 
 /**
- * XState's timers. All can begin anew at the cost of a subtraction, because a follower does that
- * with every message of its leader: only as a timer fires is it looked whether it is really due.
+ * Timers for XState that are cheap to restart, which a follower does on every message from the
+ * leader. A restart only moves the due time. A timer that fires early is armed again.
  */
 class RestartableTimers {
   readonly #clock: Clock;
-  readonly #take: (fire: () => void) => void;
+  readonly #enqueue: (fire: () => void) => void;
   readonly #pending = new Set<Timer>();
 
-  constructor(clock: Clock, take: (fire: () => void) => void) {
+  constructor(clock: Clock, enqueue: (fire: () => void) => void) {
     this.#clock = clock;
-    this.#take = take;
+    this.#enqueue = enqueue;
   }
 
   setTimeout(fire: () => void, delayMs: number): Timer {
@@ -285,7 +289,7 @@ class RestartableTimers {
         return;
       }
       this.#pending.delete(timer);
-      this.#take(timer.fire);
+      this.#enqueue(timer.fire);
     }, delayMs);
   }
 }

@@ -5,7 +5,7 @@ import type { Identity, Recovered } from "../store/ports";
 import type { NodeLimits } from "./limits";
 
 export interface RaftInputOptions {
-  /** Where this node announces that it is; null where the configuration knows. */
+  /** The address that this node advertises, or null to use the one in the configuration. */
   readonly peerAddress: Address | null;
   readonly identity: Identity;
   readonly recovered: Recovered;
@@ -13,7 +13,7 @@ export interface RaftInputOptions {
   readonly limits: Pick<NodeLimits, "window">;
 }
 
-/** The configurations that the log still has, the latest last. */
+/** Returns the configurations in the recovered snapshot and log, oldest first. */
 export function recoveredConfigurations(
   { founders }: Pick<Identity, "founders">,
   { entries, snapshot }: Pick<Recovered, "entries" | "snapshot">,
@@ -28,7 +28,7 @@ export function recoveredConfigurations(
   return [first, ...later];
 }
 
-/** What the chart starts from: hard state and log, never a remembered machine state. */
+/** Builds the Raft machine's input from durable state. The machine's own state is never stored. */
 export function raftInput(options: RaftInputOptions): RaftInput {
   const { identity, limits, peerAddress, recovered, timing } = options;
   const { diskId, incarnation, nodeId } = identity;
@@ -44,14 +44,14 @@ export function raftInput(options: RaftInputOptions): RaftInput {
     hardState,
     log: append(shapeBehind({ lastIndex: base.index, lastTerm: base.term }), entries),
     configurations: recoveredConfigurations(identity, recovered),
-    // "A snapshot stands for committed entries alone" (Raft §7).
+    // A snapshot contains only committed entries (Raft §7).
     commitIndex: logIndex(Math.max(commitIndex, snapshot?.info.lastIndex ?? 0)),
     forgotten: forgottenUpTo === null ? null : { upTo: forgottenUpTo, inTerm: hardState.term },
     snapshot: snapshot?.info ?? null,
   };
 }
 
-/** What a recovered log holds behind the newest snapshot. Units: bytes. */
+/** Returns the size of the recovered log after the newest snapshot. */
 export function bytesBehindSnapshot({
   entries,
   snapshot,

@@ -64,7 +64,7 @@ export class StateReader implements Module {
     this.#options.reads.submit({
       timeoutMs,
       origin: "client",
-      settle: (end) => done(end instanceof RequestError ? end : null),
+      settle: (result) => done(result instanceof RequestError ? result : null),
     });
   }
 

@@ -31,21 +31,22 @@ export interface DiskKeeperOptions {
 export const KEPT_BYTES_MAX = 32 * 1024 * 1024;
 
 /**
- * Looks after the disk now and then. Room (`docs/storage.md`, "Full disks"): a leader refuses sets
- * while a quorum lives on its reserve; deletes go on, and sets come back by themselves once there
- * is room. The chart is told when it is gone: a leader may then hand over. Memory: the durable mark
- * is repeated, so that a log cut short later is noticed.
+ * Monitors free disk space (`docs/storage.md`, "Full disks"). The leader rejects writes that add
+ * data while no majority has free space, and accepts them again when space returns. Deletes keep
+ * working. The Raft machine is notified of a full disk, so that a leader can transfer leadership.
+ *
+ * The periodic check also rewrites the log's durable mark, so that a later truncation is detected.
  */
 export class DiskKeeper implements Module {
-  /** Whether it keeps up. */
+  /** Detects slow syncs. */
   readonly syncs: SyncWatch;
   readonly #options: DiskKeeperOptions;
   readonly #interval: Interval;
-  #hadRoom = true;
-  /** Since there was room, the log has told that not even the reserve is left. */
-  #hasToldFull = false;
+  #hadFreeSpace = true;
+  /** Whether the warning about a completely full disk was logged for the current shortage. */
+  #hasLoggedFull = false;
   /** Size of the commands accepted since the disk became completely full. */
-  #keptBytes = 0;
+  #bufferedBytes = 0;
 
   constructor(options: DiskKeeperOptions) {
     this.#options = options;
@@ -53,7 +54,7 @@ export class DiskKeeper implements Module {
     this.syncs = new SyncWatch(options);
   }
 
-  /** The chart must have started. */
+  /** Must be called after the Raft machine has started. */
   start(): void {
     this.look();
     this.#interval.start();
@@ -64,7 +65,7 @@ export class DiskKeeper implements Module {
     this.#interval.stop();
   }
 
-  /** An error for a write that there is no room for; null for all that may pass. */
+  /** Returns an error if there is not enough disk space for the command, and null otherwise. */
   refuse(command: Uint8Array): RequestError | null {
     const { host, log } = this.#options;
     if (host.context.fullDisks.size === 0) return null;
@@ -72,36 +73,36 @@ export class DiskKeeper implements Module {
     const decoded = decodeCommand(command);
     const isGrowing = !commandRulesOf(decoded).isAllowedOnFullDisk(decoded);
     if (!log.isFull) return isGrowing ? outOfSpace(`${FEW_HAVE_ROOM}; deletes still work`) : null;
-    if (isGrowing || !this.#mayKeepDelete(command)) return outOfSpace(DISK_FULL);
-    this.#keptBytes += command.length;
+    if (isGrowing || !this.#mayBufferDelete(command)) return outOfSpace(DISK_FULL);
+    this.#bufferedBytes += command.length;
     return null;
   }
 
   /**
-   * Whether a leader that is full to the last byte may keep one more delete in memory: the others
-   * must be known to store and commit what this disk has no room for.
+   * Whether a leader with a completely full disk may buffer one more delete in memory. This
+   * requires that the followers are committing entries that the leader cannot store.
    */
-  #mayKeepDelete(command: Uint8Array): boolean {
+  #mayBufferDelete(command: Uint8Array): boolean {
     const { host, limits, log } = this.#options;
-    if (this.#keptBytes + command.length > KEPT_BYTES_MAX) return false;
+    if (this.#bufferedBytes + command.length > KEPT_BYTES_MAX) return false;
     const waiting = log.lastIndex - log.durableIndex;
     return host.context.commitIndex > log.durableIndex && waiting < limits.keptDeletesMax;
   }
 
-  /** Tells of the disk where that is news. */
+  /** Logs changes in the disk's state and reports them to the Raft machine. */
   look(): void {
     const { log, logger } = this.#options;
-    if (!log.isFull) this.#keptBytes = 0;
-    if (log.hasRoom !== this.#hadRoom) this.#noteRoom(log.hasRoom);
-    if (!log.isFull || this.#hasToldFull) return;
-    this.#hasToldFull = true;
+    if (!log.isFull) this.#bufferedBytes = 0;
+    if (log.hasRoom !== this.#hadFreeSpace) this.#onFreeSpaceChanged(log.hasRoom);
+    if (!log.isFull || this.#hasLoggedFull) return;
+    this.#hasLoggedFull = true;
     logger("warn", `${DISK_FULL}: it stores nothing until there is space`);
   }
 
-  #noteRoom(hasRoom: boolean): void {
+  #onFreeSpaceChanged(hasRoom: boolean): void {
     const { host, logger } = this.#options;
-    this.#hadRoom = hasRoom;
-    this.#hasToldFull = false;
+    this.#hadFreeSpace = hasRoom;
+    this.#hasLoggedFull = false;
     if (hasRoom) logger("info", "the disk of this node has free space again");
     else logger("warn", DISK_ON_RESERVE);
     host.step({ type: hasRoom ? "disk.freed" : "disk.filled", node: host.context.id });

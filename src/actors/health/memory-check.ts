@@ -1,6 +1,6 @@
 /**
- * Checks the state in memory against its hash, a little at a time, again and again. Otherwise a
- * flipped bit would be served until the next write of its key. No other node is needed to find it.
+ * Continuously verifies the in-memory state against its hash, in small steps. Without this local
+ * check, a flipped bit would be served until its key is next written.
  */
 import type { FatalError } from "../../model/errors";
 import type { KvProjection } from "../../store/kv/kv-projection";

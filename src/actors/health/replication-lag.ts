@@ -36,7 +36,7 @@ export class ReplicationLag implements Module {
   readonly #options: ReplicationLagOptions;
   #state: "catchingUp" | "caughtUp" | "lagging" = "catchingUp";
   #leaderCommit = logIndex(0);
-  #heardMs = Number.NEGATIVE_INFINITY;
+  #lastContactMs = Number.NEGATIVE_INFINITY;
   /** The index that is being timed; null while everything known to be committed is applied. */
   #target: { readonly index: LogIndex; readonly sinceMs: number } | null = null;
 
@@ -59,16 +59,16 @@ export class ReplicationLag implements Module {
     return this.#state === "lagging";
   }
 
-  /** Whether a leader was heard so recently that an election may still be under way. */
+  /** Whether the last leader contact is recent enough that an election may still be in progress. */
   get hasRecentLeader(): boolean {
     const { clock, electionTimeoutMs } = this.#options;
-    return clock.nowMs() - this.#heardMs <= LEADERLESS_TIMEOUTS_MAX * electionTimeoutMs;
+    return clock.nowMs() - this.#lastContactMs <= LEADERLESS_TIMEOUTS_MAX * electionTimeoutMs;
   }
 
   /** The current leader, which may be this node, has committed at least up to `commitIndex`. */
   onLeaderCommit(commitIndex: LogIndex): void {
     if (this.isCaughtUp && !this.hasRecentLeader) this.#state = "catchingUp";
-    this.#heardMs = this.#options.clock.nowMs();
+    this.#lastContactMs = this.#options.clock.nowMs();
     if (commitIndex > this.#leaderCommit) this.#leaderCommit = commitIndex;
     this.#update();
   }

@@ -1,10 +1,10 @@
 /**
- * Compares this node's state with that of the other members, after entries that all have applied.
- * The fold of the log is the same everywhere, so a node whose state differs has gone wrong: by a
- * bug, or by a bit that flipped in its memory. It must not answer clients any more.
+ * Compares this node's state hash with those of other members at the same log index. Applying the
+ * log is deterministic, so a difference indicates a bug or memory corruption, and the affected node
+ * must stop serving clients.
  *
- * A node stops only itself, and only where a majority of the voters agree on another state: so one
- * wrong node never stops the right ones, and where no majority agrees nothing is guessed.
+ * A node stops only itself, and only if a majority of voters agree on a different hash. A faulty
+ * node therefore cannot stop healthy ones. If no majority agrees, the mismatch is only logged.
  */
 
 import { majority } from "../../machines/raft/context";
@@ -29,17 +29,17 @@ export const defaultComparisonLimits = {
 };
 export type ComparisonLimits = Readonly<typeof defaultComparisonLimits>;
 
-/** After every so many entries the hash of the state is noted. */
+/** The state hash is recorded at every multiple of this index. */
 export const MARK_ENTRIES = 128;
-/** So many are kept: a member may be some thousand entries behind. */
+/** Number of recorded hashes to retain, because a member can lag by thousands of entries. */
 const MARKS_KEPT = 128;
 
-/** What members hold after one entry. */
+/** The result of comparing the members' state hashes at one index. */
 export interface Comparison {
   readonly index: LogIndex;
-  /** The members by their state, those of a group with the same one. */
+  /** The members, grouped by state hash. */
   readonly groups: readonly (readonly NodeId[])[];
-  /** The state of a majority of the voters; null where no majority is known to agree. */
+  /** The group that contains a majority of voters, or null if there is none. */
   readonly agreed: readonly NodeId[] | null;
 }
 
@@ -54,7 +54,7 @@ export interface StateComparisonOptions {
   readonly requests: Pick<PeerRequests, "send">;
   readonly host: Pick<RaftHost, "configuration">;
   readonly levels: Pick<Levels, "canApply">;
-  /** This node's state is wrong. */
+  /** Called if this node's state has diverged. */
   onFailure(error: FatalError): void;
 }
 
@@ -70,7 +70,7 @@ export class StateComparison implements Module {
     this.#interval = every(options.clock, options.limits.compareMs, () => this.#compare());
   }
 
-  /** null until the state was compared with that of another member. */
+  /** The latest comparison with another member, or null if there has been none. */
   get latest(): Comparison | null {
     return this.#latest;
   }
@@ -86,34 +86,34 @@ export class StateComparison implements Module {
   /** Records the hash of the state after every `MARK_ENTRIES`th entry. */
   onEntryApplied(index: LogIndex): void {
     if (index % MARK_ENTRIES !== 0) return;
-    this.#marks.push(this.#present());
+    this.#marks.push(this.#currentMark());
     if (this.#marks.length > MARKS_KEPT) this.#marks.shift();
   }
 
-  /** Another state took the place of the one that the marks are of. */
+  /** Discards the recorded hashes after a snapshot replaces the state. */
   onInstalled(): void {
     this.#marks = [];
   }
 
-  /** The present state is among them: while nothing is written, all members have the same entry. */
+  /** Returns the recorded hashes and the current one, which lets an idle cluster compare too. */
   marks(): readonly StateMark[] {
-    return [...this.#marks, this.#present()];
+    return [...this.#marks, this.#currentMark()];
   }
 
-  #present(): StateMark {
+  #currentMark(): StateMark {
     const { appliedIndex: index, stateHash: hash } = this.#options.projection;
     return { index, hash };
   }
 
   /**
-   * A member that is too old for the level does not know the request. It may still be linked, if it
-   * was met before this node had heard of the level.
+   * Requests hashes from all members that support the request. An older member can still be
+   * connected if its handshake completed before this node applied the new level.
    */
   #compare(): void {
     const { host, id, levels, limits, projection, requests } = this.#options;
     if (projection.level < HISTORY_LEVEL) return;
     const marks = new Map<NodeId, readonly StateMark[]>();
-    let underWay = 0;
+    let pending = 0;
     for (const { id: peer } of membersOf(host.configuration)) {
       if (peer === id || !levels.canApply(peer, HISTORY_LEVEL)) continue;
       const isSent = requests.send(
@@ -122,30 +122,30 @@ export class StateComparison implements Module {
         {
           timeoutMs: limits.peerAnswerTimeoutMs,
           end: (answer) => {
-            underWay--;
+            pending--;
             if (answer?.type === "stateMarks") marks.set(peer, answer.marks);
-            if (underWay === 0) this.#judge(marks.set(id, this.marks()));
+            if (pending === 0) this.#evaluate(marks.set(id, this.marks()));
           },
         },
       );
-      if (isSent) underWay++;
+      if (isSent) pending++;
     }
   }
 
-  #judge(marks: ReadonlyMap<NodeId, readonly StateMark[]>): void {
+  #evaluate(marks: ReadonlyMap<NodeId, readonly StateMark[]>): void {
     const { host, id } = this.#options;
     const voters = host.configuration.voters.map((voter) => voter.id);
     const comparisons = compareStates(marks, voters);
-    const refuted = comparisons.find(({ agreed }) => agreed !== null && !agreed.includes(id));
-    if (refuted !== undefined && isIn(refuted, id)) {
-      this.#stopNode(refuted);
+    const mismatch = comparisons.find(({ agreed }) => agreed !== null && !agreed.includes(id));
+    if (mismatch !== undefined && isIn(mismatch, id)) {
+      this.#stopNode(mismatch);
       return;
     }
     const latest = comparisons.findLast((comparison) => isIn(comparison, id));
-    if (latest !== undefined) this.#note(latest);
+    if (latest !== undefined) this.#record(latest);
   }
 
-  #note(latest: Comparison): void {
+  #record(latest: Comparison): void {
     const before = this.#latest;
     this.#latest = latest;
     const text = ({ groups }: Comparison) => JSON.stringify(groups);
@@ -158,7 +158,7 @@ export class StateComparison implements Module {
     }
   }
 
-  /** The note comes first: whatever ends the process, its next start does not trust this state. */
+  /** Marks the state as untrusted on disk before failing, so that a restart never reuses it. */
   #stopNode({ agreed, index }: Comparison): void {
     const { id, log, onFailure, snapshots } = this.#options;
     const reason =
@@ -177,19 +177,20 @@ export class StateComparison implements Module {
 const isIn = ({ groups }: Comparison, id: NodeId): boolean =>
   groups.some((group) => group.includes(id));
 
-/** For each entry after which at least two members are known: who agrees. Oldest first. */
+/** Groups members by hash at each index that at least two of them reported, in index order. */
 export function compareStates(
   marks: ReadonlyMap<NodeId, readonly StateMark[]>,
   voters: readonly NodeId[],
 ): readonly Comparison[] {
   const byIndex = new Map<LogIndex, Map<string, Set<NodeId>>>();
-  for (const [node, ofNode] of marks) {
-    for (const { hash, index } of ofNode) {
+  for (const [node, nodeMarks] of marks) {
+    for (const { hash, index } of nodeMarks) {
       const byHash = byIndex.get(index) ?? new Map<string, Set<NodeId>>();
       byIndex.set(index, byHash.set(hash, (byHash.get(hash) ?? new Set()).add(node)));
     }
   }
-  // One voter alone is no majority of anything: a learner could not tell which of both is wrong.
+  // Require two voters, because a learner that disagrees with a single voter could be the correct
+  // one.
   const needed = Math.max(2, majority(voters.length));
   const comparisons = [...byIndex].map(([index, byHash]) => {
     const groups = [...byHash.values()].map((nodes) => [...nodes].sort((a, b) => a - b));
@@ -203,7 +204,7 @@ export function compareStates(
     .sort((a, b) => a.index - b.index);
 }
 
-/** What was found, in one sentence. */
+/** Describes a comparison in one sentence. */
 export function describeComparison({ agreed, groups, index }: Comparison): string {
   const members = formatNodes(groups.flat().sort((a, b) => a - b));
   if (groups.length === 1) return `after entry ${index}, ${members} have the same state`;

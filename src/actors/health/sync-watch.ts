@@ -1,7 +1,7 @@
 /**
- * Notices a disk that has become slow, by the data syncs of the log. A completion is heard of in
- * the next turn of the loop at the earliest, so that a busy loop makes every sync seem long: one
- * counts as slow only if the loop has come round after its time and still not heard of it.
+ * Detects a slow disk by sampling the log's sync latency. A busy event loop delays completions and
+ * makes every sync look slow. A sync therefore counts as slow only if it is still pending a full
+ * turn of the event loop after the threshold.
  */
 import type { Clock } from "../clock";
 import type { Logger } from "../logger";
@@ -34,29 +34,26 @@ export class SyncWatch {
   #timer: unknown = null;
   #isSampling = false;
   #nextSampleMs = Number.NEGATIVE_INFINITY;
-  /** Samples in a row that contradict what was told last. */
-  #contrary = 0;
-  /** Of the slow ones in a row; the shortest, which had to wait for the loop the least. */
+  /** Consecutive samples that contradict the reported state. */
+  #opposingSamples = 0;
+  /** The shortest of the consecutive slow samples, which includes the least event loop delay. */
   #shortestMs = Number.POSITIVE_INFINITY;
-  /** Of the last slow sample, from when that is told until it is over. */
+  /** Sync latency while the disk is reported as slow, and null otherwise. */
   #slowMs: number | null = null;
-  /** When the last sample ended. Units: ms, monotonic. */
+  /** Monotonic time at which the last sample completed. */
   #sampledMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: SyncWatchOptions) {
     this.#options = options;
   }
 
-  /**
-   * How long a sync takes while the disk is slow; null while it is not, and where nothing was
-   * synced for so long that it is unknown. **Units**: ms.
-   */
+  /** The sync latency if the disk is slow. Null if it is fast or there is no recent sample. */
   get slowMs(): number | null {
     const { clock, limits } = this.#options;
     return clock.nowMs() - this.#sampledMs > limits.syncMemoryMs ? null : this.#slowMs;
   }
 
-  /** A data sync has begun; what comes back is to be called when it has ended. */
+  /** Records the start of a sync. Returns a function to call when the sync completes. */
   began(): () => void {
     const { clock, limits } = this.#options;
     const beganMs = clock.nowMs();
@@ -64,17 +61,17 @@ export class SyncWatch {
     this.#isSampling = true;
     this.#nextSampleMs = beganMs + limits.syncSampleMs;
     let isSlow = false;
-    const comeRound = () => clock.defer(() => clock.defer(notYet));
-    const notYet = () => {
+    const afterThreshold = () => clock.defer(() => clock.defer(markSlow));
+    const markSlow = () => {
       isSlow = true;
     };
-    this.#timer = clock.setTimeout(comeRound, limits.slowSyncMs);
+    this.#timer = clock.setTimeout(afterThreshold, limits.slowSyncMs);
     return () => {
       clock.clearTimeout(this.#timer);
       this.#isSampling = false;
       this.#sampledMs = clock.nowMs();
       if (isSlow) this.#onSlow(this.#sampledMs - beganMs);
-      else this.#onQuick();
+      else this.#onFast();
     };
   }
 
@@ -85,29 +82,29 @@ export class SyncWatch {
   #onSlow(syncMs: number): void {
     const { limits, logger } = this.#options;
     if (this.#slowMs !== null) {
-      this.#contrary = 0;
+      this.#opposingSamples = 0;
       this.#slowMs = syncMs;
       return;
     }
-    this.#contrary += 1;
+    this.#opposingSamples += 1;
     this.#shortestMs = Math.min(this.#shortestMs, syncMs);
-    if (this.#contrary < limits.slowSyncsToTell) return;
+    if (this.#opposingSamples < limits.slowSyncsToTell) return;
     this.#slowMs = this.#shortestMs;
-    this.#contrary = 0;
+    this.#opposingSamples = 0;
     logger("warn", slowDiskSentence(this.#slowMs));
   }
 
-  #onQuick(): void {
+  #onFast(): void {
     const { limits, logger } = this.#options;
     this.#shortestMs = Number.POSITIVE_INFINITY;
     if (this.#slowMs === null) {
-      this.#contrary = 0;
+      this.#opposingSamples = 0;
       return;
     }
-    this.#contrary += 1;
-    if (this.#contrary < limits.quickSyncsToTell) return;
+    this.#opposingSamples += 1;
+    if (this.#opposingSamples < limits.quickSyncsToTell) return;
     this.#slowMs = null;
-    this.#contrary = 0;
+    this.#opposingSamples = 0;
     logger("info", "the disk of this node is fast again");
   }
 }

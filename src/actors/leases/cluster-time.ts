@@ -1,53 +1,52 @@
 import type { Clock } from "../clock";
 
 /**
- * Dates the entries of a leader, and so ends leases. This time passes only while a node leads, and
- * as a monotonic clock counts it. So neither a wall clock that is set, nor a process that stood
- * still, nor an outage makes a lease or an idempotency key older than the time in which it could be
- * used.
+ * The cluster's clock, which timestamps log entries and determines when leases expire. It advances
+ * only while there is a leader, at the rate of that node's monotonic clock. Wall clock changes,
+ * process pauses and outages therefore do not expire leases or idempotency keys early.
  */
 export class ClusterTime {
   readonly #clock: Clock;
   readonly #stepMsMax: number;
   #timeMs = 0;
-  #countedMs = 0;
+  #advancedAtMs = 0;
 
-  /** `stepMsMax`: the most that counts between two calls of `advance`. Units: ms. */
+  /** `stepMsMax` caps how far one call of `advance` moves the clock. */
   constructor(clock: Clock, stepMsMax: number) {
     this.#clock = clock;
     this.#stepMsMax = stepMsMax;
   }
 
-  /** As far as this node knows. */
+  /** The latest cluster time known to this node. */
   get timeMs(): number {
     return Math.floor(this.#timeMs);
   }
 
   /**
-   * The leader's time. A follower neither counts on nor keeps the greatest that it was told: a
-   * clock that is fast, or a leader that was cut off, would move everybody's time ahead.
+   * Adopts the leader's time. A follower neither advances it nor keeps the maximum, because one
+   * fast clock or partitioned leader would then move the whole cluster's time forward.
    */
   onTold(timeMs: number): void {
     this.#timeMs = timeMs;
   }
 
   /**
-   * This node leads from now on, and goes on from what it was told by the leader before, or from
-   * the time of its last entry, `lastMs`: 0 for an empty log.
+   * Starts the clock on a new leader. It resumes from the previous leader's time or the last
+   * entry's timestamp `lastMs`, whichever is later. A new cluster starts at the wall clock time.
    */
   begin(lastMs: number): void {
     this.#timeMs = Math.max(this.#timeMs, lastMs) || Math.max(0, this.#clock.wallMs());
-    this.#countedMs = this.#clock.nowMs();
+    this.#advancedAtMs = this.#clock.nowMs();
   }
 
   /**
-   * The time now, in whole ms. To be called at every heartbeat, because a longer pause between two
-   * calls is taken for a process that stood still.
+   * Advances the clock and returns it in whole milliseconds. Call this on every heartbeat, because
+   * a longer gap between calls is treated as a process pause.
    */
   advance(): number {
     const nowMs = this.#clock.nowMs();
-    this.#timeMs += Math.min(nowMs - this.#countedMs, this.#stepMsMax);
-    this.#countedMs = nowMs;
+    this.#timeMs += Math.min(nowMs - this.#advancedAtMs, this.#stepMsMax);
+    this.#advancedAtMs = nowMs;
     return Math.floor(this.#timeMs);
   }
 }

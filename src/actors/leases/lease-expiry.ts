@@ -1,4 +1,4 @@
-/** Makes the leader revoke expired leases. The log decides: an earlier renewal wins. */
+/** Revokes expired leases on the leader. A renewal that precedes the revocation in the log wins. */
 import { RequestError } from "../../model/errors";
 import type { LeaseId } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
@@ -47,7 +47,7 @@ export class LeaseExpiry implements Module {
     this.#interval.stop();
   }
 
-  /** Followers check too, so that they forget the leases that are gone. */
+  /** Also runs on followers, to drop revoked leases from the expiry queue. */
   #check(): void {
     if (this.#isProposing) return;
     const { host, projection, time } = this.#options;
@@ -58,26 +58,26 @@ export class LeaseExpiry implements Module {
 
   /** Ends leases one entry at a time, so that other writes are not delayed. */
   #expire(due: readonly LeaseId[]): void {
-    const leases = this.#firstOf(due);
+    const leases = this.#nextBatch(due);
     if (leases.length === 0) return;
     this.#isProposing = true;
     const { limits, proposals } = this.#options;
     const command = { op: "revoke", idempotencyKey: null, leases, isExpiry: true } as const;
     proposals.proposeAsLeader(command, limits.expiryTimeoutMs, (end) => {
       this.#isProposing = false;
-      // What is left here is found due again.
+      // After an error, the next check finds the remaining leases again.
       if (!(end instanceof RequestError)) this.#expire(due.slice(leases.length));
     });
   }
 
-  /** As many leases as one entry ends: at least one, with all its keys. */
-  #firstOf(due: readonly LeaseId[]): readonly LeaseId[] {
+  /** Returns the leases that fit into one entry, and always at least one. */
+  #nextBatch(due: readonly LeaseId[]): readonly LeaseId[] {
     const { limits, projection } = this.#options;
     let keys = 0;
-    const end = due.findIndex((lease, place) => {
+    const end = due.findIndex((lease, position) => {
       keys += projection.leases.keysOf(lease).size;
-      const isTooMuch = place >= limits.leasesExpiredMax || keys > limits.leaseKeysExpiredMax;
-      return isTooMuch && place > 0;
+      const exceedsLimit = position >= limits.leasesExpiredMax || keys > limits.leaseKeysExpiredMax;
+      return exceedsLimit && position > 0;
     });
     return end < 0 ? due : due.slice(0, end);
   }

@@ -1,6 +1,6 @@
 /**
- * Gathers renewals, because an entry costs nearly the same whatever it holds: ten thousand leases
- * that are renewed three times in their time are a thousand renewals a second.
+ * Batches lease renewals into shared log entries, because the cost of an entry barely depends on
+ * its size. Ten thousand leases with a 30 s TTL cause a thousand renewals per second.
  */
 import { ANONYMOUS } from "../../model/access";
 import type { CommandResult } from "../../model/command";
@@ -39,9 +39,9 @@ interface Renewal {
 export class Renewals implements Module {
   readonly #options: RenewalsOptions;
   #waiting: Renewal[] = [];
-  /** Of all callers that wait. */
-  #leases = 0;
-  /** The same for all callers that wait, because the log accepts or refuses a whole entry. */
+  /** Total number of leases in the waiting renewals. */
+  #leaseCount = 0;
+  /** All renewals in a batch share this value, because an entry is authorized as a whole. */
   #isAnonymous = false;
   #sentAtMs = Number.NEGATIVE_INFINITY;
   #timer: unknown = null;
@@ -51,7 +51,7 @@ export class Renewals implements Module {
     this.#options = options;
   }
 
-  /** Ends with each lease's whole time, which it has again; 0 where there is no such lease. */
+  /** Renews leases and calls back with the TTL of each, or 0 for a lease that does not exist. */
   renew(
     leases: readonly LeaseId[],
     { isAnonymous = false, isUrgent = false, timeoutMs }: RenewalOptions,
@@ -69,12 +69,12 @@ export class Renewals implements Module {
       settle(timedOut("the leases may have been renewed", "unknown")),
     );
     this.#waiting.push({ leases, settle, deadline });
-    this.#leases += leases.length;
-    if (isUrgent || this.#leases >= limits.renewalBatchLeasesMax) {
+    this.#leaseCount += leases.length;
+    if (isUrgent || this.#leaseCount >= limits.renewalBatchLeasesMax) {
       this.#send();
       return;
     }
-    // At once where none went lately, so that a lone one does not wait.
+    // The delay is zero if no batch was sent recently, so an isolated renewal does not wait.
     const delayMs = Math.max(0, this.#sentAtMs + limits.renewalsEveryMs - nowMs);
     this.#timer ??= clock.setTimeout(() => this.#send(), delayMs);
   }
@@ -89,7 +89,7 @@ export class Renewals implements Module {
     const { clock, limits, proposals } = this.#options;
     const callers = this.#waiting;
     this.#waiting = [];
-    this.#leases = 0;
+    this.#leaseCount = 0;
     clock.clearTimeout(this.#timer);
     this.#timer = null;
     this.#sentAtMs = clock.nowMs();
@@ -100,10 +100,10 @@ export class Renewals implements Module {
         for (const caller of callers) this.#settle(caller, end instanceof RequestError ? end : []);
         return;
       }
-      const times = new Map(leases.map((lease, place) => [lease, end.ttlsMs[place] ?? 0]));
+      const ttls = new Map(leases.map((lease, position) => [lease, end.ttlsMs[position] ?? 0]));
       for (const caller of callers) {
-        const own = caller.leases.map((lease) => times.get(lease) ?? 0);
-        this.#settle(caller, own);
+        const callerTtls = caller.leases.map((lease) => ttls.get(lease) ?? 0);
+        this.#settle(caller, callerTtls);
       }
     };
     const account = this.#isAnonymous ? ANONYMOUS : NOBODY;

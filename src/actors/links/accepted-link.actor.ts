@@ -1,4 +1,4 @@
-/** A link that a peer has dialled: checks its greeting, then receives its messages. */
+/** An inbound peer connection. It validates the handshake and then receives messages. */
 
 import { MalformedError } from "../../codec/byte-reader";
 import type { FrameType } from "../../codec/frames";
@@ -12,12 +12,12 @@ import type { LinkEnvironment } from "./link-environment";
 import type { ByteStream } from "./stream";
 
 export interface AcceptedLinkHandlers {
-  /** This node's greeting. */
+  /** Returns this node's hello message. */
   hello(): Hello;
   judge(hello: Hello): Refusal | null;
-  /** Where the node that greets is known to be. */
+  /** Returns the expected address of the peer, for checking its certificate. */
   addressOf(hello: Hello): Address;
-  /** The greeting was accepted; messages follow. */
+  /** Called when the handshake succeeds, before any message. */
   onMet(hello: Hello): void;
   onMessage(from: Hello, message: Uint8Array): void;
   onClosed(reason: string, faulty: boolean): void;
@@ -27,11 +27,11 @@ export class AcceptedLink implements FrameHandlers {
   readonly remote: string;
   readonly stream: FramedStream;
   private readonly machine: MachineHost<typeof acceptanceMachine>;
-  /** null until its greeting is accepted. */
+  /** The peer's hello, or null until the handshake succeeds. */
   private peer: Hello | null = null;
-  /** The chart waits for any bytes. */
+  /** Whether the machine has requested a `bytes.received` event. */
   private listening = false;
-  /** When this side last sent its greeting or a pong; null before the greeting. */
+  /** When this side last sent a hello or pong, or null before the handshake. */
   private respondedMs: number | null = null;
 
   constructor(
@@ -74,14 +74,14 @@ export class AcceptedLink implements FrameHandlers {
   }
 
   onFrame(type: FrameType, body: Uint8Array): void {
-    if (this.peer === null) this.greet(type, body);
+    if (this.peer === null) this.onHandshakeFrame(type, body);
     else if (type === "message") this.handlers.onMessage(this.peer, body);
     else if (type === "ping") this.machine.send({ type: "ping.received" });
     else throw new MalformedError("link", `a ${type} frame on an open link`);
   }
 
   onDrained(): void {
-    // Only greetings and pongs are sent here, so nothing waits for room.
+    // This side sends only handshake replies and pongs, so there is nothing to resume.
   }
 
   onClosed(reason: string): void {
@@ -93,8 +93,8 @@ export class AcceptedLink implements FrameHandlers {
   }
 
   /**
-   * On a slow link, a ping can wait behind megabytes in the network's buffers. An unsolicited pong
-   * shows the dialler that its bytes arrive, so it does not drop the link and send them again.
+   * On a slow link, a ping can be queued after megabytes of data. An unsolicited pong shows the
+   * sender that its data is arriving, so that it does not reconnect and resend.
    */
   private pongIfPingIsLate(): void {
     if (this.respondedMs === null) return;
@@ -107,7 +107,7 @@ export class AcceptedLink implements FrameHandlers {
     this.stream.send("pong");
   }
 
-  private greet(type: FrameType, body: Uint8Array): void {
+  private onHandshakeFrame(type: FrameType, body: Uint8Array): void {
     // A refused peer may send more until the refusal has reached it.
     if (this.machine.snapshot().matches("closing")) return;
     if (type !== "hello") throw new MalformedError("link", `a ${type} frame before any greeting`);

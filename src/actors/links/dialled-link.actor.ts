@@ -1,4 +1,6 @@
-/** A link to one peer, which this node has dialled: owns the stream and sends on it. */
+/**
+ * An outbound peer connection. It owns the stream on which this node sends messages to one peer.
+ */
 
 import { MalformedError } from "../../codec/byte-reader";
 import type { FrameType } from "../../codec/frames";
@@ -11,9 +13,9 @@ import type { LinkEnvironment } from "./link-environment";
 import type { LinkStatus, Peer } from "./transport";
 
 export interface DialledLinkHandlers {
-  /** This node's greeting. */
+  /** Returns this node's hello message. */
   hello(): Hello;
-  /** null for an acceptable greeting of the peer. */
+  /** Returns a refusal, or null if the peer's hello is acceptable. */
   judge(hello: Hello): Refusal | null;
   onOpen(hello: Hello): void;
   /** Called once for each `onOpen`, whatever closed the link. */
@@ -48,12 +50,12 @@ export class DialledLink implements FrameHandlers {
     return this.open && (this.stream?.send("message", message) ?? false);
   }
 
-  /** The peer has dialled this node, so a back-off can end early. */
+  /** Skips the remaining backoff, because the peer has connected to this node. */
   noteMet(): void {
     this.machine.send({ type: "peer.met" });
   }
 
-  /** Sends what is queued, then closes; `onStopped` follows. */
+  /** Flushes queued messages, closes the link and calls `onStopped`. */
   stop(): void {
     this.machine.send({ type: "stop.requested" });
   }
@@ -74,17 +76,17 @@ export class DialledLink implements FrameHandlers {
   }
 
   onBytes(): void {
-    // Only answered pings count, because the peer sends nothing else on this link.
+    // Liveness is tracked with pongs, because the peer sends nothing else on this link.
   }
 
   onFrame(type: FrameType, body: Uint8Array): void {
     switch (type) {
       case "helloAccepted":
-        this.expectGreeting(type);
-        this.weigh(decodeHello(body));
+        this.expectHandshake(type);
+        this.checkHello(decodeHello(body));
         break;
       case "refused":
-        this.expectGreeting(type);
+        this.expectHandshake(type);
         this.machine.send({ type: "greeting.refused", refusal: decodeRefusal(body), by: "peer" });
         break;
       case "pong":
@@ -114,12 +116,12 @@ export class DialledLink implements FrameHandlers {
     this.aliveMs = this.environment.clock.nowMs();
   }
 
-  private expectGreeting(type: FrameType): void {
+  private expectHandshake(type: FrameType): void {
     if (this.machine.snapshot().matches("handshaking")) return;
     throw new MalformedError("link", `a ${type} frame behind the greeting`);
   }
 
-  private weigh(hello: Hello): void {
+  private checkHello(hello: Hello): void {
     const impostor = this.stream?.identify(hello, this.peer.address) ?? null;
     const refusal = impostor ?? this.handlers.judge(hello) ?? this.wrongTarget(hello);
     if (refusal === null) this.machine.send({ type: "greeting.accepted", hello });

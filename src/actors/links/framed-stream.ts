@@ -1,6 +1,6 @@
 /**
- * Frames over one byte stream: what is sent in one turn of the loop leaves in one write, what the
- * stream does not take waits for its drain, and a malformed frame ends this stream only.
+ * Sends and receives frames on a byte stream. Frames queued in one event loop turn are written
+ * together, and writing pauses under backpressure. A malformed frame closes only this stream.
  */
 
 import { MalformedError } from "../../codec/byte-reader";
@@ -11,18 +11,18 @@ import type { ByteStream, StreamHandlers } from "./stream";
 
 export interface FrameHandlers {
   onOpen(): void;
-  /** Once per chunk, before its frames: a sign of life. */
+  /** Called for each received chunk, before its frames are parsed. */
   onBytes(): void;
-  /** Errors: a `MalformedError` thrown here ends the stream as a malformed frame does. */
+  /** Throwing `MalformedError` here closes the stream, like a malformed frame. */
   onFrame(type: FrameType, body: Uint8Array): void;
-  /** The other end takes bytes again. */
+  /** The peer resumed reading after backpressure. */
   onDrained(): void;
   onClosed(reason: string): void;
-  /** What came was malformed, or from somebody who is not admitted; the stream is closed. */
+  /** The stream was closed because of malformed data or an unauthorized peer. */
   onFault(reason: string): void;
 }
 
-/** Runs `flush` once, soon. */
+/** Schedules one call of `flush`. */
 export type ScheduleFlush = (flush: () => void) => void;
 
 export class FramedStream implements StreamHandlers {
@@ -30,7 +30,7 @@ export class FramedStream implements StreamHandlers {
   private readonly reader: FrameReader;
   private stream: ByteStream | null = null;
   private flushScheduled = false;
-  /** The stream has said "no more": only its drain may continue. */
+  /** Whether writing is paused until the stream drains. */
   private blocked = false;
   private finishing = false;
   private closed = false;
@@ -44,24 +44,25 @@ export class FramedStream implements StreamHandlers {
     this.reader = new FrameReader(limits.greetingBytesMax);
   }
 
-  /** Gives it the stream that it handles. */
   attach(stream: ByteStream): this {
     this.stream = stream;
     return this;
   }
 
-  /** Refuses a node at `address` that greets with the certificate of another one. */
+  /** Returns a refusal if the TLS certificate does not match the node's id and `address`. */
   identify({ nodeId }: Hello, address: Address): Refusal | null {
     const detail = this.stream?.whyNot?.(nodeId, address) ?? null;
     return detail === null ? null : { code: "impostor", detail };
   }
 
-  /** Accepts frames of any permitted size, once the greeting is accepted. */
+  /** Raises the frame size limit after a successful handshake. */
   trust(frameBytesMax: number): void {
     this.reader.bodyBytesMax = frameBytesMax;
   }
 
-  /** Queues one frame. False when it was dropped: closed, too large, or the queue is full. */
+  /**
+   * Queues a frame. Returns false if the stream is closed, the frame too large or the queue full.
+   */
   send(type: FrameType, body?: Uint8Array): boolean {
     if (this.closed || this.finishing) return false;
     if (!this.writer.append(type, body)) return false;
@@ -72,13 +73,13 @@ export class FramedStream implements StreamHandlers {
     return true;
   }
 
-  /** Closes once what is queued has been taken: closing before would lose the tail. */
+  /** Closes the stream after flushing all queued frames. */
   finish(): void {
     this.finishing = true;
     if (!this.blocked) this.flush();
   }
 
-  /** Closes at once; nothing is called any more. */
+  /** Closes the stream immediately. No handler is called afterwards. */
   drop(): void {
     if (this.closed) return;
     this.closed = true;
@@ -98,7 +99,7 @@ export class FramedStream implements StreamHandlers {
         return !this.closed;
       });
     } catch (error) {
-      // Invalid bytes are a fault of the other end. Any other error is one of this program.
+      // Malformed data is the peer's fault. Any other error is a local bug.
       if (!(error instanceof MalformedError)) throw error;
       this.drop();
       this.owner.onFault(error.message);

@@ -1,4 +1,4 @@
-/** Gives this node's greeting, and checks those of others. */
+/** Builds this node's hello message and validates those of its peers. */
 
 import { configurationOf, isRemoved, trustedDisk } from "../../machines/raft/context";
 import type { RaftContext } from "../../machines/raft/types";
@@ -10,21 +10,21 @@ import type { Identity } from "../../store/ports";
 
 export const PROTOCOL_VERSION = 1;
 
-/** What a process tells others of itself. */
+/** The details that this process advertises to its peers. */
 export interface Introduction {
   readonly startId: StartId;
   readonly apiAddress: Address;
-  /** null where the configuration knows. */
+  /** The advertised peer address, or null to use the one in the configuration. */
   readonly peerAddress: Address | null;
-  /** Where etcd's clients find this node; absent where it serves none. */
+  /** URL of this node's etcd API, if it is enabled. */
   readonly etcdUrl?: string | null | undefined;
   /** The public key that verifies the session tokens that this process issues. */
   readonly sessionKey?: string | undefined;
 }
 
-interface GateState {
+interface HandshakeState {
   context(): RaftContext;
-  /** The level of commands that is in force. */
+  /** Returns the cluster's current command level. */
   level(): number;
   clusterId(): ClusterId;
 }
@@ -39,7 +39,7 @@ export class Gate {
   constructor(
     identity: Identity,
     introduction: Introduction,
-    { clusterId, context, level }: GateState,
+    { clusterId, context, level }: HandshakeState,
   ) {
     this.#identity = identity;
     this.#introduction = introduction;
@@ -73,22 +73,22 @@ export class Gate {
   }
 
   /**
-   * null for an accepted node, otherwise the reason for the refusal, which that node tells in its
-   * own log: so both are named by their ids. The node need not be a member in this log, because it
-   * may have joined while this node was away.
+   * Returns a refusal, or null if the peer is accepted. The refusal names both nodes by id, because
+   * the peer logs it. The peer need not be in the local configuration, since it may have joined
+   * while this node was offline.
    */
   judge(hello: Hello): Refusal | null {
     const { nodeId } = this.#identity;
     const clusterId = this.#clusterId();
-    const who = `node ${hello.nodeId}`;
+    const peerName = `node ${hello.nodeId}`;
     if (hello.protocolVersion !== PROTOCOL_VERSION) {
-      const theirs = hello.protocolVersion;
-      const detail = `${who} uses protocol ${theirs}, node ${nodeId} uses ${PROTOCOL_VERSION}`;
+      const peerVersion = hello.protocolVersion;
+      const detail = `${peerName} uses protocol ${peerVersion}, node ${nodeId} uses ${PROTOCOL_VERSION}`;
       return { code: "protocol_version", detail };
     }
     if (!isSameCluster(hello.clusterId, clusterId)) {
       const detail =
-        `${who} belongs to cluster ${hello.clusterId}, node ${nodeId} to ${clusterId}: they were ` +
+        `${peerName} belongs to cluster ${hello.clusterId}, node ${nodeId} to ${clusterId}: they were ` +
         "not founded with the same --cluster, --cluster-token and backup";
       return { code: "foreign_cluster", detail };
     }
@@ -100,18 +100,18 @@ export class Gate {
       return { code: "impostor", detail };
     }
     if (isRemoved(this.#context(), hello.nodeId)) {
-      const detail = `${who} was removed from this cluster; an id is never used again`;
+      const detail = `${peerName} was removed from this cluster; an id is never used again`;
       return { code: "removed", detail };
     }
     const level = this.#level();
     if (hello.levelMax < level) {
-      const detail = `${who} is too old for this cluster, which uses level ${level} of commands`;
+      const detail = `${peerName} is too old for this cluster, which uses level ${level} of commands`;
       return { code: "protocol_version", detail };
     }
     return this.judgeDisk(hello);
   }
 
-  /** A disk other than the one the cluster knows the member by has forgotten its promises. */
+  /** Refuses a member whose disk differs from its bound one, since its votes and log are lost. */
   judgeDisk({ diskId, nodeId }: Hello): Refusal | null {
     const trusted = trustedDisk(this.#context(), nodeId);
     if (trusted === null || trusted === diskId) return null;

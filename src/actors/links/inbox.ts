@@ -1,4 +1,4 @@
-/** Takes what arrives on the links: Raft's messages go to the machine, requests to their queues. */
+/** Dispatches incoming peer messages to the Raft machine or to a request queue. */
 import { decodeCommand } from "../../codec/commands";
 import { decodePeerMessage, encodePeerMessage } from "../../codec/messages";
 import { isFromMember, isUntrusted, type Sender } from "../../machines/raft/context";
@@ -54,7 +54,7 @@ export interface InboxOptions {
   readonly view: ClusterView;
 }
 
-type OfRaft = Extract<PeerMessage, { readonly kind: "raft" }>;
+type RaftPeerMessage = Extract<PeerMessage, { readonly kind: "raft" }>;
 
 export class Inbox {
   readonly #options: InboxOptions;
@@ -63,12 +63,12 @@ export class Inbox {
     this.#options = options;
   }
 
-  /** Errors: `MalformedError`; the link that carried such bytes is closed for it. */
+  /** Throws `MalformedError` for an invalid message, which closes the link. */
   onMessage(from: Hello, bytes: Uint8Array): void {
     const { clock, gate, host, requests, transport, view } = this.#options;
     const peerMessage = decodePeerMessage(bytes);
     const sender = { from: from.nodeId, incarnation: from.incarnation, diskId: from.diskId };
-    // It may have greeted us before we learnt which disk the cluster knows it by.
+    // The handshake may have completed before this node learned the peer's disk binding.
     const refusal = isFromMember(host.context, sender) ? null : gate.judgeDisk(from);
     if (refusal !== null) {
       transport.disconnect(from.nodeId, refusal.detail);
@@ -80,23 +80,24 @@ export class Inbox {
     else requests.onAnswer(from.nodeId, peerMessage.id, peerMessage.answer);
   }
 
-  /** A peer says with every message whether its disk has room. Called when that has changed. */
-  #noteRoom(sender: Sender, hasRoom: boolean): void {
+  /** Reports a change in the free-space flag that peers include in every Raft message. */
+  #onPeerDiskChanged(sender: Sender, hasRoom: boolean): void {
     const { host } = this.#options;
-    // The machine ignores messages of such a sender, so what it says of its disk is ignored, too.
+    // The machine ignores untrusted senders, so ignore their disk state as well.
     if (isUntrusted(host.context, sender)) return;
     host.step({ type: hasRoom ? "disk.freed" : "disk.filled", node: sender.from });
   }
 
-  #onRaftMessage(sender: Sender, { hasRoom, message: arrived }: OfRaft): void {
+  #onRaftMessage(sender: Sender, { hasRoom, message: arrived }: RaftPeerMessage): void {
     const { applier, host, lag, log, rounds, time } = this.#options;
-    if (hasRoom === host.context.fullDisks.has(sender.from)) this.#noteRoom(sender, hasRoom);
+    if (hasRoom === host.context.fullDisks.has(sender.from))
+      this.#onPeerDiskChanged(sender, hasRoom);
     const message = log.isFull ? withoutEntries(arrived) : arrived;
     const before = host.context;
     host.step({ ...sender, type: "received", message });
     if (message.type !== "AppendEntries" || host.standing.leaderId !== sender.from) return;
-    // Taken from every message, not only the first of a round: should this node lead next, its time
-    // continues from this leader's.
+    // Update the time on every message, so that this node can continue from it if it becomes
+    // leader.
     if (message.term === host.context.currentTerm) {
       time.onTold(message.timeMs ?? 0);
       lag.onLeaderCommit(message.leaderCommit);
@@ -112,19 +113,20 @@ export class Inbox {
     { id, request, timeoutMs }: { id: number; request: PeerRequest; timeoutMs: number },
   ): void {
     const { changes, comparison, proposals, reads, transfers, view } = this.#options;
-    const answer = (given: PeerAnswer) => this.#answer(from, id, given);
+    const answer = (response: PeerAnswer) => this.#respond(from, id, response);
     const forwarded = <Result>(
       toAnswer: (result: Result) => PeerAnswer,
     ): QueuedRequest<Result> => ({
       origin: "peer",
       timeoutMs,
-      settle: (end) => answer(end instanceof RequestError ? failed(end) : toAnswer(end)),
+      settle: (result) =>
+        answer(result instanceof RequestError ? failed(result) : toAnswer(result)),
     });
     switch (request.type) {
       case "propose": {
-        // What cannot be read must not reach the log: applying it would stop every node.
+        // Validate the command first, because an undecodable entry would stop every node.
         decodeCommand(request.command);
-        // Copied, because it is kept until it is decided and would keep the whole chunk it came in.
+        // Copy the bytes, so that a pending command does not retain the whole network chunk.
         const command = request.command.slice();
         const caller = forwarded<CommandResult>((result) => {
           // The follower may have to apply the entry before it can respond to its client.
@@ -156,19 +158,19 @@ export class Inbox {
     }
   }
 
-  #answer(to: NodeId, id: number, answer: PeerAnswer): void {
+  #respond(to: NodeId, id: number, answer: PeerAnswer): void {
     this.#options.transport.send(to, encodePeerMessage({ kind: "answer", id, answer }));
   }
 }
 
 /**
- * A full disk takes no entries: Raft sends them again until there is room. What is left is a
- * heartbeat like any other, so that the node still knows who leads, and brings its clients there.
+ * Turns AppendEntries into a heartbeat while the disk is full. The node keeps following the leader
+ * and forwarding requests, and the leader resends the entries until they fit.
  */
 const withoutEntries = (message: RaftMessage): RaftMessage =>
   message.type === "AppendEntries" ? { ...message, entries: [] } : message;
 
-/** A late or repeated message would make the copy seem fresher than it is. */
+/** A late or duplicate message would make the local state look fresher than it is. */
 const isFirstOfRound = (
   { currentTerm, leaderRound }: RaftContext,
   { round, term }: AppendEntries,

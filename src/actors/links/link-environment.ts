@@ -1,4 +1,4 @@
-/** What all links of a node share. */
+/** Dependencies and limits shared by all links of a node. */
 import { defaultFrameLimits, type FrameLimits } from "../../codec/frames";
 import {
   type AcceptanceTimings,
@@ -17,16 +17,16 @@ export interface LinkEnvironment {
   readonly network: StreamNetwork;
   readonly clock: Clock;
   readonly limits: LinkLimits;
-  /** Of the jitter in back-offs. */
+  /** Seed for the backoff jitter. */
   readonly seed: number | string;
   readonly scheduleFlush: ScheduleFlush;
   readonly watch: MachineWatch | null;
 }
 
 export interface LinkLimits extends FrameLimits {
-  /** Largest frame before the greeting is done. Units: bytes. */
+  /** Maximum frame size before the handshake completes. */
   readonly greetingBytesMax: number;
-  /** Accepted connections at a time, with or without a greeting. */
+  /** Maximum number of inbound connections, including those still in the handshake. */
   readonly acceptedLinksMax: number;
   readonly connection: ConnectionTimings;
   readonly acceptance: AcceptanceTimings;
@@ -47,7 +47,7 @@ export function linkLimitsFor(electionTimeoutMs: number): LinkLimits {
     ...defaultLinkLimits,
     connection: {
       ...connection,
-      // One round trip each for TCP and TLS, and as many for TLS and the greeting.
+      // Each allows two round trips: TCP and TLS for connecting, TLS and hello for the handshake.
       connectTimeoutMs: atLeast(connection.connectTimeoutMs, 2),
       handshakeTimeoutMs: atLeast(connection.handshakeTimeoutMs, 2),
       silenceTimeoutMs: atLeast(connection.silenceTimeoutMs, 1),

@@ -1,6 +1,6 @@
 /**
- * The transport over links: one dialled link to each peer to send on, and accepted links to receive
- * on. Each link has a statechart of its own.
+ * Implements `Transport` with two connections per peer: an outbound link for sending and an inbound
+ * link for receiving. Each link runs its own statechart.
  */
 
 import { assert } from "../../base/assert";
@@ -17,30 +17,30 @@ import type { ByteStream, StreamHandlers, StreamListener, StreamNetwork } from "
 import type { LinkStatus, Peer, Transport, TransportHandlers } from "./transport";
 
 export interface PeerLinksOptions {
-  /** Where the peer port listens; port 0 takes any free one. */
+  /** The listen address. Port 0 selects a free port. */
   readonly listen: Address;
   readonly network: StreamNetwork;
   readonly clock: Clock;
-  /** Of the jitter in back-offs; should differ between nodes. */
+  /** Seed for the backoff jitter. It should differ between nodes. */
   readonly seed: number | string;
   readonly limits?: LinkLimits;
-  /** When queued frames leave; the next turn of the loop unless told. */
+  /** Schedules the writing of queued frames. Defaults to the next event loop turn. */
   readonly scheduleFlush?: ScheduleFlush;
   readonly watch?: MachineWatch;
 }
 
 export class PeerLinks implements Transport {
   private readonly environment: LinkEnvironment;
-  /** The link on which each peer is sent to. */
+  /** The outbound link to each peer. */
   private readonly dialled = new Map<NodeId, DialledLink>();
-  /** Links to peers that left or moved, until they have closed. */
-  private readonly ending = new Set<DialledLink>();
-  /** All accepted connections, with or without a greeting. */
+  /** Outbound links that are closing because their peer was removed or changed its address. */
+  private readonly closing = new Set<DialledLink>();
+  /** All inbound connections, including those still in the handshake. */
   private readonly accepted = new Set<AcceptedLink>();
-  /** The link on which each peer is received from. */
-  private readonly heard = new Map<NodeId, AcceptedLink>();
-  /** The newest greeting of every node that was ever accepted. */
-  private readonly met = new Map<NodeId, Hello>();
+  /** The current inbound link from each peer. */
+  private readonly inbound = new Map<NodeId, AcceptedLink>();
+  /** The latest accepted hello of each node. Entries are never removed. */
+  private readonly hellos = new Map<NodeId, Hello>();
   private handlers: TransportHandlers | null = null;
   private listener: StreamListener | null = null;
   /** Settled when the last link has closed; null before `stop`. */
@@ -58,7 +58,7 @@ export class PeerLinks implements Transport {
     };
   }
 
-  /** Where it really listens; known once it has started. */
+  /** The bound listen address, or null before `start`. */
   get address(): Address | null {
     return this.listener?.address ?? null;
   }
@@ -75,18 +75,18 @@ export class PeerLinks implements Transport {
     assert(handlers !== null, "a transport dials only once it has started");
     const addresses = new Map(peers.map(({ id, address }) => [id, address]));
     assert(addresses.size === peers.length, "a peer is dialled at one address");
-    // Dials only while listening, or a second process would take over the first one's links.
+    // Connect only while listening, or a duplicate process could take over the original's links.
     if (this.listener === null || this.stopping !== null) return;
-    const gone = [...this.dialled.values()].filter(
+    const obsolete = [...this.dialled.values()].filter(
       ({ peer }) => addresses.get(peer.id) !== peer.address,
     );
-    for (const link of gone) {
+    for (const link of obsolete) {
       this.dialled.delete(link.peer.id);
-      this.ending.add(link);
+      this.closing.add(link);
     }
     for (const peer of peers) if (!this.dialled.has(peer.id)) this.dial(peer, handlers);
-    // Last, because a handler of the end may set other peers at once.
-    for (const link of gone) link.stop();
+    // Stop links last, because their handlers may call `setPeers` again.
+    for (const link of obsolete) link.stop();
   }
 
   send(to: NodeId, message: Uint8Array): boolean {
@@ -94,14 +94,14 @@ export class PeerLinks implements Transport {
   }
 
   disconnect(peer: NodeId, reason: string): void {
-    this.heard.get(peer)?.onFault(reason);
+    this.inbound.get(peer)?.onFault(reason);
   }
 
   links(): readonly LinkStatus[] {
     return [...this.dialled.values()].map((link) => ({
       ...link.status(),
-      isHeard: this.heard.has(link.peer.id),
-      apiAddress: this.met.get(link.peer.id)?.apiAddress ?? null,
+      isHeard: this.inbound.has(link.peer.id),
+      apiAddress: this.hellos.get(link.peer.id)?.apiAddress ?? null,
     }));
   }
 
@@ -117,23 +117,23 @@ export class PeerLinks implements Transport {
   private dial(peer: Peer, handlers: TransportHandlers): void {
     const link: DialledLink = new DialledLink(peer, this.environment, {
       hello: () => handlers.hello(),
-      judge: (hello) => this.judge(hello, handlers),
-      onOpen: (hello) => this.noteMet(hello, handlers),
+      judge: (hello) => this.validateHello(hello, handlers),
+      onOpen: (hello) => this.onHandshake(hello, handlers),
       onLost: (reason) =>
-        handlers.onLost(peer.id, this.ending.has(link) ? this.whyEnded(peer) : reason),
+        handlers.onLost(peer.id, this.closing.has(link) ? this.closeReason(peer) : reason),
       onRefusedByPeer: (refusal) => handlers.onRefused(peer.id, refusal),
       onRefusedByUs: ({ detail }) => handlers.onFault?.(peer.address, `refused: ${detail}`),
       onStopped: () => {
-        if (!this.ending.delete(link)) this.dialled.delete(peer.id);
+        if (!this.closing.delete(link)) this.dialled.delete(peer.id);
         this.settleStop();
       },
     });
     this.dialled.set(peer.id, link);
   }
 
-  private whyEnded({ id }: Peer): string {
-    const elsewhere = this.dialled.get(id)?.peer.address;
-    return elsewhere === undefined ? "dialled no more" : `dialled at ${elsewhere} from now on`;
+  private closeReason({ id }: Peer): string {
+    const newAddress = this.dialled.get(id)?.peer.address;
+    return newAddress === undefined ? "dialled no more" : `dialled at ${newAddress} from now on`;
   }
 
   private accept(stream: ByteStream, handlers: TransportHandlers): StreamHandlers {
@@ -142,18 +142,18 @@ export class PeerLinks implements Transport {
       const reason = `more than ${acceptedLinksMax} connections at a time`;
       if (this.stopping === null) handlers.onFault?.(stream.remote, reason);
       stream.terminate();
-      return deaf;
+      return noopHandlers;
     }
     const link: AcceptedLink = new AcceptedLink(stream, this.environment, {
       hello: () => handlers.hello(),
-      judge: (hello) => this.judge(hello, handlers),
-      // A node that has just been added does not know all others yet, and takes their word.
+      judge: (hello) => this.validateHello(hello, handlers),
+      // A new member may not know every peer yet, so it falls back to the address in the hello.
       addressOf: ({ apiAddress, configuredAddress, nodeId, peerAddress }) =>
         this.dialled.get(nodeId)?.peer.address ?? configuredAddress ?? peerAddress ?? apiAddress,
-      onMet: (hello) => this.hear(link, hello, handlers),
+      onMet: (hello) => this.registerInbound(link, hello, handlers),
       onMessage: (from, message) => handlers.onMessage(from, message),
       onClosed: (reason, faulty) => {
-        this.forget(link, handlers);
+        this.unregisterInbound(link, handlers);
         if (faulty) handlers.onFault?.(link.remote, reason);
       },
     });
@@ -161,38 +161,38 @@ export class PeerLinks implements Transport {
     return link.stream;
   }
 
-  /** Receives from the peer on `link` only, and closes an older one. */
-  private hear(link: AcceptedLink, hello: Hello, handlers: TransportHandlers): void {
-    const older = this.heard.get(hello.nodeId);
-    this.heard.set(hello.nodeId, link);
+  /** Makes `link` the peer's inbound link and closes the previous one. */
+  private registerInbound(link: AcceptedLink, hello: Hello, handlers: TransportHandlers): void {
+    const older = this.inbound.get(hello.nodeId);
+    this.inbound.set(hello.nodeId, link);
     if (older) {
       older.replace();
       handlers.onUnheard?.(hello.nodeId);
     }
-    this.noteMet(hello, handlers);
+    this.onHandshake(hello, handlers);
     this.dialled.get(hello.nodeId)?.noteMet();
   }
 
-  private forget(link: AcceptedLink, handlers: TransportHandlers): void {
+  private unregisterInbound(link: AcceptedLink, handlers: TransportHandlers): void {
     this.accepted.delete(link);
-    for (const [peer, heard] of this.heard) {
-      if (heard !== link) continue;
-      this.heard.delete(peer);
+    for (const [peer, inbound] of this.inbound) {
+      if (inbound !== link) continue;
+      this.inbound.delete(peer);
       handlers.onUnheard?.(peer);
     }
     this.settleStop();
   }
 
   /**
-   * Asks the host first. Then refuses what a peer's earlier start says, and a second process of the
-   * same start: it does not know what the first one has promised.
+   * Runs the host's checks. Then refuses an older incarnation of the peer, or a second process with
+   * the same incarnation, because it lacks the votes and acknowledgements of the known process.
    */
-  private judge(hello: Hello, handlers: TransportHandlers): Refusal | null {
+  private validateHello(hello: Hello, handlers: TransportHandlers): Refusal | null {
     const refusal = handlers.judge(hello);
     if (refusal !== null) return refusal;
-    const known = this.met.get(hello.nodeId);
+    const known = this.hellos.get(hello.nodeId);
     const { incarnation, nodeId } = hello;
-    // Incarnations are counted by a data directory: those of two are not to be compared.
+    // Incarnations are counted per data directory, so they are comparable only on the same disk.
     if (known?.diskId !== hello.diskId || known.incarnation < incarnation) return null;
     if (isSameStart(known, hello)) return null;
     const met = known.incarnation > incarnation ? `start ${known.incarnation}` : "another process";
@@ -202,20 +202,20 @@ export class PeerLinks implements Transport {
     return { code: "old_incarnation", detail };
   }
 
-  private noteMet(hello: Hello, handlers: TransportHandlers): void {
-    this.met.set(hello.nodeId, hello);
+  private onHandshake(hello: Hello, handlers: TransportHandlers): void {
+    this.hellos.set(hello.nodeId, hello);
     handlers.onMet(hello);
   }
 
   private settleStop(): void {
-    const open = this.dialled.size + this.ending.size + this.accepted.size;
+    const open = this.dialled.size + this.closing.size + this.accepted.size;
     if (open === 0) this.stopping?.resolve();
   }
 }
 
-/** Whether two greetings may come from one process; versions without start ids do not tell. */
+/** Whether two hellos may come from the same process. Older versions send no start id. */
 const isSameStart = (a: Hello, b: Hello): boolean =>
   a.incarnation === b.incarnation &&
   (a.startId === b.startId || a.startId === null || b.startId === null);
 
-const deaf: StreamHandlers = { onOpen() {}, onData() {}, onDrain() {}, onClose() {} };
+const noopHandlers: StreamHandlers = { onOpen() {}, onData() {}, onDrain() {}, onClose() {} };

@@ -1,52 +1,53 @@
 /**
- * The port to byte streams: TCP in production, lines of memory in the simulator. Frames, greetings
- * and links are built on it once, so both run the same code.
+ * The byte stream interface, implemented by TCP in production and in memory in the simulator. Both
+ * therefore run the same framing, handshake and link code.
  */
 import type { Address, NodeId } from "../../model/types";
 
-/** One end of a connection. After it was closed by anyone every call is a no-op. */
+/** One end of a connection. All methods are no-ops once either side has closed it. */
 export interface ByteStream {
-  /** Who is at the other end, for people. */
+  /** The remote address, for log messages. */
   readonly remote: string;
   /**
-   * Takes what it can and answers how many bytes that was; 0 when full. After a short answer
-   * `onDrain` comes once there is room. `bytes` is not kept: the caller may reuse it at once.
+   * Writes as much as possible and returns the number of bytes accepted. After a partial write,
+   * `onDrain` is called when the stream is writable again. The caller may reuse `bytes`
+   * immediately.
    */
   write(bytes: Uint8Array): number;
-  /** Closes behind what was taken so far: the other end still receives all of it. */
+  /** Closes the stream after delivering all accepted bytes. */
   end(): void;
-  /** Closes at once, whatever is under way. A dial that is not through yet is given up. */
+  /** Closes the stream immediately, discarding unsent data and aborting a pending connect. */
   terminate(): void;
   /**
-   * Why the other end may not speak for `node`, whose peer port is at `address`: its certificate
-   * names another one. null where it may; absent where the network knows no certificates.
+   * Checks that the remote certificate is valid for `node` at `address`. Returns the reason for a
+   * mismatch, or null. Not implemented by networks without TLS.
    */
   whyNot?(node: NodeId, address: Address): string | null;
 }
 
-/** What happens to a stream. Nothing is called after it has closed, or after `terminate`. */
+/** Stream callbacks. None is called after the stream has closed or was terminated. */
 export interface StreamHandlers {
-  /** The dial is through; never called for an accepted stream. */
+  /** The outbound connection is established. Never called for inbound streams. */
   onOpen(): void;
-  /** `bytes` belongs to the handler from then on. */
+  /** The handler takes ownership of `bytes`. */
   onData(bytes: Uint8Array): void;
   onDrain(): void;
-  /** Closed by the other end or by the network, or never opened; `reason` is for people. */
+  /** The peer or network closed the stream, or it failed to open. `reason` is human-readable. */
   onClose(reason: string): void;
-  /** Closed because the other end is not admitted, such as for its certificate. */
+  /** The stream was closed because the peer is not authorized, for example by its certificate. */
   onRejected?(reason: string): void;
 }
 
 export interface StreamListener {
-  /** Where it really listens: the port is known even where 0 was asked for. */
+  /** The bound address, including the actual port if port 0 was requested. */
   readonly address: Address;
-  /** Accepts nothing more. Streams that were accepted stay. */
+  /** Stops accepting connections. Existing streams stay open. */
   stop(): void;
 }
 
 export interface StreamNetwork {
   /** Never throws and never calls a handler before it has returned. */
   dial(address: Address, handlers: StreamHandlers): ByteStream;
-  /** Errors: `StartupError`, `port_in_use` or `bad_flag`. */
+  /** Throws a `StartupError` with code `port_in_use` or `bad_flag`. */
   listen(address: Address, accept: (stream: ByteStream) => StreamHandlers): StreamListener;
 }

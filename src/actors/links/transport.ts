@@ -1,7 +1,7 @@
 /**
- * The interface to the other nodes. Each node dials its peers to send to them, and receives on the
- * links that they have dialled. Messages on a link arrive in order and at most once. Those under
- * way are lost with the link, which Raft tolerates.
+ * The interface for messaging between nodes. Each node sends on its outbound links and receives on
+ * its inbound links. Messages on a link arrive in order and at most once. Messages in flight are
+ * lost when a link closes, which Raft tolerates.
  */
 import type { Hello, Refusal } from "../../model/messages";
 import type { Address, NodeId } from "../../model/types";
@@ -12,55 +12,53 @@ export interface Peer {
   readonly address: Address;
 }
 
-/** What a link is doing, for status and log. */
+/** The state of the link to one peer, for status reports and logs. */
 export interface LinkStatus {
   readonly peer: NodeId;
   readonly address: Address;
   readonly state: "connecting" | "handshaking" | "open" | "backoff";
-  /** Why the link is not open, in words; null while it is. */
+  /** Human-readable reason why the link is not open, or null if it is. */
   readonly reason: string | null;
   /**
-   * When the peer last gave a sign of life on it: accepted it, answered a ping, or closed it. null
-   * where it was never open. **Units**: ms of the node's clock.
+   * Monotonic time at which the peer last accepted the link, replied to a ping or closed the link.
+   * Null if the link was never open.
    */
   readonly aliveMs: number | null;
-  /** Whether the peer has dialled this node, so that its messages arrive. */
+  /** Whether an inbound link from the peer is open. */
   readonly isHeard: boolean;
-  /** The API address the peer announced, null before it was met. */
+  /** The API address that the peer advertised, or null before its first handshake. */
   readonly apiAddress: Address | null;
   readonly refusal: Refusal | null;
 }
 
 export interface TransportHandlers {
-  /** This node's greeting on a new connection. */
+  /** Returns this node's hello message for a new connection. */
   hello(): Hello;
-  /** Whether a greeting is acceptable; the refusal is sent back before closing. */
+  /** Returns null to accept a hello, or a refusal that is sent to the peer before closing. */
   judge(hello: Hello): Refusal | null;
-  /** A peer's greeting was accepted, on either link. */
+  /** A handshake succeeded on an inbound or outbound link. */
   onMet(hello: Hello): void;
-  /** The link to the peer closed; `reason` is for people. */
+  /** The outbound link closed. `reason` is human-readable. */
   onLost(peer: NodeId, reason: string): void;
-  /**
-   * The link from the peer closed or was replaced: messages that it sent there may be lost.
-   */
+  /** The inbound link closed or was replaced, so messages from the peer may have been lost. */
   onUnheard?(peer: NodeId): void;
   /** A peer refused this node. */
   onRefused(peer: NodeId, refusal: Refusal): void;
-  /** One encoded peer message (codec/messages) from a peer whose greeting was accepted. */
+  /** Delivers one encoded message (`codec/messages`) from a peer that completed the handshake. */
   onMessage(from: Hello, message: Uint8Array): void;
   /**
-   * This node closed a connection because of its other end: invalid data, silence, or a greeting
-   * that was refused. `remote` and `reason` are for the log.
+   * This node closed a connection because of invalid data, a timeout or a refused handshake.
+   * `remote` and `reason` are intended for logging.
    */
   onFault?(remote: string, reason: string): void;
 }
 
 export interface Transport {
-  /** Begins listening. Errors: `StartupError` `port_in_use`. */
+  /** Starts listening. Throws a `StartupError` with code `port_in_use` if the port is taken. */
   start(handlers: TransportHandlers): Promise<void>;
   /**
-   * Sets which peers to dial. Closes links to others, and dials those anew whose address has
-   * changed. To be called after the start.
+   * Sets the peers to connect to. Closes links to other nodes, and reconnects to peers whose
+   * address changed. Must be called after `start`.
    */
   setPeers(peers: readonly Peer[]): void;
   /**
@@ -68,9 +66,9 @@ export interface Transport {
    * queue is full.
    */
   send(to: NodeId, message: Uint8Array): boolean;
-  /** Closes the link from `peer`, which must greet again. `reason` is for the log. */
+  /** Closes the inbound link from `peer`, which forces a new handshake. `reason` is logged. */
   disconnect(peer: NodeId, reason: string): void;
   links(): readonly LinkStatus[];
-  /** Sends what is queued, as far as peers take it, then closes everything. */
+  /** Flushes queued messages on a best-effort basis and closes all links. */
   stop(): Promise<void>;
 }

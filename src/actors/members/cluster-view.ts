@@ -1,4 +1,4 @@
-/** What this node knows of the others, and how `GET /cluster/status` is gathered. */
+/** Tracks the health and addresses of the other members, and builds `GET /cluster/status`. */
 
 import { majority } from "../../machines/raft/context";
 import type { ClusterStatus, Members, NodeStatus } from "../../model/cluster-status";
@@ -45,13 +45,13 @@ export interface ClusterViewOptions {
 
 export class ClusterView implements Module {
   readonly #options: ClusterViewOptions;
-  /** When each peer was last heard, by the node's clock. */
+  /** Monotonic time of the last message from each peer. */
   readonly heardMs = new Map<NodeId, number>();
   readonly #contacts = new Map<NodeId, Contact>();
-  /** When this node began to ask the others for votes or acknowledgements; null while it is led. */
-  #askingSinceMs: number | null = null;
+  /** When this node started to campaign or lead. Null while it follows a leader. */
+  #expectingRepliesSinceMs: number | null = null;
   #leaderId: NodeId | null = null;
-  /** How often this node has come to know a leader. */
+  /** Number of leader changes that this node has observed. */
   leaderChanges = 0;
   readonly #startedMs: number;
 
@@ -92,28 +92,28 @@ export class ClusterView implements Module {
     this.heardMs.set(hello.nodeId, this.#options.clock.nowMs());
   }
 
-  /** The session key in the last greeting of each member that this node has met. */
+  /** Returns the session key from each member's most recent handshake. */
   sessionKeys(): readonly (string | null)[] {
     return membersOf(this.#options.host.configuration)
       .map(({ id }) => this.#contacts.get(id)?.sessionKey)
       .filter((key) => key !== undefined);
   }
 
-  /** Whether the peer checks the accounts of operators, as its last greeting said. */
+  /** Whether the peer advertised that it authorizes membership changes and transfers. */
   judgesOperators(id: NodeId): boolean {
     return this.#contacts.get(id)?.judgesOperators ?? false;
   }
 
   onRoleChanged({ leaderId, state }: Pick<RoleStatus, "leaderId" | "state">): void {
-    if (state !== "follower") this.#askingSinceMs ??= this.#options.clock.nowMs();
-    else if (leaderId !== null) this.#askingSinceMs = null;
+    if (state !== "follower") this.#expectingRepliesSinceMs ??= this.#options.clock.nowMs();
+    else if (leaderId !== null) this.#expectingRepliesSinceMs = null;
     if (leaderId !== null && leaderId !== this.#leaderId) this.leaderChanges++;
     this.#leaderId = leaderId;
   }
 
-  /** How long this node has been asking the others; null while it is led. **Units**: ms. */
+  /** How long this node has been campaigning or leading. Null while it follows a leader. */
   get askingMs(): number | null {
-    return this.msSince(this.#askingSinceMs);
+    return this.msSince(this.#expectingRepliesSinceMs);
   }
 
   apiAddressOf(node: NodeId): Address | null {
@@ -127,21 +127,23 @@ export class ClusterView implements Module {
     return node === identity.nodeId ? etcdUrl : (this.#contacts.get(node)?.etcdUrl ?? null);
   }
 
-  /** Heard from within two election timeouts, and reached; a node always hears itself. */
+  /**
+   * Whether the node is reachable and sent a message within two election timeouts, or is this one.
+   */
   isHealthy(node: NodeId): boolean {
     if (node === this.#options.identity.nodeId) return true;
-    return this.isRecent(this.silenceMs(node)) && this.#isReached(node);
+    return this.isRecent(this.silenceMs(node)) && this.#canSendTo(node);
   }
 
-  /** Whether `peer` gets what this node says: one that does not may still be heard. */
-  #isReached(peer: NodeId): boolean {
+  /** Whether the outbound link works. It can fail while messages from the peer still arrive. */
+  #canSendTo(peer: NodeId): boolean {
     const { clock, transport } = this.#options;
-    const link = transport.links().find((one) => one.peer === peer);
+    const link = transport.links().find((candidate) => candidate.peer === peer);
     if (link === undefined || link.state === "open") return true;
     return link.aliveMs !== null && this.isRecent(clock.nowMs() - link.aliveMs);
   }
 
-  /** Whether a silence is shorter than two election timeouts. **Units**: ms. */
+  /** Whether a period without contact is at most two election timeouts. */
   isRecent(silenceMs: number | null): boolean {
     return silenceMs !== null && silenceMs <= 2 * this.#options.electionTimeoutMs;
   }
@@ -152,7 +154,7 @@ export class ClusterView implements Module {
     return { voters: voters.length, needed: majority(voters.length), reachable };
   }
 
-  /** The healthy members, this node among them. */
+  /** Returns the healthy members, including this node. */
   reachable(): readonly NodeId[] {
     return membersOf(this.#options.host.configuration)
       .map(({ id }) => id)
@@ -166,7 +168,7 @@ export class ClusterView implements Module {
     const pending = new Set(peers);
     if (peers.length === 0) done(this.#status());
     for (const peer of peers) {
-      this.#askReport(peer.id, timeoutMs, () => {
+      this.#requestReport(peer.id, timeoutMs, () => {
         if (pending.delete(peer) && pending.size === 0) done(this.#status());
       });
     }
@@ -175,7 +177,7 @@ export class ClusterView implements Module {
   #status(): ClusterStatus {
     const { host, levels, projection } = this.#options;
     const { learners, voters } = host.configuration;
-    const newcomer = this.#selfAsNewcomer();
+    const unlistedSelf = this.#unlistedSelf();
     return {
       clusterId: this.clusterId,
       term: host.context.currentTerm,
@@ -184,15 +186,17 @@ export class ClusterView implements Module {
       level: projection.level,
       levelHeldBackBy: levels.heldBackBy(),
       nodes: [
-        ...voters.map((member) => this.#statusOf(member, true)),
-        ...learners.map((member) => this.#statusOf(member, false)),
-        ...(newcomer === null ? [] : [this.#statusOf(newcomer, false)]),
+        ...voters.map((member) => this.#nodeStatus(member, true)),
+        ...learners.map((member) => this.#nodeStatus(member, false)),
+        ...(unlistedSelf === null ? [] : [this.#nodeStatus(unlistedSelf, false)]),
       ],
     };
   }
 
-  /** A node always lists itself, though it may have to get the log first that names it. */
-  #selfAsNewcomer(): Pick<Member, "id" | "peerAddress"> | null {
+  /**
+   * Returns this node if its configuration does not include it yet, so that it is always listed.
+   */
+  #unlistedSelf(): Pick<Member, "id" | "peerAddress"> | null {
     const { configured: peerAddress, nodeId: id } = this.#options.identity;
     const { learners, removed, voters } = this.#options.host.configuration;
     const isKnown = [...voters, ...learners, ...removed].some((member) => member.id === id);
@@ -231,19 +235,19 @@ export class ClusterView implements Module {
         stays: learner.stays,
       })),
     ];
-    const gone = removed.map(({ id }) => id);
-    return { clusterId, leaderId, index, isCommitted, members, removed: gone, founders };
+    const removedIds = removed.map(({ id }) => id);
+    return { clusterId, leaderId, index, isCommitted, members, removed: removedIds, founders };
   }
 
   /**
    * Waits `reportTimeoutMs` for a silent peer, and longer for one that is alive but far away. A
    * report that arrives after the wait is kept for the next status. `done` may be called twice.
    */
-  #askReport(peer: NodeId, timeoutMs: number, done: () => void): void {
+  #requestReport(peer: NodeId, timeoutMs: number, done: () => void): void {
     const { clock, limits, requests } = this.#options;
-    const askedMs = clock.nowMs();
+    const requestedMs = clock.nowMs();
     const timer = clock.setTimeout(() => {
-      if (!this.#wasAliveAfter(peer, askedMs)) done();
+      if (!this.#wasAliveAfter(peer, requestedMs)) done();
     }, limits.reportTimeoutMs);
     const end = (answer: PeerAnswer | null) => {
       clock.clearTimeout(timer);
@@ -256,11 +260,11 @@ export class ClusterView implements Module {
   }
 
   #wasAliveAfter(peer: NodeId, atMs: number): boolean {
-    const link = this.#options.transport.links().find((one) => one.peer === peer);
+    const link = this.#options.transport.links().find((candidate) => candidate.peer === peer);
     return Math.max(this.heardMs.get(peer) ?? atMs, link?.aliveMs ?? atMs) > atMs;
   }
 
-  #statusOf({ id, peerAddress }: Pick<Member, "id" | "peerAddress">, voter: boolean): NodeStatus {
+  #nodeStatus({ id, peerAddress }: Pick<Member, "id" | "peerAddress">, voter: boolean): NodeStatus {
     const isSelf = id === this.#options.identity.nodeId;
     const report = isSelf ? this.ownReport() : (this.#contacts.get(id)?.report ?? null);
     const silenceMs = this.silenceMs(id);
@@ -269,7 +273,7 @@ export class ClusterView implements Module {
       id,
       apiAddress: this.apiAddressOf(id),
       peerAddress,
-      // One that is silent may have led when it was last heard: what it is now is not known.
+      // The last reported role of an unreachable node may be outdated.
       role: healthy ? (report?.role ?? null) : null,
       healthy,
       voter,
@@ -283,7 +287,7 @@ export class ClusterView implements Module {
     };
   }
 
-  /** Since `peer` was last heard; null where it never was. **Units**: ms. */
+  /** Returns the time since the last message from `peer`, or null if there was none. */
   silenceMs(peer: NodeId): number | null {
     return this.msSince(this.heardMs.get(peer) ?? null);
   }

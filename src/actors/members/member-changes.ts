@@ -1,4 +1,4 @@
-/** Changes of who takes part: each waits here until it is committed, or refused. */
+/** Queues membership changes until they are committed or refused. */
 
 import type { ChangeRefusal } from "../../machines/raft/types";
 import type { ChangeAnswer } from "../../model/cluster-status";
@@ -34,8 +34,8 @@ export interface MemberChangesOptions extends QueueParts {
   readonly view: Pick<ClusterView, "quorum" | "reachable">;
 }
 
-/** Whether the reason will be gone soon, so that the change may wait for it. */
-const isPassing = ({ code }: ChangeRefusal): boolean =>
+/** Whether a refusal is temporary, so that the change can be retried. */
+const isTransient = ({ code }: ChangeRefusal): boolean =>
   code === "not_leader" || code === "not_ready" || code === "change_under_way";
 
 const ACCOUNTS_UNKNOWN: ChangeRefusal = {
@@ -46,15 +46,15 @@ const ACCOUNTS_UNKNOWN: ChangeRefusal = {
 export class MemberChanges extends LeaderRequests<ChangeRequest, ChangeAnswer> {
   readonly #options: MemberChangesOptions;
   readonly #offered = new Map<number, Pending<ChangeRequest>>();
-  /** In this leader's log, by index. */
+  /** Changes in this leader's log, by index. */
   readonly #appended = new Map<LogIndex, Pending<ChangeRequest>>();
-  /** Why the leader has not taken a change yet. */
+  /** The most recent refusal of each change that is being retried. */
   readonly #refusals = new WeakMap<Pending<ChangeRequest>, ChangeRefusal>();
   #lastRequest = 0;
 
   constructor(options: MemberChangesOptions) {
     const pendingMax = options.limits.changesMax;
-    super(options, { noun: "changes of membership", untouched: "not_applied", pendingMax });
+    super(options, { noun: "changes of membership", unsentOutcome: "not_applied", pendingMax });
     this.#options = options;
   }
 
@@ -63,7 +63,7 @@ export class MemberChanges extends LeaderRequests<ChangeRequest, ChangeAnswer> {
     if (pending === undefined) return;
     this.#appended.set(index, pending);
     const { change } = pending.request;
-    // A forced removal is answered now, since it may wait long for those who come back.
+    // Respond to a forced removal now, because it cannot commit until a quorum returns.
     const { needed, reachable } = this.#options.view.quorum();
     if (change.kind === "remove" && change.force && reachable < needed) {
       this.settle(pending, { index, isPending: true });
@@ -84,8 +84,8 @@ export class MemberChanges extends LeaderRequests<ChangeRequest, ChangeAnswer> {
 
   /** The next leader may or may not have the changes that are not committed. */
   onSteppedDown(): void {
-    const end = outcomeUnknown("the leader stepped down after it had appended the change");
-    for (const pending of this.#appended.values()) this.settle(pending, end);
+    const error = outcomeUnknown("the leader stepped down after it had appended the change");
+    for (const pending of this.#appended.values()) this.settle(pending, error);
   }
 
   protected toPeer({ account, change }: ChangeRequest, leader: NodeId): PeerRequest {
@@ -96,17 +96,17 @@ export class MemberChanges extends LeaderRequests<ChangeRequest, ChangeAnswer> {
     if (answer.type !== "membersChanged") return undefined;
     return { index: answer.index, isPending: answer.isPending };
   }
-  /** A move of the leader itself breaks the very link on which its answer was to come. */
+  /** Address changes are retried, because moving the leader closes the link for the response. */
   protected isRepeatable({ change }: ChangeRequest): boolean {
     return change.kind === "move";
   }
 
   protected runHere(): void {
     for (const pending of this.takeAll()) {
-      const verdict = this.#options.operators.judge(pending.request.account);
-      if (verdict === "allowed") this.#offer(pending);
-      else if (verdict === "not yet") this.#decline(pending, ACCOUNTS_UNKNOWN);
-      else this.settle(pending, verdict);
+      const permission = this.#options.operators.judge(pending.request.account);
+      if (permission === "allowed") this.#offer(pending);
+      else if (permission === "not yet") this.#decline(pending, ACCOUNTS_UNKNOWN);
+      else this.settle(pending, permission);
     }
   }
 
@@ -117,7 +117,7 @@ export class MemberChanges extends LeaderRequests<ChangeRequest, ChangeAnswer> {
     const refusal = this.#refusals.get(pending);
     return refusal === undefined || refusal.code === "not_leader"
       ? this.notSentError("no leader accepted the change within the timeout")
-      : errorOf(refusal);
+      : toRequestError(refusal);
   }
 
   protected override onSettled(pending: Pending<ChangeRequest>): void {
@@ -137,10 +137,10 @@ export class MemberChanges extends LeaderRequests<ChangeRequest, ChangeAnswer> {
 
   #decline(pending: Pending<ChangeRequest>, refusal: ChangeRefusal): void {
     this.#refusals.set(pending, refusal);
-    // Of two operators the second is told; changes that the leader makes by itself are waited out.
-    const isRival = refusal.code === "change_under_way" && this.#appended.size > 0;
-    if (!isPassing(refusal) || isRival) {
-      this.settle(pending, errorOf(refusal));
+    // Reject a change that conflicts with another operator's, but wait for automatic changes.
+    const conflictsWithOperator = refusal.code === "change_under_way" && this.#appended.size > 0;
+    if (!isTransient(refusal) || conflictsWithOperator) {
+      this.settle(pending, toRequestError(refusal));
       return;
     }
     this.tryAgain(pending);
@@ -154,7 +154,7 @@ export class MemberChanges extends LeaderRequests<ChangeRequest, ChangeAnswer> {
   }
 }
 
-const errorOf = (refusal: ChangeRefusal): RequestError =>
+const toRequestError = (refusal: ChangeRefusal): RequestError =>
   refusal.code === "unknown_member"
     ? notFound(refusal.detail)
-    : membershipConflict(refusal.detail, isPassing(refusal));
+    : membershipConflict(refusal.detail, isTransient(refusal));

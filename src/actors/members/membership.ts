@@ -1,6 +1,6 @@
 /**
- * What follows from the cluster's members outside of Raft: which nodes are dialled and where,
- * callers that wait for a new member, and the end of a removed node.
+ * Reacts to membership changes outside the Raft machine: it updates the set of peer connections,
+ * notifies callers that wait for a new member, and reports this node's own removal.
  */
 import {
   configurationAt,
@@ -20,7 +20,7 @@ import type { Deadline, Deadlines } from "../requests/deadlines";
 interface Waiter {
   readonly id: NodeId;
   readonly deadline: Deadline;
-  readonly settle: (isSettled: boolean) => void;
+  readonly settle: (hasJoined: boolean) => void;
 }
 
 export interface MembershipOptions {
@@ -30,30 +30,30 @@ export interface MembershipOptions {
   readonly transport: Pick<Transport, "disconnect" | "links" | "setPeers">;
   readonly givenAddresses?: ReadonlyMap<NodeId, Address> | undefined;
   readonly host: Pick<RaftHost, "configuration" | "context">;
-  /** This node was removed, and that is committed; called once. */
+  /** Called once when this node's removal is committed. */
   onRemoved(): void;
 }
 
 export class Membership implements Module {
   readonly #options: MembershipOptions;
-  /** The addresses that nodes announce in their greetings. They count more than any log. */
+  /** Addresses that nodes advertise in their handshakes. They override all other sources. */
   readonly #announced = new Map<NodeId, Address>();
-  /** Their addresses by their own logs, for nodes that this log does not know. */
-  readonly #introduced = new Map<NodeId, Address>();
+  /** Each peer's address in its own configuration, used for nodes that the local log lacks. */
+  readonly #selfConfigured = new Map<NodeId, Address>();
   /**
-   * Where an operator says that members are, who may all have moved at once. It counts more than
-   * the log until a leader is known. It only says where to dial: whose votes and acknowledgements
-   * count is decided by the ids and disks in the log, which each greeting must show.
+   * Addresses supplied by the operator, for when all members have moved at once. They override the
+   * log until a leader is known. They affect only where to connect: quorums still depend on the ids
+   * and disk bindings in the log, which each handshake must match.
    */
-  readonly #given: Map<NodeId, Address>;
+  readonly #overrides: Map<NodeId, Address>;
   readonly #waiters = new Set<Waiter>();
   #dialled = "";
   #hasStarted = false;
-  #isOver = false;
+  #isStopped = false;
 
   constructor(options: MembershipOptions) {
     this.#options = options;
-    this.#given = new Map(options.givenAddresses);
+    this.#overrides = new Map(options.givenAddresses);
   }
 
   /** The transport has started, so peers can be dialled. */
@@ -63,18 +63,18 @@ export class Membership implements Module {
   }
 
   /**
-   * Dials every member, and nodes that have greeted this one though its log does not know them: a
-   * node that was away while others joined needs their votes, and they need its vote (Thesis §4.1).
+   * Connects to every member, and to unknown nodes that have connected to this one. A node that was
+   * offline while others joined must be able to exchange votes with them (Thesis §4.1).
    */
   #dial(): void {
-    if (!this.#hasStarted || this.#isOver) return;
+    if (!this.#hasStarted || this.#isStopped) return;
     const { host, id: own, transport } = this.#options;
-    const members = this.#notYetGone().map(({ id, peerAddress }) => [id, peerAddress] as const);
-    // Of what is said twice of a node the last holds.
+    const members = this.#activeMembers().map(({ id, peerAddress }) => [id, peerAddress] as const);
+    // Later sources take precedence.
     const addresses = new Map([
-      ...this.#introduced,
+      ...this.#selfConfigured,
       ...members,
-      ...this.#given,
+      ...this.#overrides,
       ...this.#announced,
     ]);
     const peers: readonly Peer[] = [...addresses]
@@ -88,91 +88,93 @@ export class Membership implements Module {
   }
 
   /**
-   * The members of all configurations from the committed one on, the latest last, because a leader
-   * needs the answers of removed members until their removal is committed.
+   * Returns the members of the committed configuration and all later ones, in log order. The leader
+   * still needs replies from a removed member until its removal is committed.
    */
-  #notYetGone(): readonly Member[] {
+  #activeMembers(): readonly Member[] {
     const { configurations, commitIndex } = this.#options.host.context;
     const committed = configurationAt(this.#options.host.context, commitIndex).index;
-    const inQuestion = configurations.filter(({ index }) => index >= committed);
-    return inQuestion.flatMap(({ configuration }) => membersOf(configuration));
+    const active = configurations.filter(({ index }) => index >= committed);
+    return active.flatMap(({ configuration }) => membersOf(configuration));
   }
 
   onPeerMet({ configuredAddress, nodeId, peerAddress }: Hello): void {
     put(this.#announced, nodeId, peerAddress);
-    put(this.#introduced, nodeId, configuredAddress);
+    put(this.#selfConfigured, nodeId, configuredAddress);
     this.#dial();
   }
 
   /** Once a leader is known, the log's addresses apply, unless a member was found elsewhere. */
   onRoleChanged({ leaderId }: Pick<RoleStatus, "leaderId">): void {
-    if (leaderId === null || this.#given.size === 0) return;
+    if (leaderId === null || this.#overrides.size === 0) return;
     const links = this.#options.transport.links();
-    for (const [id, address] of this.#given) {
+    for (const [id, address] of this.#overrides) {
       const link = links.find(({ peer }) => peer === id);
-      if (link?.state !== "open" || link.address !== address) this.#given.delete(id);
+      if (link?.state !== "open" || link.address !== address) this.#overrides.delete(id);
     }
     this.#dial();
   }
 
-  /** A node that is no member and was lost is not looked for. */
+  /** Stops reconnecting to a non-member once its inbound link has closed. */
   onUnheard(peer: NodeId): void {
     if (isMember(this.#options.host.context, peer)) return;
     this.#announced.delete(peer);
-    this.#introduced.delete(peer);
+    this.#selfConfigured.delete(peer);
     this.#dial();
   }
 
-  /** The configuration in force is another, or is committed now. */
+  /** Called when the current configuration changes or becomes committed. */
   onChanged(): void {
-    if (!this.#hasStarted || this.#isOver) return;
+    if (!this.#hasStarted || this.#isStopped) return;
     this.#dial();
-    this.#hangUp();
+    this.#disconnectRemoved();
     for (const waiter of this.#waiters) {
-      if (this.#isSettled(waiter.id)) this.#end(waiter, true);
+      if (this.#hasJoined(waiter.id)) this.#resolve(waiter, true);
     }
     const { host, id, onRemoved } = this.#options;
     if (!isRemoved(host.context, id)) return;
-    this.#isOver = true;
+    this.#isStopped = true;
     onRemoved();
   }
 
-  /** A removed node dials again, and learns of its removal by the refusal. */
-  #hangUp(): void {
+  /** Disconnects removed nodes. They learn of their removal when the next handshake is refused. */
+  #disconnectRemoved(): void {
     const { host, transport } = this.#options;
     for (const { id } of trustedConfiguration(host.context).removed) {
       transport.disconnect(id, `node ${id} was removed`);
     }
   }
 
-  /** Hears whether `id` has become what it was added to be, in time. */
-  whenSettled(id: NodeId, timeoutMs: number, settle: (isSettled: boolean) => void): void {
+  /**
+   * Calls back with true once `id` is a voter or a bound permanent learner, or false on timeout.
+   */
+  whenSettled(id: NodeId, timeoutMs: number, settle: (hasJoined: boolean) => void): void {
     const { clock, deadlines } = this.#options;
-    const isSettled = this.#isSettled(id);
-    if (isSettled || this.#isOver) {
-      settle(isSettled);
+    const hasJoined = this.#hasJoined(id);
+    if (hasJoined || this.#isStopped) {
+      settle(hasJoined);
       return;
     }
-    const deadline = deadlines.add(clock.nowMs() + timeoutMs, () => this.#end(waiter, false));
+    const deadline = deadlines.add(clock.nowMs() + timeoutMs, () => this.#resolve(waiter, false));
     const waiter: Waiter = { id, deadline, settle };
     this.#waiters.add(waiter);
   }
 
   stop(): void {
-    this.#isOver = true;
-    for (const waiter of this.#waiters) this.#end(waiter, false);
+    this.#isStopped = true;
+    for (const waiter of this.#waiters) this.#resolve(waiter, false);
   }
 
-  #isSettled(id: NodeId): boolean {
+  #hasJoined(id: NodeId): boolean {
     const { learners, voters } = this.#options.host.configuration;
     const isLearner = learners.some(({ diskId, id: own, stays }) => own === id && stays && diskId);
     return isLearner || voters.some((voter) => voter.id === id);
   }
 
-  #end(waiter: Waiter, isSettled: boolean): void {
+  #resolve(waiter: Waiter, hasJoined: boolean): void {
     if (!this.#waiters.delete(waiter)) return;
     this.#options.deadlines.cancel(waiter.deadline);
-    waiter.settle(isSettled);
+    waiter.settle(hasJoined);
   }
 }
 

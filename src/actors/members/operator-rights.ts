@@ -1,7 +1,7 @@
 /**
- * The leader's check of changes of members and leader. They are no commands, so the log cannot
- * judge them where they are applied: a configuration counts as soon as it is appended (Thesis
- * §4.1). The leader judges them before, by the accounts as they are at the end of its log.
+ * Authorizes membership changes and leadership transfers on the leader. Unlike commands, they
+ * cannot be authorized when applied, because a configuration takes effect as soon as it is appended
+ * (Thesis §4.1). The leader checks them beforehand, against the accounts as of the end of its log.
  */
 
 import { termAt } from "../../machines/raft/log-shape";
@@ -13,7 +13,7 @@ import type { RaftHost } from "../raft-host";
 import type { Proposals } from "../requests/proposals";
 import type { ClusterView } from "./cluster-view";
 
-/** "not yet": the log may hold accounts that this node has not applied. */
+/** "not yet" means that the log may contain account changes that are not applied yet. */
 export type Verdict = "allowed" | "not yet" | RequestError;
 
 interface Parts {
@@ -28,20 +28,22 @@ export class OperatorRights {
     private readonly parts: Parts,
   ) {}
 
-  /** Called on the leader, in the turn in which it acts. A node's own request has no `account`. */
+  /** Must run in the same event loop turn as the operation. Internal requests have no `account`. */
   judge(account: AccountId | undefined): Verdict {
     if (account === undefined) return "allowed";
     const { access, appliedIndex } = this.projection;
     const { currentTerm, log } = this.parts.host.context;
     // Once an entry of this term is applied, all unapplied commands came through `proposals`.
-    const knowsItsLog = termAt(log, appliedIndex) === currentTerm;
-    if (!knowsItsLog || this.parts.proposals.isChangingAccess) return "not yet";
+    const hasAppliedOwnTerm = termAt(log, appliedIndex) === currentTerm;
+    if (!hasAppliedOwnTerm || this.parts.proposals.isChangingAccess) return "not yet";
     if (!access.isEnabled) return "allowed";
     const rights = access.get(account);
     return rights && hasClusterRight(rights, "operate") ? "allowed" : forbidden();
   }
 
-  /** The account to name to `leader`: none to an earlier version, which could not read it. */
+  /**
+   * Returns the account to forward to `leader`. It is omitted for versions that cannot decode it.
+   */
   accountFor(leader: NodeId, account: AccountId | undefined): AccountId | undefined {
     return this.parts.view.judgesOperators(leader) ? account : undefined;
   }

@@ -1,4 +1,4 @@
-/** How the other members are reached from here, and the sentences that say so. */
+/** Computes the reachability of other members and formats it for diagnostics. */
 import { configurationOf, isVoter, majority, peersOf } from "../../machines/raft/context";
 import type { RaftContext } from "../../machines/raft/types";
 import type { ClusterStatus } from "../../model/cluster-status";
@@ -8,51 +8,52 @@ import type { RaftHost } from "../raft-host";
 import { duration } from "../status/phrases";
 import type { ClusterView } from "./cluster-view";
 
-/** Another member, as it is reached from here. */
+/** The reachability of another member from this node. */
 export interface Reach {
   readonly id: NodeId;
   readonly voter: boolean;
   /**
-   * Heard from within two election timeouts, and reached. Followers say nothing to each other:
-   * where the link to a peer is open, its silence counts only from when this node began to ask it.
+   * Whether the peer is reachable and responded within two election timeouts. Followers exchange no
+   * messages, so silence on an open link counts only from when this node started to campaign or
+   * lead.
    */
   readonly healthy: boolean;
   /**
-   * Since its last message or other sign of life, or since this node began to ask it in vain; null
-   * where neither ever was. **Units**: ms.
+   * Time since the peer's last sign of activity, or since this node started waiting for a reply.
+   * Null if neither has happened.
    */
   readonly silenceMs: number | null;
-  /** What it last said of its disk. */
+  /** Whether the peer last reported free disk space. */
   readonly hasRoom: boolean;
-  /** On which this node sends to it; null where it is not dialled. */
+  /** The outbound link, or null if there is none. */
   readonly link: LinkStatus | null;
 }
 
-/** How every other member is reached from this node. */
+/** Returns the reachability of every other member. */
 export function reachOf(host: RaftHost, view: ClusterView): readonly Reach[] {
   const { context } = host;
   const links = view.links();
   return peersOf(context).map((id) => {
     const link = links.find(({ peer }) => peer === id) ?? null;
     const isOpen = link?.state === "open";
-    const signMs = view.msSince(link?.aliveMs ?? null);
-    // A peer may answer pings and still say nothing to what this node asks.
-    const linkMs = isOpen ? (view.askingMs ?? signMs) : signMs;
+    const sinceAliveMs = view.msSince(link?.aliveMs ?? null);
+    // A peer can reply to pings and still ignore Raft messages.
+    const linkMs = isOpen ? (view.askingMs ?? sinceAliveMs) : sinceAliveMs;
     return {
       id,
       voter: isVoter(context, id),
       healthy: view.isHealthy(id) || (isOpen && view.isRecent(view.askingMs ?? 0)),
-      silenceMs: least(view.silenceMs(id), linkMs),
+      silenceMs: minOrNull(view.silenceMs(id), linkMs),
       hasRoom: !context.fullDisks.has(id),
       link,
     };
   });
 }
 
-const least = (a: number | null, b: number | null): number | null =>
+const minOrNull = (a: number | null, b: number | null): number | null =>
   a === null || b === null ? (a ?? b) : Math.min(a, b);
 
-/** Voters, how many of them decide, and how many are reached, this node among them. */
+/** Returns the number of voters, the quorum size, and the reachable voters including this node. */
 export function quorumAmong(
   peers: readonly Reach[],
   context: RaftContext,
@@ -63,7 +64,7 @@ export function quorumAmong(
   return { voters, needed: majority(voters), reachable: others + self };
 }
 
-/** "2 voters needed, 1 reachable; node 2 unreachable for 14 s: connection refused". */
+/** Example: "2 voters needed, 1 reachable; node 2 unreachable for 14 s: connection refused". */
 export function missingQuorumSentence(
   peers: readonly Reach[],
   { needed, reachable }: Pick<ClusterStatus["quorum"], "needed" | "reachable">,
@@ -74,23 +75,23 @@ export function missingQuorumSentence(
   return [`${needed} voters needed, ${reachable} reachable`, ...sentences].join("; ");
 }
 
-/** Silence that a link which is open does not explain. */
-const isDeaf = (reason: string | null): boolean =>
+/** Whether the link failed because the peer accepted the connection but did not respond. */
+const isUnresponsive = (reason: string | null): boolean =>
   reason !== null && /^(silent for|no greeting within)/.test(reason);
 
-/** "node 2 unreachable for 14 s: connection refused". */
+/** Example: "node 2 unreachable for 14 s: connection refused". */
 export function unreachableSentence({ id, link, silenceMs }: Reach, uptimeMs: number): string {
   const isOpen = link?.state === "open";
   if (!isOpen && link?.isHeard)
-    return `node ${id} reaches this node, but this node cannot reach it: ${whySilent(link)}`;
+    return `node ${id} reaches this node, but this node cannot reach it: ${explainSilence(link)}`;
   const since =
     silenceMs === null
       ? `${isOpen ? "silent" : "unreachable"} since this node started ${duration(uptimeMs)} ago`
       : `${isOpen ? "silent" : "unreachable"} for ${duration(silenceMs)}`;
-  return `node ${id} ${since}: ${whySilent(link)}`;
+  return `node ${id} ${since}: ${explainSilence(link)}`;
 }
 
-function whySilent(link: LinkStatus | null): string {
+function explainSilence(link: LinkStatus | null): string {
   if (link === null) return "this node has no connection to it";
   if (link.state === "open" && !link.isHeard) {
     return "this node reaches it, but it has no connection to this node";
@@ -102,5 +103,7 @@ function whySilent(link: LinkStatus | null): string {
     );
   }
   const reason = link.reason ?? `its connection is ${link.state}`;
-  return isDeaf(link.reason) ? `${reason}: its machine answers, but its process does not` : reason;
+  return isUnresponsive(link.reason)
+    ? `${reason}: its machine answers, but its process does not`
+    : reason;
 }

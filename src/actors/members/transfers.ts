@@ -1,4 +1,4 @@
-/** Transfers of leadership that an operator asked for. */
+/** Queues leadership transfers that an operator requested. */
 import { membershipConflict, notFound, type RequestError, timedOut } from "../../model/errors";
 import type { OperatorRequest, PeerAnswer, PeerRequest } from "../../model/messages";
 import type { NodeId } from "../../model/types";
@@ -10,7 +10,7 @@ import type { MemberChangeLimits } from "./member-changes";
 import type { OperatorRights } from "./operator-rights";
 
 export interface TransferRequest extends QueuedRequest<NodeId>, OperatorRequest {
-  /** null for the best voter there is. */
+  /** The target, or null to choose the best voter. */
   readonly to: NodeId | null;
 }
 
@@ -23,23 +23,23 @@ export interface TransfersOptions extends QueueParts {
 
 export class Transfers extends LeaderRequests<TransferRequest, NodeId> {
   readonly #options: TransfersOptions;
-  /** Those that this leader is carrying out. */
-  readonly #underWay = new Set<Pending<TransferRequest>>();
+  /** Transfers in progress on this leader. */
+  readonly #inProgress = new Set<Pending<TransferRequest>>();
 
   constructor(options: TransfersOptions) {
     const pendingMax = options.limits.changesMax;
-    super(options, { noun: "changes of membership", untouched: "not_applied", pendingMax });
+    super(options, { noun: "changes of membership", unsentOutcome: "not_applied", pendingMax });
     this.#options = options;
   }
 
   /**
-   * Another node leads: the transfer succeeded. This node leads and takes writes again: it failed
-   * for certain, because a TimeoutNow can only win the next term, and this node has won that one
-   * itself if it had sent any.
+   * Completes transfers in progress. A transfer succeeded if another node leads. It has definitely
+   * failed if this node is serving again: TimeoutNow can only win the next term, and this node has
+   * won that term itself if it sent one.
    */
   override onRoleChanged({ leaderId, state, transferTo }: RoleStatus): void {
     const isLeader = state === "leader";
-    for (const pending of this.#underWay) {
+    for (const pending of this.#inProgress) {
       if (!isLeader && leaderId !== null) this.settle(pending, leaderId);
       if (isLeader && transferTo === null) {
         this.settle(
@@ -57,23 +57,23 @@ export class Transfers extends LeaderRequests<TransferRequest, NodeId> {
   protected fromPeer(answer: PeerAnswer): NodeId | undefined {
     return answer.type === "transferred" ? answer.leaderId : undefined;
   }
-  /** The node that leads by then answers. */
+  /** A retry is safe, because the current leader handles it. */
   protected isRepeatable(): boolean {
     return true;
   }
 
   protected runHere(): void {
     for (const pending of this.takeAll()) {
-      const verdict = this.#options.operators.judge(pending.request.account);
-      if (verdict === "allowed") this.#begin(pending);
-      else if (verdict === "not yet") this.tryAgain(pending);
-      else this.settle(pending, verdict);
+      const permission = this.#options.operators.judge(pending.request.account);
+      if (permission === "allowed") this.#begin(pending);
+      else if (permission === "not yet") this.tryAgain(pending);
+      else this.settle(pending, permission);
     }
   }
 
   protected override forward(leader: NodeId): void {
     for (const pending of this.waiting) {
-      // An operator is answered by the leader, which checks the account.
+      // A request with an account must go to the leader for authorization.
       const { account, to } = pending.request;
       if (to === leader && account === undefined) this.settle(pending, leader);
     }
@@ -86,7 +86,7 @@ export class Transfers extends LeaderRequests<TransferRequest, NodeId> {
   }
 
   protected override onSettled(pending: Pending<TransferRequest>): void {
-    this.#underWay.delete(pending);
+    this.#inProgress.delete(pending);
   }
 
   #begin(pending: Pending<TransferRequest>): void {
@@ -96,11 +96,11 @@ export class Transfers extends LeaderRequests<TransferRequest, NodeId> {
       this.settle(pending, id);
       return;
     }
-    const refusal = this.#refusalOf(to);
+    const refusal = this.#validateTarget(to);
     if (refusal === null) host.step({ type: "transfer.requested", to });
     // The leader keeps serving if it found no voter to transfer to.
     if (refusal === null && !host.isServing) {
-      this.#underWay.add(pending);
+      this.#inProgress.add(pending);
       return;
     }
     const detail =
@@ -110,7 +110,7 @@ export class Transfers extends LeaderRequests<TransferRequest, NodeId> {
     this.settle(pending, refusal ?? membershipConflict(detail, true));
   }
 
-  #refusalOf(to: NodeId | null): RequestError | null {
+  #validateTarget(to: NodeId | null): RequestError | null {
     if (to === null) return null;
     const { configuration } = this.#options.host;
     if (configuration.voters.some(({ id }) => id === to)) return null;

@@ -35,7 +35,7 @@ export const defaultAdmissionLimits: AdmissionLimits = {
 export type Release = () => void;
 
 /** Called once, when the request is admitted or rejected. */
-type Admit = (end: Release | RequestError) => void;
+type Admit = (result: Release | RequestError) => void;
 
 /** A function is called on admission, for a large response whose size can change while it waits. */
 type ByteLength = number | (() => number);
@@ -55,7 +55,7 @@ export interface AdmissionOptions {
    * send their bodies slowly cannot hold them all.
    */
   freeSlots(): number;
-  /** The rejection when slots are short. */
+  /** The error returned when no slot is free. */
   readonly noSlot: RequestError;
   /** Explains the rejection when memory is short. */
   readonly noMemoryDetail: string;
@@ -167,9 +167,9 @@ export class Admission {
     this.#settle(queue, waiter, this.#rejectionFor(queue));
   }
 
-  #settle(queue: Set<Waiter>, waiter: Waiter, end: Release | RequestError): void {
+  #settle(queue: Set<Waiter>, waiter: Waiter, result: Release | RequestError): void {
     queue.delete(waiter);
     this.#options.deadlines.cancel(waiter.deadline);
-    waiter.admit(end);
+    waiter.admit(result);
   }
 }

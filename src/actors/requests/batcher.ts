@@ -1,11 +1,11 @@
 /**
- * Decides when a batch of writes or reads leaves. A batch costs nearly the same whatever its size,
- * so it is held back, for `batchDelayMsMax` at most, while more requests are likely to join it:
+ * Decides when to send a batch of writes or reads. The cost of a batch barely depends on its size,
+ * so it is delayed by up to `batchDelayMsMax` while more requests are likely to join it:
  *
  * - while the previous batch is in flight, and
- * - while the callers of recent batches have not returned yet. Busy clients send their next
- *   request as soon as they have a response, and leaving without them splits the group for good
- *   (Iyer and Druschel, "Anticipatory scheduling", SOSP 2001).
+ * - while the callers of recent batches have not returned yet. Busy clients send their next request
+ *   as soon as they have a response, and not waiting for them splits the group permanently (Iyer
+ *   and Druschel, "Anticipatory scheduling", SOSP 2001).
  *
  * Callers that arrive independently do not return, so unused waits cause a backoff.
  */
@@ -41,7 +41,7 @@ export class Batcher {
     this.#options = options;
   }
 
-  /** Whether the batch leaves now. If not, the delay starts, unless it is already running. */
+  /** Whether to send the batch now. If not, the delay starts, unless it is already running. */
   isDue(callers: number, isPreviousInFlight: boolean): boolean {
     if (!this.#isTimedOut && (isPreviousInFlight || this.#awaitsCallers(callers))) {
       this.#timer ??= this.#startTimer();

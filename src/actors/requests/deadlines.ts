@@ -1,24 +1,23 @@
-/** Timeouts of requests. Leases, and keys with them, expire in `leases/lease-expiry.ts`. */
+/** Request timeouts. Lease expiry is separate, in `leases/lease-expiry.ts`. */
 import type { Clock } from "../clock";
 
-/** Something that must not wait for ever. */
 export interface Deadline {
   readonly dueMs: number;
   readonly expire: () => void;
 }
 
-/** Deadlines are met to within this. Units: ms. */
+/** Resolution of deadlines. */
 export const DEADLINE_TICK_MS = 10;
 
 /**
- * Many deadlines on one timer, because a request mostly ends long before its own. When the timer
- * fires it looks at all of them, which is cheap at some thousands, and once a tick at most.
+ * Multiplexes many deadlines onto one timer, because most requests finish long before theirs. The
+ * timer fires at most once per tick and scans all deadlines, which is cheap for a few thousand.
  */
 export class Deadlines {
   readonly #clock: Clock;
   readonly #pending = new Set<Deadline>();
   #timer: unknown = null;
-  /** When the timer fires; infinite where none is set. */
+  /** When the timer fires, or Infinity if it is not set. */
   #timerMs = Number.POSITIVE_INFINITY;
   #isStopped = false;
 
@@ -34,12 +33,12 @@ export class Deadlines {
     return deadline;
   }
 
-  /** False where it has expired, or was cancelled before. */
+  /** Returns false if the deadline has already expired or was cancelled. */
   cancel(deadline: Deadline): boolean {
     return this.#pending.delete(deadline);
   }
 
-  /** Nothing expires any more, not even what is added later. */
+  /** Cancels all deadlines and ignores any that are added later. */
   stop(): void {
     this.#isStopped = true;
     this.#pending.clear();
@@ -57,7 +56,7 @@ export class Deadlines {
   #fire(): void {
     const nowMs = this.#clock.nowMs();
     for (const deadline of [...this.#pending]) {
-      // One that expired a moment ago may have cancelled it.
+      // An earlier callback in this loop may have cancelled this deadline.
       if (deadline.dueMs <= nowMs && this.cancel(deadline)) deadline.expire();
     }
     this.#timerMs = Number.POSITIVE_INFINITY;

@@ -1,4 +1,4 @@
-/** Requests that the leader is asked for one by one: each kind says how, and whether twice. */
+/** Base class for queues that forward each request to the leader individually. */
 import { outcomeUnknown, RequestError } from "../../model/errors";
 import type { PeerAnswer, PeerRequest } from "../../model/messages";
 import type { NodeId } from "../../model/types";
@@ -8,18 +8,18 @@ export abstract class LeaderRequests<
   Request extends QueuedRequest<Result>,
   Result,
 > extends RequestQueue<Request, Result> {
-  /** How the leader is asked. */
+  /** Builds the peer request to send to the leader. */
   protected abstract toPeer(request: Request, leader: NodeId): PeerRequest;
-  /** The result that the leader's answer holds. */
-  protected abstract fromPeer(answer: PeerAnswer): Result | undefined;
-  /** Whether it does no harm when two leaders carry it out. */
+  /** Extracts the result from the leader's response. */
+  protected abstract fromPeer(response: PeerAnswer): Result | undefined;
+  /** Whether the request is idempotent, and therefore safe to retry on another leader. */
   protected abstract isRepeatable(request: Request): boolean;
 
   protected forward(leader: NodeId): void {
     const { clock, requests } = this.parts;
     for (const pending of this.waiting) {
       const timeoutMs = Math.max(1, pending.dueMs - clock.nowMs());
-      const end = (answer: PeerAnswer | null) => this.#onAnswer(pending, answer);
+      const end = (response: PeerAnswer | null) => this.#onResponse(pending, response);
       const request = this.toPeer(pending.request, leader);
       if (!requests.send(leader, request, { timeoutMs, end })) break;
       this.waiting.delete(pending);
@@ -32,17 +32,17 @@ export abstract class LeaderRequests<
     this.retryLater();
   }
 
-  #onAnswer(pending: Pending<Request>, answer: PeerAnswer | null): void {
-    if (answer === null) this.#onUnanswered(pending);
-    else if (answer.type === "failed") this.#onFailed(pending, answer);
+  #onResponse(pending: Pending<Request>, response: PeerAnswer | null): void {
+    if (response === null) this.#onNoResponse(pending);
+    else if (response.type === "failed") this.#onFailed(pending, response);
     else {
-      const result = this.fromPeer(answer);
+      const result = this.fromPeer(response);
       if (result !== undefined) this.settle(pending, result);
     }
   }
 
-  /** What was sent may have been carried out, so only what is repeatable is sent again. */
-  #onUnanswered(pending: Pending<Request>): void {
+  /** The request may have been executed, so it is retried only if it is idempotent. */
+  #onNoResponse(pending: Pending<Request>): void {
     pending.isInDoubt = true;
     if (this.isRepeatable(pending.request)) this.tryAgain(pending);
     else this.settle(pending, outcomeUnknown("the leader was lost before it answered"));
@@ -51,9 +51,9 @@ export abstract class LeaderRequests<
   #onFailed(pending: Pending<Request>, failure: Extract<PeerAnswer, { type: "failed" }>): void {
     const { code, facts } = failure;
     const isForAnotherLeader = code === "no_leader" || code === "shutting_down";
-    // A second try may be refused because of the first, which is still under way.
-    const mayPass = isForAnotherLeader || (pending.isInDoubt && facts.retryable);
-    if (facts.outcome === "not_applied" && mayPass) this.tryAgain(pending);
+    // A retry can be refused because the first attempt is still in progress.
+    const isTransient = isForAnotherLeader || (pending.isInDoubt && facts.retryable);
+    if (facts.outcome === "not_applied" && isTransient) this.tryAgain(pending);
     else this.settle(pending, new RequestError(code, facts));
   }
 }

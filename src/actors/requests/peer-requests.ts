@@ -1,4 +1,4 @@
-/** Requests to another node on a client's behalf, and their answers. */
+/** Sends requests to other nodes and matches their responses. */
 import { encodePeerMessage } from "../../codec/messages";
 import type { PeerAnswer, PeerRequest } from "../../model/messages";
 import type { NodeId, StartId } from "../../model/types";
@@ -16,12 +16,12 @@ export const defaultPeerRequestLimits = {
 };
 export type PeerRequestLimits = Readonly<typeof defaultPeerRequestLimits>;
 
-/** Called once: with null where no answer came, though bytes had left. */
+/** Called once with the response, or with null if the request was sent but got no response. */
 export type OnAnswer = (answer: PeerAnswer | null) => void;
 
 interface Pending {
   readonly to: NodeId;
-  /** Only a leader can do what it asks for. */
+  /** Whether only the leader can handle the request. */
   readonly isForLeader: boolean;
   readonly deadline: Deadline;
   readonly end: OnAnswer;
@@ -34,18 +34,18 @@ export interface PeerRequestsParts {
   readonly limits: Pick<PeerRequestLimits, "lateAnswerMs">;
 }
 
-/** Requests that followers answer, too; the leader alone answers the others. */
+/** Request types that any node can handle. All others require the leader. */
 const FOR_EVERY_NODE: readonly PeerRequest["type"][] = ["report", "stateMarks"];
 
 export class PeerRequests implements Module {
   readonly #transport: Pick<Transport, "send">;
   readonly #clock: Clock;
   readonly #deadlines: Deadlines;
-  readonly #lateAnswerMs: number;
+  readonly #lateResponseMs: number;
   readonly #pending = new Map<number, Pending>();
   /**
-   * An answer may reach another process than the one that asked: the node has started again, or
-   * runs twice. Each process counts from its own random number, so that the answer is recognised.
+   * Request ids start at a random number in each process, so that a response meant for an earlier
+   * or duplicate process of this node does not match.
    */
   #lastId: number;
   #isStopped = false;
@@ -54,11 +54,11 @@ export class PeerRequests implements Module {
     this.#transport = parts.transport;
     this.#clock = parts.clock;
     this.#deadlines = parts.deadlines;
-    this.#lateAnswerMs = parts.limits.lateAnswerMs;
+    this.#lateResponseMs = parts.limits.lateAnswerMs;
     this.#lastId = startId;
   }
 
-  /** False when nothing was sent: `end` is then never called. */
+  /** Returns false if the request could not be sent, in which case `end` is never called. */
   send(
     to: NodeId,
     request: PeerRequest,
@@ -81,7 +81,7 @@ export class PeerRequests implements Module {
     if (this.#pending.get(id)?.to === from) this.#finish(id, answer);
   }
 
-  /** The link that carried requests to the peer, or the one that its answers come on. */
+  /** Fails the peer's pending requests after its inbound or outbound link closes. */
   onPeerLost(peer: NodeId): void {
     for (const [id, pending] of this.#pending) {
       if (pending.to === peer) this.#finish(id, null);
@@ -89,8 +89,8 @@ export class PeerRequests implements Module {
   }
 
   /**
-   * `leader` leads now. What others were asked to do as the leader, they cannot promise any more;
-   * one that is cut off would never say so.
+   * Fails requests sent to a former leader after a short grace period, because a partitioned leader
+   * would never respond.
    */
   onRoleChanged({ leaderId: leader }: Pick<RoleStatus, "leaderId">): void {
     if (leader === null) return;
@@ -98,12 +98,12 @@ export class PeerRequests implements Module {
       isForLeader && to !== leader ? [id] : [],
     );
     if (outdated.length === 0) return;
-    this.#deadlines.add(this.#clock.nowMs() + this.#lateAnswerMs, () => {
+    this.#deadlines.add(this.#clock.nowMs() + this.#lateResponseMs, () => {
       for (const id of outdated) this.#finish(id, null);
     });
   }
 
-  /** Nobody will hear an answer any more: whoever waits for one is told so. */
+  /** Fails all pending requests and rejects new ones. */
   stop(): void {
     this.#isStopped = true;
     for (const id of this.#pending.keys()) this.#finish(id, null);

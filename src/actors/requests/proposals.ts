@@ -1,4 +1,4 @@
-/** Writes: a command waits here until the leader has committed it and this node has its result. */
+/** The write queue. It holds each command until it is committed and its result is available. */
 import { decodeCommand, encodeCommand, encodeCommandOf } from "../../codec/commands";
 import { ANONYMOUS } from "../../model/access";
 import type { Command, CommandResult } from "../../model/command";
@@ -29,7 +29,7 @@ export type ProposalLimits = Readonly<typeof defaultProposalLimits>;
 
 export interface Proposal extends QueuedRequest<CommandResult> {
   readonly command: Uint8Array;
-  /** Sending it twice does no harm, because it has an idempotency key or changes nothing anew. */
+  /** Whether a retry is safe, because the command is idempotent or has an idempotency key. */
   readonly isRepeatable: boolean;
 }
 
@@ -41,17 +41,17 @@ export interface ProposalsOptions extends QueueParts {
   readonly diskKeeper: Pick<DiskKeeper, "refuse">;
 }
 
-/** An earlier try may have come before the right had ended. */
+/** An earlier attempt may have been applied before the permission was revoked. */
 const LATE_REFUSAL = outcomeUnknown("the right to do this ended while it was under way");
-const isForbidden = (end: CommandResult | RequestError): boolean =>
-  "kind" in end && end.kind === "refused" && end.reason === "forbidden";
+const isForbidden = (result: CommandResult | RequestError): boolean =>
+  "kind" in result && result.kind === "refused" && result.reason === "forbidden";
 
 export class Proposals extends LeaderRequests<Proposal, CommandResult> {
-  /** Front ends acquire this before they read a large body, or while it is not open. */
+  /** Front ends must acquire admission before reading a large body, or when `isOpen` is false. */
   readonly admission: Admission;
   readonly #options: ProposalsOptions;
   #offered: readonly Pending<Proposal>[] = [];
-  /** In this node's log and not applied yet; the term tells whether the entry there is ours. */
+  /** Writes that are appended but not applied. The term detects an entry that was overwritten. */
   readonly #appended = new Map<
     LogIndex,
     { readonly write: Pending<Proposal>; readonly term: Term }
@@ -59,7 +59,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
 
   constructor(options: ProposalsOptions) {
     const pendingMax = options.limits.proposalsMax;
-    super(options, { noun: "writes", untouched: "not_applied", pendingMax });
+    super(options, { noun: "writes", unsentOutcome: "not_applied", pendingMax });
     this.#options = options;
     this.admission = new Admission({
       clock: options.clock,
@@ -83,10 +83,10 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     );
   }
 
-  /** A client's write has passed admission before its body was read. Any other does so here. */
+  /** Client writes pass admission before their body is read. Other writes pass it here. */
   override submit(proposal: Proposal): void {
-    const isNext = proposal.origin === "client" ? this.free > 0 : this.admission.isOpen;
-    if (isNext) super.submit(proposal);
+    const isAdmitted = proposal.origin === "client" ? this.free > 0 : this.admission.isOpen;
+    if (isAdmitted) super.submit(proposal);
     else this.#submitWhenAdmitted(proposal);
   }
 
@@ -100,19 +100,21 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     this.submit({ command: bytes, isRepeatable, origin: "client", timeoutMs, settle });
   }
 
-  /** Proposes a command of the leader's own. It is never forwarded: it fails on other nodes. */
+  /**
+   * Proposes an internal command. It is never forwarded, so it fails if this node is not leader.
+   */
   proposeAsLeader(command: Command, timeoutMs: number, settle: Settle<CommandResult>): void {
     const bytes = encodeCommand(command);
     this.submit({ command: bytes, isRepeatable: false, origin: "leader", timeoutMs, settle });
   }
 
-  /** The batch under way is committed, so the next one may go. */
+  /** The batch in flight has committed, so the next one can be sent. */
   onCommitted(): void {
     this.batcher.reset();
     this.flushSoon();
   }
 
-  /** The commands just offered are in the log of this node, which leads. */
+  /** Records the log positions of the batch that this leader has just appended. */
   onAppended(firstIndex: LogIndex, term: Term): void {
     for (const [offset, write] of this.#offered.entries()) {
       this.#appended.set(indexPlus(firstIndex, offset), { write, term });
@@ -120,7 +122,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     this.#offered = [];
   }
 
-  /** This node leads no more: they wait for another leader, or are sent back. */
+  /** The machine declined the batch. Client writes wait for a leader, and all others fail. */
   onDeclined(): void {
     for (const write of this.#offered) this.putBack(write);
     this.#offered = [];
@@ -140,14 +142,14 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
    * are committed, but their results are unknown.
    */
   onInstalled(index: LogIndex): void {
-    const end = outcomeUnknown("this node took over a snapshot before it had applied this");
-    this.#settleAppended(end, (at) => at <= index);
+    const result = outcomeUnknown("this node took over a snapshot before it had applied this");
+    this.#settleAppended(result, (at) => at <= index);
   }
 
   /** The next leader may or may not have the entries that are not committed. */
   onSteppedDown(commitIndex: LogIndex): void {
-    const end = outcomeUnknown("the leader stepped down after it had appended this");
-    this.#settleAppended(end, (at) => at > commitIndex);
+    const result = outcomeUnknown("the leader stepped down after it had appended this");
+    this.#settleAppended(result, (at) => at > commitIndex);
   }
 
   override stop(): void {
@@ -155,8 +157,8 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     super.stop();
   }
 
-  protected override settle(write: Pending<Proposal>, end: CommandResult | RequestError): void {
-    super.settle(write, write.isInDoubt && isForbidden(end) ? LATE_REFUSAL : end);
+  protected override settle(write: Pending<Proposal>, result: CommandResult | RequestError): void {
+    super.settle(write, write.isInDoubt && isForbidden(result) ? LATE_REFUSAL : result);
   }
 
   protected toPeer({ command }: Proposal): PeerRequest {
@@ -180,23 +182,24 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
       : timedOut("no decision within the timeout", "unknown");
   }
 
-  /** The queue was full until now; as long as it is not, nobody waits for room. */
+  /** Wakes the admission queue when a full queue gains its first free slot. */
   protected override onSettled(): void {
     if (this.free === 1) this.admission.admitSoon();
   }
 
   /**
-   * The wait comes off the write's time. The node that forwarded a write waits no longer than its
-   * timeout, so a refusal must reach it before, or it could only say that the outcome is unknown.
+   * Waits for admission, which counts against the write's timeout. A forwarded write waits only
+   * half of it, so that a rejection reaches the sender in time. The sender would otherwise have to
+   * report an unknown outcome.
    */
   #submitWhenAdmitted(proposal: Proposal): void {
     const { clock } = this.parts;
     const dueMs = clock.nowMs() + proposal.timeoutMs;
     const byMs = proposal.origin === "client" ? dueMs : dueMs - proposal.timeoutMs / 2;
     // The command is in memory already, so it only needs a slot.
-    this.admission.acquire(0, byMs, (end) => {
+    this.admission.acquire(0, byMs, (result) => {
       const timeoutMs = Math.max(1, dueMs - clock.nowMs());
-      if (end instanceof RequestError) proposal.settle(end);
+      if (result instanceof RequestError) proposal.settle(result);
       else super.submit({ ...proposal, timeoutMs });
     });
   }
@@ -232,19 +235,19 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   }
 
   /**
-   * Another leader's entry is committed in its place, and no other entry ever held the command: it
-   * is certainly not applied, so the next leader may be asked.
+   * Another leader's entry was committed at this index, and no other entry held the command. It was
+   * definitely not applied, so it can be retried.
    */
   #onReplaced(write: Pending<Proposal>): void {
     if (write.request.origin === "client") this.tryAgain(write);
     else this.settle(write, noLeader("another leader's entry took the place of this"));
   }
 
-  #settleAppended(end: RequestError, isLost: (index: LogIndex) => boolean): void {
+  #settleAppended(result: RequestError, isLost: (index: LogIndex) => boolean): void {
     for (const [index, { write }] of this.#appended) {
       if (!isLost(index)) continue;
       this.#appended.delete(index);
-      this.settle(write, end);
+      this.settle(write, result);
     }
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Linearizable reads (Thesis §6.4). All reads that wait share one round: the leader confirms that
- * it still leads, a follower asks the leader for an index, and once this node has applied that far
- * they are answered from its own copy.
+ * Linearizable reads with ReadIndex (Thesis §6.4). All waiting reads share one round, in which the
+ * leader confirms its leadership or a follower requests the read index from the leader. The reads
+ * are served locally once this node has applied that index.
  */
 import { type RequestError, timedOut } from "../../model/errors";
 import type { PeerAnswer } from "../../model/messages";
@@ -25,17 +25,17 @@ export const defaultReadLimits = {
 };
 export type ReadLimits = Readonly<typeof defaultReadLimits>;
 
-/** Ends with the read index: this node's copy is at least as new as the request. */
+/** Completes with the read index, once the local state includes all writes before the request. */
 export type ReadRequest = QueuedRequest<LogIndex>;
 
 /** How far the timeout of a request for a read index grows, as a multiple of the first one. */
 const BACKOFF_FACTOR_MAX = 8;
 
-/** The reads that one answer will confirm. */
+/** The reads that one response will confirm. */
 interface Round {
   readonly read: number;
-  /** This node, or the leader as far as is known. */
-  readonly asked: "here" | NodeId;
+  /** The node that must confirm the round: this node or the presumed leader. */
+  readonly target: "here" | NodeId;
   readonly reads: ReadonlySet<Pending<ReadRequest>>;
 }
 
@@ -49,16 +49,16 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
   /** Holds the memory of large responses until they are sent. Slow readers never delay writes. */
   readonly responses: Admission;
   readonly #options: ReadsOptions;
-  /** One at a time, so that rounds serve more reads under more load. */
+  /** Only one round is in flight at a time, so rounds grow with the load. */
   #round: Round | null = null;
   /** Reads that wait for this node to apply a committed index. They are served in this order. */
   readonly #confirmed = new Map<Pending<ReadRequest>, LogIndex>();
   #lastRead = 0;
-  /** How long the last request for a read index waited. Units: ms. */
+  /** How long the last request for a read index took. */
   #lastWait: { readonly leader: NodeId; readonly ms: number } | null = null;
 
   constructor(options: ReadsOptions) {
-    super(options, { noun: "reads", untouched: null, pendingMax: options.limits.readsMax });
+    super(options, { noun: "reads", unsentOutcome: null, pendingMax: options.limits.readsMax });
     this.#options = options;
     this.responses = new Admission({
       clock: options.clock,
@@ -91,11 +91,11 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
     this.responses.stop();
   }
 
-  /** A former leader may never answer, so reads turn to the new one at once. */
+  /** Retries the current round on a new leader, because the former one may never respond. */
   override onRoleChanged(): void {
     const route = this.parts.route();
-    const asked = this.#round?.asked ?? "here";
-    if (this.#round !== null && asked !== "here" && route !== null && route !== asked) {
+    const target = this.#round?.target ?? "here";
+    if (this.#round !== null && target !== "here" && route !== null && route !== target) {
       this.onDeclined(this.#round.read);
     }
     this.flushSoon();
@@ -110,7 +110,7 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
     this.flushSoon();
   }
 
-  /** Reads change nothing, so they simply look for another leader. */
+  /** Requeues the round's reads, which are always safe to retry. */
   onDeclined(read: number): void {
     for (const pending of this.#endRound(read)) this.putBack(pending);
     this.retryLater();
@@ -133,19 +133,19 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
 
   protected runHere(): void {
     if (!this.#isRoundDue()) return;
-    // The machine calls `onConfirmed` or `onDeclined` for this round, sooner or later.
+    // The machine eventually calls `onConfirmed` or `onDeclined` for this round.
     this.#options.host.step({ type: "client.readRequested", read: this.#beginRound("here") });
   }
 
-  /** Asks once for all reads that wait. */
+  /** Requests one read index for all waiting reads. */
   protected forward(leader: NodeId): void {
     if (!this.#isRoundDue()) return;
     const read = this.#lastRead + 1;
     const { clock } = this.parts;
     const sentMs = clock.nowMs();
-    const end = (answer: PeerAnswer | null) => {
+    const end = (response: PeerAnswer | null) => {
       this.#lastWait = { leader, ms: clock.nowMs() - sentMs };
-      if (answer?.type === "readIndex") this.onConfirmed(read, answer.index);
+      if (response?.type === "readIndex") this.onConfirmed(read, response.index);
       else this.onDeclined(read);
     };
     const timeoutMs = this.#timeoutMsFor(leader);
@@ -177,13 +177,13 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
     return Math.min(timeoutMs, BACKOFF_FACTOR_MAX * readIndexTimeoutMs);
   }
 
-  #beginRound(asked: "here" | NodeId): number {
+  #beginRound(target: "here" | NodeId): number {
     const read = ++this.#lastRead;
-    this.#round = { read, asked, reads: this.takeAll() };
+    this.#round = { read, target, reads: this.takeAll() };
     return read;
   }
 
-  /** The reads of the round; none if it was given up before. */
+  /** Returns the round's reads, or none if the round was already abandoned. */
   #endRound(read: number): Iterable<Pending<ReadRequest>> {
     if (this.#round?.read !== read) return [];
     const { reads } = this.#round;

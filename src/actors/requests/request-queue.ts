@@ -1,7 +1,7 @@
 /**
- * Requests that this node has taken and not answered yet. Each waits until a leader is known, is
- * carried out here while this node leads, or else by the leader, and is answered once: by its
- * result, or by an error whose outcome is true.
+ * Base class for queues of pending requests. Each request waits until a leader is known, and then
+ * runs locally or is forwarded. It completes exactly once, with a result or with an error that
+ * reports its outcome accurately.
  */
 import {
   noLeader,
@@ -28,8 +28,8 @@ export const defaultQueueLimits = {
 };
 export type QueueLimits = Readonly<typeof defaultQueueLimits>;
 
-/** Called once with the result, or with the reason why there is none. */
-export type Settle<Result> = (end: Result | RequestError) => void;
+/** Called once with the result or an error. */
+export type Settle<Result> = (result: Result | RequestError) => void;
 
 export interface QueuedRequest<Result> {
   /**
@@ -41,31 +41,31 @@ export interface QueuedRequest<Result> {
   readonly settle: Settle<Result>;
 }
 
-/** A request, and how far it has come. */
+/** A request that has not completed yet. */
 export interface Pending<Request> {
   readonly request: Request;
   readonly dueMs: number;
-  /** A leader was asked and did not answer, so nothing proves any more that it was not applied. */
+  /** Whether an attempt got no response, so that the request may have been applied. */
   isInDoubt: boolean;
 }
 
-/** What all queues of a node share. */
+/** Dependencies shared by all queues of a node. */
 export interface QueueParts {
   readonly clock: Clock;
   readonly deadlines: Deadlines;
   readonly limits: QueueLimits & AdmissionLimits;
   readonly requests: PeerRequests;
-  /** Where requests go now: to this node, to another, or nowhere yet. */
+  /** Returns the current destination: this node, the leader's id, or null if there is none. */
   route(): "here" | NodeId | null;
-  /** Why nobody leads, in words. */
+  /** Returns a human-readable reason why there is no leader. */
   describeNoLeader(): string;
 }
 
-interface QueueWords {
+interface QueueSettings {
   readonly noun: "writes" | "reads" | "changes of membership";
-  /** What became of a request that was not sent on: null for reads, which change nothing. */
-  readonly untouched: "not_applied" | null;
-  /** Requests under way before new ones are told `overloaded`. */
+  /** The outcome to report for a request that was never sent. Null for reads. */
+  readonly unsentOutcome: "not_applied" | null;
+  /** Maximum number of pending requests. Further ones are rejected with `overloaded`. */
   readonly pendingMax: number;
 }
 
@@ -73,25 +73,25 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
   implements Module
 {
   protected readonly parts: QueueParts;
-  readonly #untouched: "not_applied" | null;
+  readonly #unsentOutcome: "not_applied" | null;
   readonly #pendingMax: number;
   readonly #pending = new Set<Pending<Request>>();
-  /** Those that were not sent on, or came back undecided. */
+  /** Requests that have not been sent yet, or are waiting for a retry. */
   protected waiting = new Set<Pending<Request>>();
   protected readonly batcher: Batcher;
-  /** One for all, because an error costs what its trace of the stack does. */
+  /** A shared error instance, because capturing a stack trace per rejection is expensive. */
   protected readonly overloaded: RequestError;
-  /** When the first request runs out of time; null where none does. */
+  /** The earliest deadline among the pending requests, or null if there is none. */
   #expiry: { readonly dueMs: number; readonly deadline: Deadline } | null = null;
   #isFlushDue = false;
   #retryTimer: unknown = null;
   #isStopped = false;
 
-  constructor(parts: QueueParts, { noun, pendingMax, untouched }: QueueWords) {
+  constructor(parts: QueueParts, { noun, pendingMax, unsentOutcome }: QueueSettings) {
     this.parts = parts;
-    this.#untouched = untouched;
+    this.#unsentOutcome = unsentOutcome;
     this.#pendingMax = pendingMax;
-    this.overloaded = overloaded(`${pendingMax} ${noun} are under way on this node`, untouched);
+    this.overloaded = overloaded(`${pendingMax} ${noun} are under way on this node`, unsentOutcome);
     this.batcher = new Batcher({
       clock: parts.clock,
       delayMsMax: parts.limits.batchDelayMsMax,
@@ -99,18 +99,18 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
     });
   }
 
-  /** Carries out what waits; called while this node leads. */
+  /** Executes the waiting requests. Called while this node leads. */
   protected abstract runHere(): void;
-  /** Asks `leader` for what waits. */
+  /** Forwards the waiting requests to `leader`. */
   protected abstract forward(leader: NodeId): void;
-  /** The error for a request whose time is up. */
+  /** Returns the error for a request that timed out. */
   protected abstract timeoutError(pending: Pending<Request>): RequestError;
 
-  /** Requests that are not answered yet. */
+  /** Number of pending requests. */
   get underWay(): number {
     return this.#pending.size;
   }
-  /** How many more may come now. */
+  /** Number of additional requests that the queue can accept. */
   protected get free(): number {
     return this.#isStopped ? 0 : this.#pendingMax - this.#pending.size;
   }
@@ -122,7 +122,7 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
   /** Returns null if the request was rejected. */
   protected enqueue(request: Request): Pending<Request> | null {
     if (this.free <= 0) {
-      request.settle(this.#isStopped ? shuttingDown(this.#untouched) : this.overloaded);
+      request.settle(this.#isStopped ? shuttingDown(this.#unsentOutcome) : this.overloaded);
       return null;
     }
     const dueMs = this.parts.clock.nowMs() + request.timeoutMs;
@@ -144,26 +144,26 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
     this.flushSoon();
   }
 
-  /** Answers every request, and takes no more. */
+  /** Fails all pending requests and rejects new ones. */
   stop(): void {
     this.#isStopped = true;
     this.batcher.reset();
     this.parts.clock.clearTimeout(this.#retryTimer);
     for (const pending of this.#pending) {
-      const isUntouched = this.#untouched === null || this.waiting.has(pending);
-      const end = isUntouched
-        ? shuttingDown(this.#untouched)
+      const hadNoEffect = this.#unsentOutcome === null || this.waiting.has(pending);
+      const result = hadNoEffect
+        ? shuttingDown(this.#unsentOutcome)
         : outcomeUnknown("the node stopped before this was decided");
-      this.settle(pending, end);
+      this.settle(pending, result);
     }
   }
 
-  /** Answers a request, unless it was answered before. */
-  protected settle(pending: Pending<Request>, end: Result | RequestError): void {
+  /** Completes a request, unless it has already completed. */
+  protected settle(pending: Pending<Request>, result: Result | RequestError): void {
     if (!this.#pending.delete(pending)) return;
     this.waiting.delete(pending);
     this.onSettled(pending);
-    pending.request.settle(pending.isInDoubt ? withoutClaim(end) : end);
+    pending.request.settle(pending.isInDoubt ? withUnknownOutcome(result) : result);
   }
 
   protected onSettled(_pending: Pending<Request>): void {}
@@ -172,26 +172,26 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
     return this.#pending.has(pending);
   }
 
-  /** Everything that waits, sent on together. */
+  /** Removes and returns all waiting requests. */
   protected takeAll(): ReadonlySet<Pending<Request>> {
     const all = this.waiting;
     this.waiting = new Set();
     return all;
   }
 
-  /** Lets it wait again: it came back undecided. */
+  /** Requeues a request for another attempt. */
   protected putBack(pending: Pending<Request>): void {
     if (this.#pending.has(pending)) this.waiting.add(pending);
   }
 
-  /** Sends what waits at the end of this turn of the loop, with all that comes until then. */
+  /** Schedules a flush, so that all requests from this event loop turn are sent together. */
   protected flushSoon(): void {
     if (this.#isFlushDue || this.waiting.size === 0) return;
     this.#isFlushDue = true;
     this.parts.clock.defer(() => this.#flush());
   }
 
-  /** The same after a while, for which there must be requests that wait. */
+  /** Schedules a flush after `retryDelayMs`, if any request is waiting. */
   protected retryLater(): void {
     if (this.#retryTimer !== null || this.#isStopped || this.waiting.size === 0) return;
     const { clock, limits } = this.parts;
@@ -204,18 +204,19 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
   /** Rejects the waiting requests that this node must not forward. Their senders may retry. */
   protected rejectLeaderOnly(why: string): void {
     for (const pending of this.waiting) {
-      if (pending.request.origin !== "client") this.settle(pending, noLeader(why, this.#untouched));
+      if (pending.request.origin !== "client")
+        this.settle(pending, noLeader(why, this.#unsentOutcome));
     }
   }
 
-  /** For a request that was never sent on: there is no leader, or else `why`. */
+  /** Returns the error for an unsent request: `no_leader` if there is none, or else a timeout. */
   protected notSentError(why: string): RequestError {
     return this.parts.route() === null
-      ? noLeader(this.parts.describeNoLeader(), this.#untouched)
-      : timedOut(why, this.#untouched);
+      ? noLeader(this.parts.describeNoLeader(), this.#unsentOutcome)
+      : timedOut(why, this.#unsentOutcome);
   }
 
-  /** One deadline for all requests, because most of them end long before their own. */
+  /** Uses one deadline for the whole queue, because most requests finish long before theirs. */
   #expireAt(dueMs: number): void {
     const { deadlines } = this.parts;
     if (this.#expiry !== null) deadlines.cancel(this.#expiry.deadline);
@@ -238,10 +239,10 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
     if (this.waiting.size === 0) return;
     const route = this.parts.route();
     if (route === "here") this.runHere();
-    else this.#sendOn(route);
+    else this.#forwardOrWait(route);
   }
 
-  #sendOn(leader: NodeId | null): void {
+  #forwardOrWait(leader: NodeId | null): void {
     const why = leader === null ? "this node knows no leader" : `node ${leader} leads now`;
     this.rejectLeaderOnly(why);
     if (leader === null) this.retryLater();
@@ -249,8 +250,8 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
   }
 }
 
-/** An answer for a request in doubt, which must not claim that it was not applied. */
-function withoutClaim<Result>(end: Result | RequestError): Result | RequestError {
-  const isClaim = end instanceof RequestError && end.facts.outcome === "not_applied";
-  return isClaim ? outcomeUnknown(end.facts.detail) : end;
+/** Turns a `not_applied` error into `unknown`, because an earlier attempt may have been applied. */
+function withUnknownOutcome<Result>(result: Result | RequestError): Result | RequestError {
+  const claimsNotApplied = result instanceof RequestError && result.facts.outcome === "not_applied";
+  return claimsNotApplied ? outcomeUnknown(result.facts.detail) : result;
 }

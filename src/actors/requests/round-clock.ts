@@ -1,33 +1,31 @@
 import type { LogIndex } from "../../model/types";
 import type { Clock } from "../clock";
 
-/** What a leader told: at `atMs` everything up to `commitIndex` was all that was committed. */
-interface Told {
+/** A leader's confirmation that no entry after `commitIndex` was committed at `atMs`. */
+interface Confirmation {
   readonly atMs: number;
   readonly commitIndex: LogIndex;
 }
 
-/** Told ages that wait to be applied; of more, the newest gives way. */
-const TOLD_MAX = 64;
+/** Maximum number of unapplied confirmations. At the limit, a new one replaces the newest. */
+const CONFIRMATIONS_MAX = 64;
 
 /**
- * How old a copy may be. A leader knows when it sent the last round that a quorum answered, and
- * tells its followers that age; a follower that has applied as much as was committed then knows
- * that its copy was up to date at that time. That stays true under
- * later leaders. Network delay is unknown and not counted.
+ * Bounds the staleness of the local state. The leader records when it sent the last round that a
+ * quorum acknowledged, and sends that round's age to its followers. A node that has applied the
+ * matching commit index was up to date at that time, which remains true under later leaders. The
+ * bound does not include network delay.
  */
 export class RoundClock {
   readonly #clock: Clock;
-  /**
-   * Rounds of the present term that are not confirmed yet. Units: ms, monotonic, as all times here.
-   */
+  /** Monotonic send time of each unconfirmed round in the current term. */
   readonly #sentMs = new Map<number, number>();
-  /** Of the last round confirmed in the present term. */
+  /** Send time of the last round confirmed in the current term. */
   #confirmedSentMs: number | null = null;
-  /** The latest time at which this copy is known to have been up to date. */
+  /** The latest time at which the local state is known to have been up to date. */
   #freshAtMs: number | null = null;
-  /** Ascending by commit index; this copy does not reach there yet. */
-  readonly #told: Told[] = [];
+  /** Confirmations whose commit index is not applied yet, in ascending order. */
+  readonly #confirmations: Confirmation[] = [];
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -43,8 +41,8 @@ export class RoundClock {
   }
 
   /**
-   * A quorum answered `round`, and with it every earlier one: `commitIndex` was all that was
-   * committed when it was sent. This copy, too, is as fresh only once it has applied that much.
+   * Records that a quorum acknowledged `round` and all earlier rounds. The leader's own state
+   * counts as fresh only once it has applied `commitIndex`.
    */
   onConfirmed(round: number, commitIndex: LogIndex, appliedIndex: LogIndex): void {
     const sentMs = this.#sentMs.get(round);
@@ -54,37 +52,41 @@ export class RoundClock {
     }
     if (sentMs === undefined) return;
     this.#confirmedSentMs = sentMs;
-    this.#note({ atMs: sentMs, commitIndex }, appliedIndex);
+    this.#record({ atMs: sentMs, commitIndex }, appliedIndex);
   }
 
-  /** A leader said how old its confirmation was; null while it had none. */
+  /** Records the age of the leader's last confirmed round, which is null before its first one. */
   onTold(ageMs: number | null, commitIndex: LogIndex, appliedIndex: LogIndex): void {
     if (ageMs === null) return;
-    this.#note({ atMs: this.#clock.nowMs() - ageMs, commitIndex }, appliedIndex);
+    this.#record({ atMs: this.#clock.nowMs() - ageMs, commitIndex }, appliedIndex);
   }
 
-  /** As a leader, ms since the last confirmed round was sent; null before the first. */
+  /** Returns the age of this leader's last confirmed round, or null before the first. */
   confirmedAgeMs(): number | null {
     return this.#ageOf(this.#confirmedSentMs);
   }
 
-  /** How old a copy that has applied so much is at most, in ms; null where that is unknown. */
+  /** Returns an upper bound on the staleness of the state at `appliedIndex`, or null if unknown. */
   stalenessMs(appliedIndex: LogIndex): number | null {
-    this.#settle(appliedIndex);
+    this.#consumeApplied(appliedIndex);
     return this.#ageOf(this.#freshAtMs);
   }
 
-  #note(told: Told, appliedIndex: LogIndex): void {
-    if (this.#told.length >= TOLD_MAX) this.#told.pop();
-    this.#told.push(told);
-    this.#settle(appliedIndex);
+  #record(confirmation: Confirmation, appliedIndex: LogIndex): void {
+    if (this.#confirmations.length >= CONFIRMATIONS_MAX) this.#confirmations.pop();
+    this.#confirmations.push(confirmation);
+    this.#consumeApplied(appliedIndex);
   }
 
-  #settle(appliedIndex: LogIndex): void {
-    for (let told = this.#told[0]; told; told = this.#told[0]) {
-      if (told.commitIndex > appliedIndex) return;
-      this.#noteFresh(told.atMs);
-      this.#told.shift();
+  #consumeApplied(appliedIndex: LogIndex): void {
+    for (
+      let confirmation = this.#confirmations[0];
+      confirmation;
+      confirmation = this.#confirmations[0]
+    ) {
+      if (confirmation.commitIndex > appliedIndex) return;
+      this.#noteFresh(confirmation.atMs);
+      this.#confirmations.shift();
     }
   }
 
@@ -92,7 +94,7 @@ export class RoundClock {
     if (this.#freshAtMs === null || atMs > this.#freshAtMs) this.#freshAtMs = atMs;
   }
 
-  /** An age is a promise of "at most": it is rounded up. */
+  /** Rounds up, because the age is an upper bound. */
   #ageOf(atMs: number | null): number | null {
     return atMs === null ? null : Math.max(0, Math.ceil(this.#clock.nowMs() - atMs));
   }

@@ -1,6 +1,6 @@
 /**
- * Takes in the snapshot that a leader sends (Raft §7): keeps its chunks, checks and loads the whole
- * beside the state that goes on serving, and takes it over when the chart says so.
+ * Receives a snapshot from the leader (Raft §7). It stores the chunks, verifies and loads the file
+ * while the current state keeps serving, and installs it when the Raft machine requests that.
  */
 
 import type { RaftEffect } from "../../machines/raft/types";
@@ -29,11 +29,11 @@ export interface SnapshotInstallerOptions {
   readonly logger: Logger;
   readonly snapshots: SnapshotStore;
   readonly host: Pick<RaftHost, "step">;
-  /** The loaded state takes the place of the present one. */
+  /** Replaces the current state with the loaded one. */
   onInstalled(info: SnapshotInfo, loaded: LoadedSnapshot): void;
 }
 
-const NO_ROOM = "the disk has no room for it";
+const NO_SPACE = "the disk has no room for it";
 
 interface Incoming {
   readonly receiving: SnapshotReceiving;
@@ -43,14 +43,14 @@ interface Incoming {
 export class SnapshotInstaller implements Module {
   readonly #options: SnapshotInstallerOptions;
   #incoming: Incoming | null = null;
-  #toldFailure: string | null = null;
+  #loggedFailure: string | null = null;
   #isStopped = false;
 
   constructor(options: SnapshotInstallerOptions) {
     this.#options = options;
   }
 
-  /** The store is about to close: what has come in is sent again some other time. */
+  /** Stops before the store closes. The leader resends an incomplete snapshot after a restart. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -61,13 +61,13 @@ export class SnapshotInstaller implements Module {
       incoming.receiving.write(offset, bytes);
     } catch (error) {
       if (!(error instanceof NoSpaceError)) throw error;
-      this.#fail(incoming, NO_ROOM);
+      this.#fail(incoming, NO_SPACE);
       return;
     }
     if (offset + bytes.length < snapshot.byteLength) return;
     incoming.receiving.sync((isDurable) => {
       if (isDurable) this.#loadSlice(incoming);
-      else if (!this.#isStopped && incoming === this.#incoming) this.#fail(incoming, NO_ROOM);
+      else if (!this.#isStopped && incoming === this.#incoming) this.#fail(incoming, NO_SPACE);
     });
   }
 
@@ -75,7 +75,7 @@ export class SnapshotInstaller implements Module {
     if (this.#incoming && isSameSnapshot(this.#incoming.receiving.info, snapshot)) this.#drop();
   }
 
-  /** Durable first, then in force: a crash between the two finds the snapshot at the next start. */
+  /** Publishes the file before replacing the state, so that a crash in between recovers from it. */
   install({ snapshot, replacesLog }: Effect<"installSnapshot">): void {
     const { log, logger, onInstalled } = this.#options;
     const incoming = this.#incoming;
@@ -103,7 +103,7 @@ export class SnapshotInstaller implements Module {
     return this.#incoming;
   }
 
-  /** In slices, between which the node answers its leader. */
+  /** Loads the snapshot in slices, so that the node keeps responding to the leader. */
   #loadSlice(incoming: Incoming): void {
     if (this.#isStopped || incoming !== this.#incoming) return;
     const { clock, limits, host, log } = this.#options;
@@ -129,10 +129,10 @@ export class SnapshotInstaller implements Module {
 
   #fail({ receiving }: Incoming, why: string): void {
     const { info } = receiving;
-    // The leader tries again with every heartbeat: once is enough to be told.
-    const told = `${info.lastIndex} ${info.checksum} ${why}`;
-    if (told !== this.#toldFailure) {
-      this.#toldFailure = told;
+    // The leader retries on every heartbeat, so log each distinct failure only once.
+    const failureKey = `${info.lastIndex} ${info.checksum} ${why}`;
+    if (failureKey !== this.#loggedFailure) {
+      this.#loggedFailure = failureKey;
       const facts = { index: info.lastIndex, why };
       this.#options.logger("warn", "a snapshot from the leader cannot be used", facts);
     }

@@ -1,6 +1,7 @@
 /**
- * Carries out what the compaction chart asks for: a cut of the state, written slice by slice while
- * the node serves on, published once it and the log it stands for are durable.
+ * Executes the effects of the snapshot machine. It captures the state, writes it in slices while
+ * the node keeps serving, and publishes the file once both it and the log that it covers are
+ * durable.
  */
 
 import { compactionMachine } from "../../machines/snapshots/compaction.machine";
@@ -29,25 +30,26 @@ import { BREATH_MS, SLICES_PER_TURN_MAX, TURN_MS_MAX, WritingPace } from "./writ
 
 export const defaultSnapshotLimits = {
   /**
-   * A snapshot is due once the log has grown by a KiB for each of `--snapshot-entries`, but within
-   * these bounds, and a part of the last snapshot besides: `dueBytes`. A directory stays below
+   * Bounds for the base log growth between snapshots, which is 1 KiB per `--snapshot-entries`.
+   * `dueBytes` adds a share of the state size. The data directory then stays below
    *
-   *     4 · live data + 3 · that growth + 16 MiB of reserve + 10 MiB
+   *     4 · live data + 3 · base growth + 16 MiB of reserve + 10 MiB
    *
-   * which is two segments beside the live data at the lower bound. That is so as long as the data
-   * neither shrinks nor compresses worse than it did, and while a snapshot is synced no more is
-   * logged than 3 MiB and a seventh of it: three times what is more comes on top. (Of the four only
-   * 3.75 are reckoned with, and of the 10 MiB segments round up by two at most. That leaves each of
-   * three syncs 2.7 MiB and a twelfth, beside the quarter that `writingBytes` leaves it.) Live data
-   * is keys and values, or a snapshot's file where that is longer: it holds the remembered answers
-   * too. A snapshot on its way to a peer, or from one, is extra. Units: bytes.
+   * Live data is the size of the keys and values, or of the snapshot file if that is larger (it
+   * also holds cached results). Snapshots in transfer to or from a peer need additional space.
+   *
+   * The bound assumes that the data neither shrinks nor becomes less compressible, and that at most
+   * 3 MiB plus a seventh of the live data is logged during a snapshot's sync. Any excess counts
+   * three times. This allowance is the slack in the formula: `dueBytes` uses only 3.75 of the
+   * factor 4, and segment rounding only 2 of the 10 MiB. Each of three syncs therefore gets 2.7 MiB
+   * plus a twelfth of the live data, in addition to the quarter that `writingBytes` reserves.
    */
   snapshotLogBytesMin: 2 * 1024 * 1024,
   snapshotLogBytesMax: 64 * 1024 * 1024,
 };
 export type SnapshotLimits = Readonly<typeof defaultSnapshotLimits>;
 
-/** When a node takes snapshots, beside those that somebody asks for. */
+/** The schedule for automatic snapshots. */
 export interface CompactionSettings {
   readonly snapshotIntervalMs: number;
   readonly snapshotEntries: number;
@@ -62,27 +64,30 @@ export interface SnapshotterOptions {
   readonly snapshots: SnapshotStore;
   readonly settings: CompactionSettings;
   readonly watch: MachineWatch | null;
-  /** This node's place among its cluster's nodes. */
+  /** This node's position in the cluster's staggered snapshot schedule. */
   readonly phase: { readonly rank: number; readonly of: number };
-  /** What the log held behind the newest snapshot when the node started. */
+  /** Size of the log after the newest snapshot at startup. */
   readonly recoveredLogBytes: number;
-  /** The configuration in force at an applied entry. */
+  /** Returns the configuration in effect at an applied index. */
   configurationAt(index: LogIndex): ConfigurationEntry;
-  /** A snapshot is durable; the log up to and with `baseIndex` is not needed any more. */
+  /** Called when a snapshot is durable and entries up to `baseIndex` can be deleted. */
   onPublished(snapshot: SnapshotInfo, baseIndex: LogIndex): void;
 }
 
-/** The newest snapshot, or why there is none. */
+/** The newest snapshot, or an error. */
 export type SnapshotEnd = SnapshotInfo | RequestError;
 
-/** What an entry is taken for. Units: bytes. */
+/** Assumed size of a log entry. */
 const USUAL_ENTRY_BYTES = 1024;
-/** The shortest and the longest wait until the chart hears of applied entries. Units: ms. */
-const TELL_MS = 10;
-const TELL_MS_MAX = 100;
+/** Minimum and maximum delay before applied entries are reported to the machine. */
+const REPORT_DELAY_MS_MIN = 10;
+const REPORT_DELAY_MS_MAX = 100;
 
-/** What the chart needs to know of a snapshot of `state`. */
-const takenOf = ({ byteLength, lastIndex }: SnapshotInfo, state: StateSize): TakenSnapshot => ({
+/** Summarizes a snapshot of `state` for the machine. */
+const summarizeSnapshot = (
+  { byteLength, lastIndex }: SnapshotInfo,
+  state: StateSize,
+): TakenSnapshot => ({
   index: lastIndex,
   bytes: byteLength,
   parts: state.size + state.answerCount,
@@ -91,7 +96,7 @@ const takenOf = ({ byteLength, lastIndex }: SnapshotInfo, state: StateSize): Tak
 type StateSize = Pick<KvProjection, "answerCount" | "byteLength" | "size">;
 
 interface Writing {
-  /** The last entry that it stands for. */
+  /** The last entry that the snapshot covers. */
   readonly lastIndex: LogIndex;
   readonly state: StateSize;
   readonly file: SnapshotWriting;
@@ -104,24 +109,24 @@ export class Snapshotter implements Module {
   #machine: MachineHost<typeof compactionMachine> | null = null;
   #writing: Writing | null = null;
   #isStopped = false;
-  /** Whether the chart will soon hear of all that is applied until then. */
+  /** Whether a report of applied entries is already scheduled. */
   #isReportDue = false;
-  #askers: ((end: SnapshotEnd) => void)[] = [];
-  /** Asked while one was being written: theirs must hold what was applied before they asked. */
-  #nextAskers: ((end: SnapshotEnd) => void)[] = [];
+  #waiters: ((result: SnapshotEnd) => void)[] = [];
+  /** Requests that arrived during a write. They need a later snapshot that includes their data. */
+  #nextWaiters: ((result: SnapshotEnd) => void)[] = [];
 
   constructor(options: SnapshotterOptions) {
     this.#options = options;
   }
 
-  /** Bytes of log between two snapshots at least: a KiB an entry, within the limits. */
+  /** Minimum log growth between snapshots: 1 KiB per entry, clamped to the limits. */
   get #logBytesMin(): number {
     const { limits, settings } = this.#options;
-    const usual = settings.snapshotEntries * USUAL_ENTRY_BYTES;
-    return Math.min(Math.max(usual, limits.snapshotLogBytesMin), limits.snapshotLogBytesMax);
+    const estimate = settings.snapshotEntries * USUAL_ENTRY_BYTES;
+    return Math.min(Math.max(estimate, limits.snapshotLogBytesMin), limits.snapshotLogBytesMax);
   }
 
-  /** To be called before anything is applied: the state is still that of the newest snapshot. */
+  /** Must be called before any entry is applied, while the state equals the newest snapshot. */
   start(): void {
     const { clock, phase, projection, recoveredLogBytes, settings, snapshots, watch } =
       this.#options;
@@ -133,7 +138,7 @@ export class Snapshotter implements Module {
         snapshotEntries: settings.snapshotEntries,
         snapshotBytesMin: this.#logBytesMin,
         intervalMs: settings.snapshotIntervalMs,
-        lastSnapshot: newest ? takenOf(newest, projection) : null,
+        lastSnapshot: newest ? summarizeSnapshot(newest, projection) : null,
         recoveredLogBytes,
       },
       clock,
@@ -142,39 +147,41 @@ export class Snapshotter implements Module {
     });
   }
 
-  /** The store is about to close: a snapshot that is not published yet is never missed. */
+  /** Stops before the store closes. An unpublished snapshot is safe to discard. */
   stop(): void {
     this.#isStopped = true;
     this.#machine?.stop();
     this.#machine = null;
     this.#abandon();
-    const askers = [...this.#askers, ...this.#nextAskers];
-    this.#askers = [];
-    this.#nextAskers = [];
-    for (const settle of askers) settle(shuttingDown());
+    const waiters = [...this.#waiters, ...this.#nextWaiters];
+    this.#waiters = [];
+    this.#nextWaiters = [];
+    for (const settle of waiters) settle(shuttingDown());
   }
 
-  /** Called for every batch: the chart hears of many at once, a little later. */
+  /** Called for every batch. Reports to the machine are delayed and coalesced. */
   onApplied(): void {
     if (this.#isReportDue) return;
     this.#isReportDue = true;
-    this.#tellWithin(TELL_MS_MAX);
+    this.#reportWithin(REPORT_DELAY_MS_MAX);
   }
 
-  /** Waits while no snapshot is due, because a step of the chart costs as much as a write. */
-  #tellWithin(leftMs: number): void {
+  /**
+   * Delays the report while no snapshot is due, because a machine step costs as much as a write.
+   */
+  #reportWithin(leftMs: number): void {
     const { clock, log, projection } = this.#options;
     clock.setTimeout(() => {
       const chart = this.#machine?.snapshot();
-      const news = { appliedIndex: projection.appliedIndex, logBytes: log.bytesWritten };
-      const staysIdle = chart?.value === "idle" && !isDue({ ...chart.context, ...news });
-      this.#isReportDue = staysIdle && leftMs > TELL_MS;
-      if (this.#isReportDue) this.#tellWithin(leftMs - TELL_MS);
-      else this.#tellApplied();
-    }, TELL_MS);
+      const progress = { appliedIndex: projection.appliedIndex, logBytes: log.bytesWritten };
+      const staysIdle = chart?.value === "idle" && !isDue({ ...chart.context, ...progress });
+      this.#isReportDue = staysIdle && leftMs > REPORT_DELAY_MS_MIN;
+      if (this.#isReportDue) this.#reportWithin(leftMs - REPORT_DELAY_MS_MIN);
+      else this.#reportApplied();
+    }, REPORT_DELAY_MS_MIN);
   }
 
-  #tellApplied(): void {
+  #reportApplied(): void {
     const { log, projection } = this.#options;
     const { bytesWritten: logBytes, lastIndex: logIndex } = log;
     const { appliedIndex } = projection;
@@ -183,22 +190,22 @@ export class Snapshotter implements Module {
 
   /** The leader's snapshot was installed, which is newer than this node's. */
   onInstalled(info: SnapshotInfo, state: StateSize): void {
-    this.#machine?.send({ type: "snapshot.installed", snapshot: takenOf(info, state) });
+    this.#machine?.send({ type: "snapshot.installed", snapshot: summarizeSnapshot(info, state) });
   }
 
-  /** Has a snapshot taken; `settle` is called once, unless the node stops before. */
-  request(settle: (end: SnapshotEnd) => void): void {
+  /** Requests a snapshot and calls `settle` once with the result. */
+  request(settle: (result: SnapshotEnd) => void): void {
     if (this.#writing) {
-      this.#nextAskers.push(settle);
+      this.#nextWaiters.push(settle);
       return;
     }
-    this.#askers.push(settle);
+    this.#waiters.push(settle);
     this.#requestNow();
   }
 
-  /** A client's snapshot must hold all that was applied before it was asked for. */
+  /** Reports the applied index first, so that the snapshot includes all earlier writes. */
   #requestNow(): void {
-    this.#tellApplied();
+    this.#reportApplied();
     this.#machine?.send({ type: "snapshot.requested" });
   }
 
@@ -233,14 +240,14 @@ export class Snapshotter implements Module {
     const { clock, configurationAt, log, projection, snapshots } = this.#options;
     const { answerCount, appliedIndex: lastIndex, byteLength, size } = projection;
     const file = snapshots.write(projection.cut(), { configuration: configurationAt(lastIndex) });
-    // How well the data since then compresses is unknown.
+    // Assume that the data added since the last snapshot does not compress.
     const fileBytes = last.bytes + Math.max(0, byteLength - last.stateBytes);
     const pace = new WritingPace({ log, logBytesMax, file, fileBytes });
     const state = { answerCount, byteLength, size };
     this.#writing = { lastIndex, state, file, pace, startedMs: clock.nowMs() };
   }
 
-  /** What was abandoned meanwhile has no slice in the one that was begun since. */
+  /** Schedules the next slice. It is skipped if this snapshot is abandoned in the meantime. */
   #writeSliceSoon(): void {
     const { clock } = this.#options;
     const writing = this.#writing;
@@ -256,12 +263,12 @@ export class Snapshotter implements Module {
     const { file, pace } = writing;
     const endMs = clock.nowMs() + TURN_MS_MAX;
     try {
-      let isWhole = false;
-      for (let slices = 0; !isWhole && slices < SLICES_PER_TURN_MAX; slices++) {
-        isWhole = file.writeSlice();
+      let isComplete = false;
+      for (let slices = 0; !isComplete && slices < SLICES_PER_TURN_MAX; slices++) {
+        isComplete = file.writeSlice();
         if (!pace.isBehind || clock.nowMs() >= endMs) break;
       }
-      if (isWhole) this.#machine?.send({ type: "snapshot.written" });
+      if (isComplete) this.#machine?.send({ type: "snapshot.written" });
       else this.#writeSliceSoon();
     } catch (error) {
       if (!(error instanceof NoSpaceError)) throw error;
@@ -278,7 +285,7 @@ export class Snapshotter implements Module {
     });
   }
 
-  /** A node's snapshot is never ahead of its durable log, so that the two always connect. */
+  /** Waits until the log is durable up to the snapshot, so that a crash leaves no gap. */
   #awaitLog(writing: Writing): void {
     if (writing !== this.#writing) return;
     const { clock, log } = this.#options;
@@ -292,29 +299,29 @@ export class Snapshotter implements Module {
     if (!writing) return;
     const info = writing.file.publish();
     this.#writing = null;
-    const snapshot = takenOf(info, writing.state);
+    const snapshot = summarizeSnapshot(info, writing.state);
     this.#machine?.send({ type: "snapshot.published", snapshot });
-    // The older of the two that are kept must be able to stand in for the newest, with the log.
+    // Keep the log since the previous snapshot, so that it can serve as a fallback for the newest.
     const baseIndex = snapshots.published[1]?.lastIndex ?? logIndex(0);
     onPublished(info, baseIndex);
     const { bytes, index } = snapshot;
     const ms = Math.round(clock.nowMs() - writing.startedMs);
     logger("info", "snapshot taken", { index, bytes, ms, logFrom: baseIndex + 1 });
-    // The next one may begin at once, and turns the log where it ends now.
+    // The next snapshot may start immediately, and needs the current log position.
     this.onApplied();
     this.#machine?.send({ type: "log.cut" });
   }
 
   #settle(outcome: CompactionOutcome): void {
-    const end = this.#endOf(outcome);
-    const askers = this.#askers;
-    this.#askers = this.#nextAskers;
-    this.#nextAskers = [];
-    for (const settle of askers) settle(end);
-    if (this.#askers.length > 0) this.#requestNow();
+    const result = this.#toResult(outcome);
+    const waiters = this.#waiters;
+    this.#waiters = this.#nextWaiters;
+    this.#nextWaiters = [];
+    for (const settle of waiters) settle(result);
+    if (this.#waiters.length > 0) this.#requestNow();
   }
 
-  #endOf(outcome: CompactionOutcome): SnapshotEnd {
+  #toResult(outcome: CompactionOutcome): SnapshotEnd {
     if (outcome === "noRoom") return outOfSpace("the disk of this node has no room for a snapshot");
     const [newest] = this.#options.snapshots.published;
     return newest ?? noLeader("nothing is committed yet that a snapshot could hold");

@@ -2,33 +2,31 @@ import type { LogStore } from "../../store/ports";
 import type { SnapshotWriting } from "../../store/snapshots/snapshot-files";
 
 /**
- * Slices in one turn of the loop at most, when the log is outgrowing the snapshot: some 4 MiB of
- * state, in some 15 ms, where values are small. So a log that grows by three quarters of a MiB in
- * each turn is kept up with, which is more than batches of a MiB come to, each of which waits for
- * the one before.
+ * Maximum slices per event loop turn when the log is outgrowing the snapshot. With small values
+ * this writes about 4 MiB of state in about 15 ms. That keeps up with 0.75 MiB of log growth per
+ * turn, which is more than sequential 1 MiB batches produce.
  */
 export const SLICES_PER_TURN_MAX = 64;
 /**
- * After which no further slice is begun in the same turn: one holds a whole value, which may be a
- * MiB, and a slow disk may hold a write back. So 64 of them may take longer than an election
- * timeout, and a leader's heartbeats would wait behind them. Units: ms.
+ * Time limit for starting another slice in the same turn. With 1 MiB values or a slow disk, 64
+ * slices could exceed an election timeout and delay the leader's heartbeats.
  */
 export const TURN_MS_MAX = 50;
-/** Between two slices other work has at least so long. Units: ms. */
+/** Minimum pause between slices, in which other work can run. */
 export const BREATH_MS = 1;
 
 export interface WritingPaceOptions {
   readonly log: Pick<LogStore, "bytesWritten">;
-  /** Where the log may be when the snapshot is written whole. */
+  /** The value of `log.bytesWritten` by which the snapshot should be complete. */
   readonly logBytesMax: number;
   readonly file: Pick<SnapshotWriting, "byteLength">;
-  /** About how long the snapshot will be. */
+  /** Estimated size of the snapshot file. */
   readonly fileBytes: number;
 }
 
 /**
- * How fast a snapshot is written: at leisure, unless the log grows faster. What is logged meanwhile
- * cannot be cut off until the next one, so it must stay within what may be logged between two.
+ * Paces a snapshot: slowly by default, and faster if the log grows quickly. Entries logged during
+ * the write remain until the next snapshot, so they must fit into the budget between snapshots.
  */
 export class WritingPace {
   readonly #options: WritingPaceOptions;
@@ -40,15 +38,15 @@ export class WritingPace {
   }
 
   /**
-   * Whether a greater part of the log's allowance is used than of the snapshot is written; once all
-   * of that is used, the snapshot is longer than was thought, by an unknown amount.
+   * Whether the log has used a larger fraction of its budget than the snapshot has completed. It is
+   * always true once the budget is exceeded, because the size estimate was then too low.
    */
   get isBehind(): boolean {
     const { file, fileBytes, log, logBytesMax } = this.#options;
     const logged = log.bytesWritten - this.#logBytesAtStart;
     const allowed = logBytesMax - this.#logBytesAtStart;
     if (logged > allowed) return true;
-    // Not as quotients: nothing may be allowed any more, and an empty state has no length.
+    // Cross-multiply, because either denominator can be zero.
     return logged * fileBytes > file.byteLength * allowed;
   }
 }

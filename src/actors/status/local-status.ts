@@ -1,4 +1,4 @@
-/** What a node knows about itself at this moment. Nothing here waits, or reveals keys or values. */
+/** The node's local status. Every call is synchronous, and none reveals keys or values. */
 import type { Holdings, NodeVitals } from "../../model/cluster-status";
 import { HISTORY_LEVEL } from "../../model/levels";
 import type { Metric } from "../../model/metric";
@@ -69,7 +69,7 @@ export class LocalStatus {
     return { liveBytes, historyBytes, hasDiskRoom: log.hasRoom };
   }
 
-  /** null when the node has caught up and has a leader, short elections aside; else the reason. */
+  /** Returns why the node is not ready, or null if it is. A short election does not count. */
   unreadiness(): string | null {
     const { host, lag, view } = this.#parts;
     const { appliedIndex, isRestoring } = this.#options.projection;

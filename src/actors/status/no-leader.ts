@@ -1,4 +1,4 @@
-/** Why a node knows no leader: for the log, for `GET /v1/why`, and for requests that fail. */
+/** Explains why a node has no leader, for logs, `GET /v1/why` and request errors. */
 import { mayVote, takesPart } from "../../machines/raft/context";
 import type { RaftContext } from "../../machines/raft/types";
 import type { ClusterView } from "../members/cluster-view";
@@ -16,11 +16,10 @@ export interface LeaderlessNode {
   /** The outermost state of the Raft chart. */
   readonly state: string;
   readonly peers: readonly Reach[];
-  /** Since the node started. **Units**: ms. */
   readonly uptimeMs: number;
 }
 
-/** "2 voters needed, 1 reachable; node 3 unreachable for 14 s: connection refused". */
+/** Example: "2 voters needed, 1 reachable; node 3 unreachable for 14 s: connection refused". */
 export function explainNoLeader(node: LeaderlessNode): string {
   const { context, peers, state, uptimeMs } = node;
   const quorum = quorumAmong(peers, context);
@@ -37,14 +36,14 @@ export function explainNoLeader(node: LeaderlessNode): string {
     return "this node hears none, and will soon ask for an election";
   }
   const votes = `${context.election?.granted.size ?? 0} of ${quorum.needed} votes needed`;
-  const asking =
+  const activity =
     state === "candidate"
       ? `this node asks for votes in term ${context.currentTerm}`
       : "this node asks the voters whether they would elect it";
   const missing = peers
     .filter(({ healthy, voter }) => voter && !healthy)
     .map((peer) => unreachableSentence(peer, uptimeMs));
-  return [`${asking}: ${votes}`, ...missing].join("; ");
+  return [`${activity}: ${votes}`, ...missing].join("; ");
 }
 
 /** Explains why the running node knows no leader. */

@@ -1,4 +1,4 @@
-/** Facts of a node that people and programs look at. */
+/** Builds log pages, node reports and metrics. */
 
 import type { ClusterStatus } from "../../model/cluster-status";
 import { compacted, type RequestError } from "../../model/errors";
@@ -16,17 +16,17 @@ import type { RaftHost } from "../raft-host";
 export interface LogPageOptions {
   readonly log: LogStore;
   readonly outcomes: EntryOutcomes;
-  /** null for the first there is. */
+  /** The first index to return, or null for the oldest retained entry. */
   readonly from: LogIndex | null;
   readonly limit: number;
   /** Entries up to here are compacted. */
   readonly baseIndex: LogIndex;
-  /** The last entry that may be shown: nothing uncommitted is. */
+  /** The last index that may be returned. Uncommitted entries are never shown. */
   readonly lastIndex: LogIndex;
   readonly pageBytes: number;
 }
 
-/** Committed entries `from…`, at most `limit` and about one page of bytes. Errors: `compacted`. */
+/** Returns up to `limit` committed entries and about `pageBytes`, or a `compacted` error. */
 export function logPage(options: LogPageOptions): LogPage | RequestError {
   const { baseIndex, lastIndex, limit, log, pageBytes } = options;
   const first = indexPlus(baseIndex, 1);
@@ -40,7 +40,7 @@ export function logPage(options: LogPageOptions): LogPage | RequestError {
   return { from, entries, outcomes, commitIndex: lastIndex };
 }
 
-/** What a node reports of itself, to others and to its clients. */
+/** Builds the status that a node reports to peers and clients. */
 export function nodeReport(
   { context, role }: Pick<RaftHost, "context" | "role">,
   appliedIndex: LogIndex,
@@ -85,7 +85,11 @@ export function nodeMetrics(sources: MetricSources): readonly Metric[] {
   return [
     gauge("balsa_is_leader", "1 while this node leads", report.role === "Leader" ? 1 : 0),
     gauge("balsa_term", "Current Raft term", report.term),
-    counter("balsa_leader_changes_total", "Leaders this node came to know", sources.leaderChanges),
+    counter(
+      "balsa_leader_changes_total",
+      "Leader changes observed by this node",
+      sources.leaderChanges,
+    ),
     gauge("balsa_commit_index", "Last committed log index", report.commitIndex),
     gauge("balsa_applied_index", "Last applied log index", report.appliedIndex),
     gauge("balsa_last_log_index", "Last log index", report.lastLogIndex),
@@ -96,12 +100,16 @@ export function nodeMetrics(sources: MetricSources): readonly Metric[] {
       "Last log index of the newest snapshot",
       report.snapshotIndex ?? 0,
     ),
-    gauge("balsa_revision", "Effective mutations of the store", sources.revision),
+    gauge("balsa_revision", "Current revision of the store", sources.revision),
     gauge("balsa_keys", "Keys in the store", sources.keys),
-    gauge("balsa_writes_under_way", "Writes not yet decided", sources.writesUnderWay),
-    gauge("balsa_writes_waiting", "Writes that wait for room", sources.writesWaiting),
+    gauge("balsa_writes_under_way", "Writes in flight", sources.writesUnderWay),
+    gauge("balsa_writes_waiting", "Writes waiting for admission", sources.writesWaiting),
     gauge("balsa_voters", "Voters of the cluster, reachable or not", quorum.voters),
-    gauge("balsa_voters_reachable", "Voters heard from lately, itself included", quorum.reachable),
+    gauge(
+      "balsa_voters_reachable",
+      "Voters with recent contact, including this node",
+      quorum.reachable,
+    ),
     gauge(
       "balsa_compared_index",
       "Log index after which the state was last compared with other members",

@@ -1,4 +1,4 @@
-/** All that can be said of a node at one moment, for those who explain it. */
+/** Collects a snapshot of a node's status for diagnostics and the dashboard. */
 import { quorumHasRoom } from "../../machines/raft/context";
 import type { RaftContext, RaftTiming } from "../../machines/raft/types";
 import type { ClusterStatus } from "../../model/cluster-status";
@@ -12,7 +12,6 @@ export interface Situation {
   readonly id: NodeId;
   readonly nowMs: number;
   readonly wallMs: number;
-  /** Since the node started. **Units**: ms. */
   readonly uptimeMs: number;
   readonly role: Role;
   readonly leaderId: NodeId | null;
@@ -21,34 +20,34 @@ export interface Situation {
   readonly quorum: ClusterStatus["quorum"];
   readonly peers: readonly Reach[];
   readonly appliedIndex: LogIndex;
-  /** Why it is not able to serve; null where it is. */
+  /** Why the node is not ready, or null if it is. */
   readonly unreadiness: string | null;
   readonly isLeaving: boolean;
   readonly isStopping: boolean;
-  /** Writes that nobody has told an end yet, and how many there may be. */
+  /** The number of pending writes and its limit. */
   readonly writes: { readonly underWay: number; readonly max: number };
   readonly readsUnderWay: number;
   readonly disk: {
     readonly hasRoom: boolean;
     readonly isFull: boolean;
-    /** Whether a majority has room, as far as it has told us. */
+    /** Whether a majority of voters last reported free disk space. */
     readonly quorumHasRoom: boolean;
     readonly lastIndex: LogIndex;
     readonly durableIndex: LogIndex;
     readonly bytesWritten: number;
     readonly syncs: number;
-    /** What a data sync takes while the disk is slow; null while it is not. **Units**: ms. */
+    /** Sync latency if the disk is slow, and null otherwise. */
     readonly slowSyncMs: number | null;
   };
-  /** The last time that members' states were compared; null before the first. */
+  /** The latest state hash comparison, or null before the first. */
   readonly comparison: Comparison | null;
-  /** Whether every request needs an account. */
+  /** Whether authentication is enabled. */
   readonly needsAccounts: boolean;
   readonly store: { readonly keys: number; readonly revision: Revision };
 }
 
-/** What the node's handle knows, and its parts do not. */
-interface HandleFacts {
+/** Status that comes from the node's handle rather than its modules. */
+interface HandleStatus {
   readonly unreadiness: string | null;
   readonly isLeaving: boolean;
   readonly isStopping: boolean;
@@ -57,13 +56,13 @@ interface HandleFacts {
 export function situationOf(
   { clock, identity, limits, log, projection, timing }: NodeSettings,
   parts: NodeParts,
-  known: HandleFacts,
+  handleStatus: HandleStatus,
 ): Situation {
   const { applier, diskKeeper, host, proposals, reads } = parts;
   const { context, role, standing } = host;
   const peers = reachOf(host, parts.view);
   return {
-    ...known,
+    ...handleStatus,
     id: identity.nodeId,
     nowMs: clock.nowMs(),
     wallMs: clock.wallMs(),

@@ -1,4 +1,4 @@
-/** Finds the watchers of a key: a look-up for the key, and one for each length of prefix in use. */
+/** Finds the watchers of a key with one exact lookup, plus one per prefix length in use. */
 import { isWithin, type KeySpan } from "../../model/txn";
 import type { Key } from "../../model/types";
 import { isPrefix } from "../../model/watch";
@@ -7,18 +7,18 @@ type Watchers<Watcher> = Map<Key, Set<Watcher>>;
 
 export class WatchIndex<Watcher> {
   readonly #byKey: Watchers<Watcher> = new Map();
-  /** By the length of the prefix. */
+  /** Prefix watchers, grouped by prefix length. */
   readonly #byPrefix = new Map<number, Watchers<Watcher>>();
-  /** What is neither a key nor a prefix. */
+  /** Watchers of other ranges, which are scanned linearly. */
   readonly #ranges = new Map<Watcher, readonly KeySpan[]>();
 
   add(watcher: Watcher, spans: readonly KeySpan[]): void {
     for (const span of spans) {
-      if (span.end === null) put(this.#byKey, span.key, watcher);
+      if (span.end === null) addWatcher(this.#byKey, span.key, watcher);
       else if (isPrefix(span)) {
         const { length } = span.key;
         const prefixes = this.#byPrefix.get(length) ?? new Map();
-        put(prefixes, span.key, watcher);
+        addWatcher(prefixes, span.key, watcher);
         this.#byPrefix.set(length, prefixes);
       }
     }
@@ -29,9 +29,9 @@ export class WatchIndex<Watcher> {
   remove(watcher: Watcher, spans: readonly KeySpan[]): void {
     for (const { end, key } of spans) {
       const prefixes = this.#byPrefix.get(key.length);
-      if (end === null) take(this.#byKey, key, watcher);
+      if (end === null) removeWatcher(this.#byKey, key, watcher);
       else if (prefixes !== undefined) {
-        take(prefixes, key, watcher);
+        removeWatcher(prefixes, key, watcher);
         if (prefixes.size === 0) this.#byPrefix.delete(key.length);
       }
     }
@@ -39,8 +39,8 @@ export class WatchIndex<Watcher> {
   }
 
   /**
-   * Tells `found` the watchers of a key; one whose ranges overlap maybe more than once. It is asked
-   * for every change, so it makes nothing where there are none.
+   * Calls `found` for each watcher of a key, possibly more than once if its spans overlap. This
+   * runs for every change, so it avoids allocating when there are no watchers.
    */
   find(key: Key, found: (watcher: Watcher) => void): void {
     this.#byKey.get(key)?.forEach(found);
@@ -57,14 +57,14 @@ export class WatchIndex<Watcher> {
   }
 }
 
-function put<Watcher>(watchers: Watchers<Watcher>, key: Key, watcher: Watcher): void {
-  const there = watchers.get(key);
-  if (there === undefined) watchers.set(key, new Set([watcher]));
-  else there.add(watcher);
+function addWatcher<Watcher>(watchers: Watchers<Watcher>, key: Key, watcher: Watcher): void {
+  const existing = watchers.get(key);
+  if (existing === undefined) watchers.set(key, new Set([watcher]));
+  else existing.add(watcher);
 }
 
-function take<Watcher>(watchers: Watchers<Watcher>, key: Key, watcher: Watcher): void {
-  const there = watchers.get(key);
-  there?.delete(watcher);
-  if (there?.size === 0) watchers.delete(key);
+function removeWatcher<Watcher>(watchers: Watchers<Watcher>, key: Key, watcher: Watcher): void {
+  const existing = watchers.get(key);
+  existing?.delete(watcher);
+  if (existing?.size === 0) watchers.delete(key);
 }

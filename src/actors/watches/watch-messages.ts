@@ -1,4 +1,4 @@
-/** Makes messages to watchers. All that are told the same in a turn share one message. */
+/** Builds watch messages. Watchers that get the same changes in one turn share a message object. */
 
 import type { Revision } from "../../model/types";
 import type { WatchMessage } from "../../model/watch";
@@ -8,44 +8,44 @@ export type ChangesMessage = Extract<WatchMessage, { kind: "changes" }>;
 
 interface Part {
   readonly revision: Revision;
-  /** Where its changes stand in the history. */
-  readonly places: readonly number[];
+  /** Positions of the changes in the history. */
+  readonly positions: readonly number[];
   readonly wantsPrevious: boolean;
-  /** Whether these are all that is left of the revision. */
+  /** Whether these are the revision's last changes. */
   readonly isLast: boolean;
 }
 
 export class WatchMessages {
-  /** Of the keys and values that were read. */
+  /** Total size of the keys and values read so far. */
   bytes = 0;
   readonly #changes: ChangeReader;
   readonly #bytesMax: number;
-  readonly #made = new Map<string, ChangesMessage>();
+  readonly #cache = new Map<string, ChangesMessage>();
 
   constructor(changes: ChangeReader, bytesMax: number) {
     this.#changes = changes;
     this.#bytesMax = bytesMax;
   }
 
-  /** As many of the changes as a message takes, from the first on. */
+  /** Returns a message with as many of the changes as fit, starting at the first. */
   of(part: Part): ChangesMessage {
-    const { isLast, places, revision, wantsPrevious } = part;
-    const name = `${revision} ${places} ${wantsPrevious} ${isLast}`;
-    const made = this.#made.get(name) ?? this.#make(part);
-    this.#made.set(name, made);
-    return made;
+    const { isLast, positions, revision, wantsPrevious } = part;
+    const cacheKey = `${revision} ${positions} ${wantsPrevious} ${isLast}`;
+    const message = this.#cache.get(cacheKey) ?? this.#make(part);
+    this.#cache.set(cacheKey, message);
+    return message;
   }
 
-  #make({ isLast, places, revision, wantsPrevious }: Part): ChangesMessage {
+  #make({ isLast, positions, revision, wantsPrevious }: Part): ChangesMessage {
     const changes = [];
     let bytes = 0;
-    for (const place of places) {
-      bytes += this.#changes.byteLengthAt(place, { wantsPrevious });
+    for (const position of positions) {
+      bytes += this.#changes.byteLengthAt(position, { wantsPrevious });
       if (bytes > this.#bytesMax && changes.length > 0) break;
-      changes.push(this.#changes.read(place, { wantsPrevious }));
+      changes.push(this.#changes.read(position, { wantsPrevious }));
     }
     this.bytes += bytes;
-    const more = !isLast || changes.length < places.length;
+    const more = !isLast || changes.length < positions.length;
     return { kind: "changes", revision, changes, more };
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Tells watchers of the changes that this node applies. A watch is a position in the history and
- * has no queue of its own. One whose client is slow reads the history as soon as the client has
- * room again; one that has kept up is found by the key of a change.
+ * Delivers applied changes to watchers. A watch is a cursor into the history and has no queue of
+ * its own. An up-to-date watch is scanned up by the key of each change. A slow one reads from the
+ * history when its client is writable again.
  */
 import { overloaded, type RequestError } from "../../model/errors";
 import { WATCH_PROGRESS_MS, WATCH_STALL_MS } from "../../model/limits";
@@ -34,26 +34,26 @@ export interface WatchesOptions {
   readonly clock: Clock;
   readonly limits: WatchLimits;
   readonly projection: Pick<KvProjection, "changes" | "revision">;
-  /** Whether a leader is heard: without one this copy may be old, so clients go elsewhere. */
+  /** Progress is sent only while there is a leader, so that clients leave a partitioned node. */
   readonly host: Pick<RaftHost, "isLed">;
-  /** Whether this node lags behind the leader. It then sends no progress and ends its watches. */
+  /** A node that lags behind the leader sends no progress and closes its watches. */
   readonly lag: Pick<ReplicationLag, "isLagging">;
 }
 
 interface Watcher extends Pick<WatchRequest, "spans" | "wantsPrevious"> {
   readonly sink: WatchSink;
   /**
-   * `current` hears of changes as they are applied, `behind` walks the history, and `full` will do
-   * so once its sink has room.
+   * A `current` watch receives changes as they are applied. A `behind` watch is reading the
+   * history. A `full` watch is paused by backpressure, and an `over` watch is closed.
    */
   state: "current" | "behind" | "full" | "over";
-  /** Nothing before this revision is told. It counts on only while the watch is not current. */
+  /** The lowest revision that may still be sent. While `current`, it moves only on delivery. */
   next: Revision;
-  /** How many changes of `next` were looked at. */
-  looked: number;
-  /** Whether a part of `next` was told, so that the last part must be told as such. */
+  /** Number of changes of revision `next` that were already scanned. */
+  scanned: number;
+  /** Whether part of revision `next` was sent, so that a final part must follow. */
   isWithinRevision: boolean;
-  /** Whether it is to be told how far it has come once it has caught up. */
+  /** Whether to send a progress notification once the watch has caught up. */
   isProgressDue: boolean;
   fullSinceMs: number;
 }
@@ -65,24 +65,24 @@ export class Watches implements Module {
   readonly #watchers = new Set<Watcher>();
   readonly #index = new WatchIndex<Watcher>();
   readonly #behind = new Set<Watcher>();
-  /** Changes before this place have found their watches, and those of this revision. */
-  readonly #seen = { place: 0, revision: revision(0) };
-  /** Where the changes of the present revision stand, by the watches that they are for. */
+  /** The history position and revision up to which changes have been dispatched. */
+  readonly #dispatched = { position: 0, revision: revision(0) };
+  /** History positions of the current revision's changes, by watcher. */
   #found = new Map<Watcher, number[]>();
-  /** Messages of this turn to those that are current. */
-  #told = 0;
-  #isWalkDue = false;
+  /** Number of messages sent to current watchers in this event loop turn. */
+  #sentThisTurn = 0;
+  #isScanScheduled = false;
   /** Sends each watcher the current revision regularly, so that a broken connection shows. */
   readonly #interval: Interval;
 
   constructor(options: WatchesOptions) {
     this.#options = options;
     this.#interval = every(options.clock, options.limits.watchProgressMs, () => {
-      for (const watcher of this.#watchers) this.#review(watcher);
+      for (const watcher of this.#watchers) this.#checkWatcher(watcher);
     });
   }
 
-  /** `next`: the first revision that is told. */
+  /** Adds a watch that starts at revision `next`. */
   add(
     { spans, wantsPrevious }: WatchRequest,
     next: Revision,
@@ -98,13 +98,13 @@ export class Watches implements Module {
       sink,
       state: "behind",
       next,
-      looked: 0,
+      scanned: 0,
       isWithinRevision: false,
       isProgressDue: true,
       fullSinceMs: 0,
     };
     if (this.count++ === 0) {
-      this.#noteSeen();
+      this.#markDispatched();
       this.#interval.start();
     }
     this.#watchers.add(watcher);
@@ -114,7 +114,7 @@ export class Watches implements Module {
       resume: () => {
         if (watcher.state === "full") this.#fallBehind(watcher, watcher.next);
       },
-      tellProgress: () => this.#askForProgress(watcher),
+      tellProgress: () => this.#requestProgress(watcher),
       cancel: () => this.#remove(watcher),
     };
   }
@@ -123,25 +123,25 @@ export class Watches implements Module {
     if (this.count === 0) return;
     const { changes, revision } = this.#options.projection;
     const { end } = changes;
-    for (let { place } = this.#seen; place < end; place++) {
-      this.#index.find(changes.keyAt(place), (watcher) => {
+    for (let { position } = this.#dispatched; position < end; position++) {
+      this.#index.find(changes.keyAt(position), (watcher) => {
         if (watcher.state !== "current" || revision < watcher.next) return;
         const found = this.#found.get(watcher);
-        if (found === undefined) this.#found.set(watcher, [place]);
-        else if (found.at(-1) !== place) found.push(place);
+        if (found === undefined) this.#found.set(watcher, [position]);
+        else if (found.at(-1) !== position) found.push(position);
       });
     }
-    this.#noteSeen();
+    this.#markDispatched();
     if (this.#found.size === 0) return;
     const found = this.#found;
     this.#found = new Map();
-    this.#tellCurrent(found);
+    this.#sendToCurrent(found);
   }
 
-  /** A snapshot has replaced the state: its history may begin later than some watches have come. */
+  /** Called after a snapshot replaces the state. Its history may start after a watch's cursor. */
   onReplaced(): void {
-    const next = revision(this.#seen.revision + 1);
-    this.#noteSeen();
+    const next = revision(this.#dispatched.revision + 1);
+    this.#markDispatched();
     for (const watcher of this.#watchers) {
       if (watcher.state === "current") this.#fallBehind(watcher, next);
     }
@@ -149,41 +149,41 @@ export class Watches implements Module {
 
   stop(): void {
     for (const watcher of this.#watchers) {
-      this.#end(watcher, { kind: "end", reason: "shutting_down" });
+      this.#close(watcher, { kind: "end", reason: "shutting_down" });
     }
   }
 
-  #noteSeen(): void {
+  #markDispatched(): void {
     const { changes, revision } = this.#options.projection;
-    this.#seen.place = changes.end;
-    this.#seen.revision = revision;
+    this.#dispatched.position = changes.end;
+    this.#dispatched.revision = revision;
   }
 
-  /** What is too much for one message, or for one turn, is told by a walk. */
-  #tellCurrent(found: ReadonlyMap<Watcher, readonly number[]>): void {
+  /** Sends changes to current watchers. Those over the message or turn limit catch up later. */
+  #sendToCurrent(found: ReadonlyMap<Watcher, readonly number[]>): void {
     const { limits } = this.#options;
-    const { revision } = this.#seen;
+    const { revision } = this.#dispatched;
     const messages = this.#makeMessages();
-    for (const [watcher, places] of found) {
-      // Another one's client may have cancelled it just now.
+    for (const [watcher, positions] of found) {
+      // An earlier sink in this loop may have cancelled this watch.
       if (watcher.state !== "current") continue;
       const { wantsPrevious } = watcher;
-      const isShort = places.length <= limits.watchMessageChanges;
+      const isShort = positions.length <= limits.watchMessageChanges;
       const message = isShort
-        ? messages.of({ revision, places, wantsPrevious, isLast: true })
+        ? messages.of({ revision, positions, wantsPrevious, isLast: true })
         : null;
-      if (message === null || message.more || ++this.#told > limits.watchWorkPerTurn) {
+      if (message === null || message.more || ++this.#sentThisTurn > limits.watchWorkPerTurn) {
         this.#fallBehind(watcher, revision);
       } else {
-        watcher.next = nextOf(revision);
-        this.#tell(watcher, message);
+        watcher.next = nextRevision(revision);
+        this.#send(watcher, message);
       }
     }
-    // It also ends the count of this turn's messages.
-    this.#walkSoon();
+    // This also resets the message count for the next turn.
+    this.#scanSoon();
   }
 
-  #tell(watcher: Watcher, message: WatchMessage): void {
+  #send(watcher: Watcher, message: WatchMessage): void {
     if (watcher.sink(message) || watcher.state === "over") return;
     this.#behind.delete(watcher);
     watcher.state = "full";
@@ -194,74 +194,74 @@ export class Watches implements Module {
     if (next > watcher.next) watcher.next = next;
     watcher.state = "behind";
     this.#behind.add(watcher);
-    this.#walkSoon();
+    this.#scanSoon();
   }
 
-  #walkSoon(): void {
-    if (this.#isWalkDue) return;
-    this.#isWalkDue = true;
+  #scanSoon(): void {
+    if (this.#isScanScheduled) return;
+    this.#isScanScheduled = true;
     this.#options.clock.defer(() => {
-      this.#isWalkDue = false;
-      this.#told = 0;
-      this.#walkAll();
+      this.#isScanScheduled = false;
+      this.#sentThisTurn = 0;
+      this.#scanAll();
     });
   }
 
-  /** Those that are behind take turns, for as much work as fits into a turn of the loop. */
-  #walkAll(): void {
+  /** Advances lagging watches in round-robin order, up to the work limit of one turn. */
+  #scanAll(): void {
     const { watchWorkPerTurn } = this.#options.limits;
     const messages = this.#makeMessages();
-    let looked = 0;
+    let scanned = 0;
     for (const watcher of this.#behind) {
-      if (looked + messages.bytes / 1024 >= watchWorkPerTurn) break;
-      looked += 1 + this.#walk(watcher, messages);
+      if (scanned + messages.bytes / 1024 >= watchWorkPerTurn) break;
+      scanned += 1 + this.#scan(watcher, messages);
       if (this.#behind.delete(watcher)) this.#behind.add(watcher);
     }
-    if (this.#behind.size > 0) this.#walkSoon();
+    if (this.#behind.size > 0) this.#scanSoon();
   }
 
-  /** Tells one watch some of what it has missed; answers how many changes were looked at. */
-  #walk(watcher: Watcher, messages: WatchMessages): number {
+  /** Sends one watch some of its missed changes. Returns the number of changes scanned. */
+  #scan(watcher: Watcher, messages: WatchMessages): number {
     const { limits, projection } = this.#options;
     const { changes } = projection;
     const { oldestRevision: compactedRevision } = changes;
     if (watcher.next < compactedRevision) {
-      this.#end(watcher, { kind: "end", reason: "compacted", compactedRevision });
+      this.#close(watcher, { kind: "end", reason: "compacted", compactedRevision });
       return 0;
     }
-    const start = changes.find(watcher.next) + watcher.looked;
-    let place = start;
-    while (watcher.state === "behind" && place - start < limits.watchMessageChanges) {
-      if (place === changes.end) {
+    const start = changes.find(watcher.next) + watcher.scanned;
+    let position = start;
+    while (watcher.state === "behind" && position - start < limits.watchMessageChanges) {
+      if (position === changes.end) {
         this.#catchUp(watcher);
         break;
       }
-      place = this.#tellNext(watcher, place, messages);
+      position = this.#sendNextPart(watcher, position, messages);
     }
-    return place - start;
+    return position - start;
   }
 
-  /** Tells what is left of the revision at `start`, or a part of it; answers where it ended. */
-  #tellNext(watcher: Watcher, start: number, messages: WatchMessages): number {
+  /** Sends the next part of the revision at position `start`. Returns the position after it. */
+  #sendNextPart(watcher: Watcher, start: number, messages: WatchMessages): number {
     const { limits, projection } = this.#options;
     const { changes } = projection;
     const { spans, wantsPrevious } = watcher;
     const revision = changes.revisionAt(start);
     const isOfRevision = (at: number) => at < changes.end && changes.revisionAt(at) === revision;
-    const places: number[] = [];
+    const positions: number[] = [];
     let end = start;
     for (; isOfRevision(end) && end - start < limits.watchMessageChanges; end++) {
       const key = changes.keyAt(end);
-      if (spans.some((span) => isWithin(key, span))) places.push(end);
+      if (spans.some((span) => isWithin(key, span))) positions.push(end);
     }
     const isLast = !isOfRevision(end);
-    const message = messages.of({ revision, places, wantsPrevious, isLast });
-    end = places[message.changes.length] ?? end;
-    const isTold = places.length > 0 || (watcher.isWithinRevision && !message.more);
-    watcher.isWithinRevision = message.more && (isTold || watcher.isWithinRevision);
-    watcher.next = message.more ? revision : nextOf(revision);
-    watcher.looked = message.more ? watcher.looked + end - start : 0;
-    if (isTold) this.#tell(watcher, message);
+    const message = messages.of({ revision, positions, wantsPrevious, isLast });
+    end = positions[message.changes.length] ?? end;
+    const shouldSend = positions.length > 0 || (watcher.isWithinRevision && !message.more);
+    watcher.isWithinRevision = message.more && (shouldSend || watcher.isWithinRevision);
+    watcher.next = message.more ? revision : nextRevision(revision);
+    watcher.scanned = message.more ? watcher.scanned + end - start : 0;
+    if (shouldSend) this.#send(watcher, message);
     return end;
   }
 
@@ -269,31 +269,32 @@ export class Watches implements Module {
     const { revision } = this.#options.projection;
     watcher.state = "current";
     this.#behind.delete(watcher);
-    // One that begins with a later revision has not heard everything up to this one.
-    if (!watcher.isProgressDue || watcher.next > nextOf(revision)) return;
+    // A watch that starts at a future revision gets no progress notification yet.
+    if (!watcher.isProgressDue || watcher.next > nextRevision(revision)) return;
     if (this.#options.lag.isLagging) return;
     watcher.isProgressDue = false;
-    watcher.next = nextOf(revision);
-    this.#tell(watcher, { kind: "progress", revision });
+    watcher.next = nextRevision(revision);
+    this.#send(watcher, { kind: "progress", revision });
   }
 
-  #review(watcher: Watcher): void {
+  #checkWatcher(watcher: Watcher): void {
     const { clock, host, lag, limits } = this.#options;
     if (watcher.state === "full" && clock.nowMs() - watcher.fullSinceMs >= limits.watchStallMs) {
-      this.#end(watcher, { kind: "end", reason: "too_slow" });
+      this.#close(watcher, { kind: "end", reason: "too_slow" });
     } else if (lag.isLagging) {
-      this.#end(watcher, { kind: "end", reason: "lagging" });
+      this.#close(watcher, { kind: "end", reason: "lagging" });
     } else if (watcher.state === "current" && host.isLed) {
-      this.#askForProgress(watcher);
+      this.#requestProgress(watcher);
     }
   }
 
-  #askForProgress(watcher: Watcher): void {
+  #requestProgress(watcher: Watcher): void {
     watcher.isProgressDue = true;
-    if (watcher.state === "current") this.#fallBehind(watcher, nextOf(this.#seen.revision));
+    if (watcher.state === "current")
+      this.#fallBehind(watcher, nextRevision(this.#dispatched.revision));
   }
 
-  #end(watcher: Watcher, message: WatchMessage): void {
+  #close(watcher: Watcher, message: WatchMessage): void {
     this.#remove(watcher);
     watcher.sink(message);
   }
@@ -312,4 +313,4 @@ export class Watches implements Module {
   }
 }
 
-const nextOf = (at: Revision): Revision => revision(at + 1);
+const nextRevision = (at: Revision): Revision => revision(at + 1);
