@@ -41,7 +41,7 @@ export const METRICS = {
   refusedPerSecond: metric("refused/s", "perSecond"),
   refusalP50Ms: metric("p50 of a refusal", "ms", "less"),
   refusalP99Ms: metric("p99 of a refusal", "ms", "less"),
-  slowSyncsTold: metric("times the slow disk was told", "count"),
+  slowSyncsTold: metric("slow disk warnings", "count"),
 } as const satisfies Readonly<Record<string, Metric>>;
 export type MetricName = keyof typeof METRICS;
 

@@ -68,9 +68,9 @@ const scenario: Scenario = {
   place: 90,
   title: "Failover",
   about:
-    "The leader is killed with `kill -9`, 50 times; the time runs from then until a write by one " +
-    "of the others has succeeded. Both products with their default timeouts: Balsa waits 500 " +
-    "to 1,000 ms for its leader, etcd 1,000 to 2,000 ms.",
+    "The leader is killed 50 times with `kill -9`. The time is measured until a write succeeds " +
+    "on another node. Both systems use their default election timeouts: 500 to 1,000 ms for " +
+    "Balsa and 1,000 to 2,000 ms for etcd.",
   axis: "leader",
   columns: [0.5, 0.9, 1].map((quantile) => ({ metric: "failoverMs", quantile })),
   plots: [{ kind: "distribution", metric: "failoverMs" }],

@@ -10,8 +10,8 @@ export default loadScenario({
   place: 60,
   title: "Through a follower",
   about:
-    "All clients are connected to a node that does not lead. It forwards sets to the leader, and " +
-    "answers linearizable gets itself after asking the leader how far it must be.",
+    "All clients connect to a follower. It forwards sets to the leader, and serves linearizable " +
+    "gets itself after requesting a read index from the leader.",
   axis: "load",
   peers: ["balsa", "etcd"],
   presentKeys: PRESENT_KEYS,

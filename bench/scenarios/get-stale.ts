@@ -9,8 +9,8 @@ export default loadScenario({
   place: 30,
   title: "Stale gets",
   about:
-    "The same keys, answered from the node's own copy without asking anyone: " +
-    "`consistency=stale`, which etcd calls serializable.",
+    "Clients read the same keys from a node's local state with `consistency=stale`. etcd calls " +
+    "these reads serializable.",
   axis: "connections",
   peers: ["balsa", "etcd"],
   presentKeys: PRESENT_KEYS,

@@ -9,8 +9,8 @@ export default loadScenario({
   place: 20,
   title: "Linearizable gets",
   about:
-    "One of 10,000 present keys at random, by the leader, which first makes sure with a majority " +
-    "that it still leads. Redis has nobody to ask, and the floor answers with a constant.",
+    "Clients read random keys out of 10,000 from the leader, which first confirms its " +
+    "leadership with a quorum. Redis needs no confirmation, and the floor returns a constant.",
   axis: "connections",
   peers: ["balsa", "etcd", "redis", "floor"],
   presentKeys: PRESENT_KEYS,

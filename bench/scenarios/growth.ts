@@ -50,9 +50,9 @@ const scenario: Scenario = {
   place: 70,
   title: "Growth",
   about:
-    "Sets of present keys at random, at 64 connections, so that their number stays what it is. " +
-    "Each product runs three clusters, one of each size, which are measured in turns. Memory is " +
-    "that of a node right after its keys were set for the first time.",
+    "Clients overwrite random keys over 64 connections, so the number of keys stays constant. " +
+    "Each system runs one cluster of each size, and the clusters are measured in rotation. " +
+    "Memory is measured per node, right after the keys are loaded.",
   axis: "keys",
   columns: mediansOf("ratePerSecond", "p50Ms", "p99Ms", "cpuMsPerThousand", "bytesPerNode"),
   plots: [

@@ -73,9 +73,10 @@ const scenario: Scenario = {
   place: 65,
   title: "Clients of etcd, by gRPC",
   about:
-    "etcd's own load generator, `benchmark`, on Balsa's `--etcd` port and on etcd: 256-byte " +
-    "values, linearizable ranges of one key. 1,000 clients share 100 connections to all nodes; a " +
-    "single client asks the leader. The generator itself takes a good part of the machine.",
+    "etcd's load generator, `benchmark`, runs against Balsa's `--etcd` port and against etcd. " +
+    "It puts 256-byte values and reads single keys linearizably. The 1,000 clients share 100 " +
+    "connections to all nodes, and the single client connects to the leader. The load generator " +
+    "uses a large share of the CPU.",
   axis: "load",
   columns: mediansOf("ratePerSecond", "p50Ms", "p99Ms", "cpuMsPerThousand", "clientCpuShare"),
   plots: [{ kind: "bars", metric: "ratePerSecond" }],

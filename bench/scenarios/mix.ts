@@ -8,7 +8,9 @@ export default loadScenario({
   name: "mix",
   place: 40,
   title: "Gets and sets mixed",
-  about: "Linearizable gets and sets of 10,000 present keys at random, at 64 connections.",
+  about:
+    "Clients send linearizable gets and sets for random keys out of 10,000, over 64 " +
+    "connections.",
   axis: "gets/sets",
   peers: ["balsa", "etcd"],
   presentKeys: PRESENT_KEYS,

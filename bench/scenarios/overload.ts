@@ -85,11 +85,11 @@ const scenario: Scenario = {
   place: 110,
   title: "Overload",
   about:
-    "Sets from far more clients than the peak needs, which a few hundred reach. Each sends its " +
-    "next request at once, also after a 429, whatever `Retry-After` says: what is offered is " +
-    "bounded by nothing but the machine, which the clients share. A node has those for whom it " +
-    "has no room wait in line, up to 0.8 s; most get in meanwhile, the others are refused. The " +
-    `times of refusals are those of ${PROBES} clients who would wait for ${PROBE_TIMEOUT_MS} ms.`,
+    "Far more clients send sets than the few hundred needed for peak throughput. Each sends its " +
+    "next request immediately and ignores `Retry-After`, so only the shared machine limits the " +
+    "offered load. A node at capacity queues a write for up to 0.8 s and then rejects it, but " +
+    `most queued writes are admitted in time. Rejection latency is measured by ${PROBES} ` +
+    `clients with a timeout of ${PROBE_TIMEOUT_MS} ms.`,
   axis: "connections",
   columns: mediansOf(
     "ratePerSecond",

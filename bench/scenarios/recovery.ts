@@ -56,9 +56,9 @@ const scenario: Scenario = {
   place: 80,
   title: "Recovery",
   about:
-    "A follower is killed with `kill -9` and started again; the time runs from the start of the " +
-    "process until `GET /readyz` says 200. Entries of 256-byte values, no snapshot. With the " +
-    "default settings a log never gets much longer than 100,000 entries or 64 MiB.",
+    "A follower is killed with `kill -9` and restarted. The time is measured from process start " +
+    "until `GET /readyz` returns 200. The log holds 256-byte values, and there is no snapshot. " +
+    "With the default settings, a log rarely grows much beyond 100,000 entries or 64 MiB.",
   axis: "log entries",
   columns: mediansOf("recoveryS", "entriesPerSecond"),
   plots: [{ kind: "line", metric: "recoveryS", over: "entries" }],

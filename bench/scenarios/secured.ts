@@ -40,11 +40,11 @@ const scenario: Scenario = {
   place: 67,
   title: "TLS and tokens",
   about:
-    "Sets of 100,000 keys at random on connections that stay open, in turns on two clusters. The " +
-    "secured one has TLS for clients and between its nodes, and checks a token with each " +
-    "request. The load generator encrypts on the same cores. Requests per second are counted " +
-    "in the last three quarters of a load, because clients connect in the first; the other " +
-    "columns are of the whole load, handshakes included.",
+    "Clients set random keys out of 100,000 over persistent connections, alternating between " +
+    "two clusters. The secured cluster uses TLS for clients and peers, and checks a token on " +
+    "every request. The load generator encrypts on the same cores. Requests per second exclude " +
+    "the first quarter of each run, when clients connect. The other columns cover the whole " +
+    "run, including handshakes.",
   axis: "connections",
   columns: mediansOf(
     "ratePerSecond",

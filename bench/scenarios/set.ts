@@ -9,8 +9,8 @@ export default loadScenario({
   place: 10,
   title: "Sets",
   about:
-    "256-byte values on keys that nobody has set before, through the leader. Every OK is on the " +
-    "disks of a majority (of the one machine, for Redis).",
+    "Clients write 256-byte values to new keys through the leader. Every acknowledged write is " +
+    "on disk on a majority of the nodes, or on the single node for Redis.",
   axis: "connections",
   peers: ["balsa", "etcd", "redis", "floor"],
   variants: CONNECTIONS.map((connections) => ({

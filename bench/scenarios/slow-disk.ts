@@ -56,8 +56,9 @@ const scenario: Scenario = {
   place: 100,
   title: "A slow disk",
   about:
-    "Sets of new keys at 64 connections while every `fdatasync` of one node takes 20 ms longer " +
-    "(`bench/slow-node.ts`), in turns with the same nodes on their ordinary disks.",
+    "Clients set new keys over 64 connections while every `fdatasync` on one node is delayed by " +
+    "20 ms (`bench/slow-node.ts`). These runs alternate with runs on the same nodes without the " +
+    "delay.",
   axis: "slow disk",
   columns: mediansOf("ratePerSecond", "p50Ms", "p99Ms", "elections", "slowSyncsTold"),
   plots: [{ kind: "bars", metric: "ratePerSecond" }],

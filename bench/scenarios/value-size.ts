@@ -11,8 +11,8 @@ export default loadScenario({
   place: 50,
   title: "Larger values",
   about:
-    "Sets of 1,000 keys at random, at 64 connections; every value goes to three disks, " +
-    "to Redis's one.",
+    "Clients set random keys out of 1,000 over 64 connections. Balsa and etcd write each value " +
+    "three times, and Redis writes it once.",
   axis: "value",
   peers: ["balsa", "etcd", "redis"],
   variants: [10, 100].map((size) => ({

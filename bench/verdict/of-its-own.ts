@@ -41,7 +41,7 @@ const overload = { scenario: "overload", variant: "last" } as const;
 
 const securedSets = (connections: number): Target => {
   const sets = { scenario: "secured", metric: "ratePerSecond" } as const;
-  const claim = `sets with TLS and a token, by plain ones, ${connections} at a time`;
+  const claim = `sets with TLS and a token, relative to plaintext, concurrency ${connections}`;
   return target(claim, times("at least", 0.85), (figures) =>
     figures.ratio(
       { ...sets, variant: `${connections}, secured` },
@@ -52,7 +52,7 @@ const securedSets = (connections: number): Target => {
 
 export const ofItsOwn: readonly Target[] = [
   ...[1, 64, 256].map(securedSets),
-  target("sets with the most keys, by those with the fewest", times("at least", 0.9), (figures) =>
+  target("sets with the most keys, relative to the fewest", times("at least", 0.9), (figures) =>
     figures.ratio(
       { ...growth, metric: "ratePerSecond" },
       { ...growth, metric: "ratePerSecond", variant: "first" },
@@ -65,32 +65,32 @@ export const ofItsOwn: readonly Target[] = [
     ),
   ),
   target(
-    "recovery, by the slope over the length of the log",
+    "log replay rate during recovery",
     { unit: "entries/s", wanted: "at least", limit: 200_000 },
     recoveredPerSecond,
   ),
   target(
-    "recovery of an entry in a long log, by a short log's",
+    "replay time per entry, long log relative to short log",
     times("at most", 1.25),
     recoveryNonlinearity,
   ),
   target("failover, median", { unit: "ms", wanted: "at most", limit: 1_200 }, (figures) =>
     figures.median({ scenario: "failover", variant: "kill -9", metric: "failoverMs" }),
   ),
-  target("sets with a slow follower, by those without", times("at least", 0.95), (figures) =>
+  target("sets with a slow follower, relative to none", times("at least", 0.95), (figures) =>
     figures.ratio({ ...slowDisk, variant: "a follower's" }, { ...slowDisk, variant: "none" }),
   ),
   target(
-    "a leader with a slow disk says so",
+    "slow disk warnings logged by the leader",
     { unit: "lines", wanted: "at least", limit: 1 },
     (figures) => figures.median({ ...slowDisk, variant: "the leader's", metric: "slowSyncsTold" }),
   ),
-  target("sets under overload, by the peak", times("at least", 0.9), (figures) =>
+  target("sets under overload, relative to the peak", times("at least", 0.9), (figures) =>
     figures.ratio({ ...overload, metric: "ratePerSecond" }, { ...peak, metric: "ratePerSecond" }),
   ),
   // Measured by the probe clients. A rejection must arrive before their timeout.
   target(
-    "a refusal under overload, p99",
+    "rejection latency under overload, p99",
     { unit: "ms", wanted: "at most", limit: 1_000 },
     (figures) => figures.median({ ...overload, metric: "refusalP99Ms" }),
   ),
