@@ -77,15 +77,15 @@ describe("standalone targets", () => {
     const at = (entries: number, recoveryS: number) =>
       of(`${entries}`, { entries, recoveryS }, "recovery");
     const straight = resultsOf(at(0, 0.3), at(50_000, 0.5), at(100_000, 0.7));
-    expect(measuredOf("recovery, by the slope", straight)).toBeCloseTo(250_000);
-    expect(measuredOf("recovery of an entry", straight)).toBeCloseTo(1);
+    expect(measuredOf("log replay rate", straight)).toBeCloseTo(250_000);
+    expect(measuredOf("replay time per entry", straight)).toBeCloseTo(1);
     const bent = resultsOf(at(0, 0.3), at(50_000, 0.5), at(100_000, 1.1));
-    expect(measuredOf("recovery of an entry", bent)).toBeCloseTo(3);
+    expect(measuredOf("replay time per entry", bent)).toBeCloseTo(3);
   });
   test("recovery is not checked with only two log lengths or with noise", () => {
     const at = (entries: number, recoveryS: number) =>
       of(`${entries}`, { entries, recoveryS }, "recovery");
-    for (const claim of ["recovery, by the slope", "recovery of an entry"]) {
+    for (const claim of ["log replay rate", "replay time per entry"]) {
       expect(measuredOf(claim, resultsOf(at(0, 0.3), at(9, 1)))).toBeNull();
       expect(measuredOf(claim, resultsOf(at(0, 0.9), at(5, 0.5), at(9, 0.4)))).toBeNull();
     }
@@ -97,7 +97,7 @@ describe("standalone targets", () => {
       of("the leader's", { ratePerSecond: 30, slowSyncsTold: 0 }, "slow-disk"),
     );
     expect(measuredOf("sets with a slow follower", results)).toBe(0.97);
-    expect(measuredOf("a leader with a slow disk", results)).toBe(0);
+    expect(measuredOf("slow disk warnings", results)).toBe(0);
   });
   test("overload is compared with the peak", () => {
     const results = resultsOf(
@@ -105,7 +105,7 @@ describe("standalone targets", () => {
       of("12,000", { ratePerSecond: 950, refusalP99Ms: 850, elections: 1 }, "overload"),
     );
     expect(measuredOf("sets under overload", results)).toBe(0.95);
-    expect(measuredOf("a refusal under overload", results)).toBe(850);
+    expect(measuredOf("rejection latency under overload", results)).toBe(850);
     expect(measuredOf("elections under overload", results)).toBe(1);
   });
 });
