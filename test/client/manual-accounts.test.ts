@@ -9,7 +9,7 @@ afterAll(() => server.stop(true));
 
 const connect = (options = {}) => createClient({ ...options, endpoints: [server.url.origin] });
 
-test("the accounts example in docs/client.md creates a worker limited to its prefixes", async () => {
+test("the accounts example in docs/client.md creates a restricted account", async () => {
   const [, example = ""] =
     /## Accounts\n.*?```ts\n(.*?)```/s.exec(readPage("docs/client.md")) ?? [];
   const AsyncFunction = (async () => {}).constructor as FunctionConstructor;
