@@ -1,9 +1,9 @@
-/** `host:port`, as flags, `Host` headers and origins write it. IPv6 hosts stand in brackets. */
+/** Parses `host:port` in flags, `Host` headers and origins. IPv6 hosts are in brackets. */
 
 /** The parts of an address. `host` has no brackets and is in lower case. */
 export interface HostAndPort {
   readonly host: string;
-  /** null where none was written. */
+  /** Null if the text has no port. */
   readonly port: number | null;
 }
 
@@ -44,7 +44,7 @@ function isHost(host: string, bracketed: boolean): boolean {
   return /^[0-9.]+$/.test(host) ? IPV4.test(host) : host.length <= 253 && NAME.test(host);
 }
 
-/** Writes an address the way `parseHostAndPort` reads it. */
+/** The inverse of `parseHostAndPort`. */
 export function formatAddress(host: string, port: number): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
@@ -52,14 +52,14 @@ export function formatAddress(host: string, port: number): string {
 /** Addresses to listen on that others cannot connect to. */
 const WILDCARDS = ["0.0.0.0", "[::]", "[::ffff:0:0]"];
 
-/** Whether others cannot connect to `host`, however it is spelt. */
+/** Whether `host` is a wildcard address, in any notation. */
 export function isWildcard(host: string): boolean {
   return WILDCARDS.includes(isIPv6(host) ? new URL(urlOfIPv6(host)).hostname : host);
 }
 
 /**
- * An address that others can connect to, in its canonical form; or what is wrong with it, to follow
- * the address in a sentence.
+ * Returns the canonical form of an address that others can connect to. For any other address,
+ * returns an error phrase such as "needs a port from 1 to 65535".
  */
 export function readReachableAddress(text: string): { readonly address: string } | string {
   const { host, port } = parseAddress(text) ?? { host: "", port: null };
@@ -69,6 +69,5 @@ export function readReachableAddress(text: string): { readonly address: string }
   return { address: formatAddress(host, port) };
 }
 
-/** Whether only this machine reaches it. */
 export const isLoopback = (host: string): boolean =>
   host === "localhost" || host === "::1" || host.startsWith("127.");

@@ -1,17 +1,17 @@
-/** A broken assumption of ours, never of a user: the node stops rather than lies. */
+/** A violated internal invariant, never a user error. The node stops rather than serve bad data. */
 export class AssertionError extends Error {
   override readonly name = "AssertionError";
   readonly code = "assertion_failed";
 }
 
-/** States what must be true here. One condition per call. */
+/** Throws unless `condition` holds. Use one call per condition. */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new AssertionError(message);
 }
 
 /**
- * Ends the process if a failed assertion is behind `error`. For what calls this program and catches
- * what it throws, as HTTP servers and streams do: the assertion is thrown again where nothing does.
+ * Terminates the process if `error` or its cause is a failed assertion. HTTP servers and streams
+ * catch the exceptions of their callbacks, so the assertion is rethrown in a microtask.
  */
 export function endIfAssertionFailed(error: unknown): void {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;

@@ -1,14 +1,13 @@
-/** What a node's certificates are: where they lie, what they hold, and when they end. */
+/** Types and helpers for a node's certificates: their paths, contents and expiry. */
 
-/** Where a certificate is. */
 export interface CertificatePaths {
   readonly cert: string;
   readonly key: string;
-  /** The authorities whose certificates others must show; null where none is asked for. */
+  /** The CAs that must have issued remote certificates, or null if none is requested. */
   readonly ca: string | null;
 }
 
-/** What the files hold, as PEM text. */
+/** The contents of the files, as PEM text. */
 export interface Credentials {
   readonly cert: string;
   readonly key: string;
@@ -24,8 +23,8 @@ export interface Credentials {
 export const trusting = (ca: string) => ({ ca, allowPartialTrustChain: true }) as const;
 
 /**
- * PEM text with each block on lines of its own. Joined files leave byte order marks and lines
- * without an end in between, YAML indents them, and settings write `\\n` for the end of a line.
+ * Normalizes PEM text. Concatenated files can contain byte order marks and lack line breaks, YAML
+ * adds indentation, and environment variables often use a literal `\\n`.
  */
 export const tidyPem = (text: string): string =>
   text
@@ -43,21 +42,21 @@ export interface CertificateTerm {
   readonly expiryMs: number;
   /** The subject of the CA that expires first; absent if the port's own certificate does. */
   readonly authority?: string | undefined;
-  /** Why what its files hold now cannot take its place; null where it can, or is the same. */
+  /** Why the changed files cannot be loaded, or null if there is no such problem. */
   readonly flaw: string | null;
 }
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
-/** From how long before its end a certificate is warned of. **Units**: ms. */
-const EXPIRY_TOLD_MS = 14 * DAY_MS;
+/** Warnings start this long before a certificate expires. */
+const EXPIRY_WARNING_MS = 14 * DAY_MS;
 
 export const portOf = (use: CertificateUse): string => PORTS[use];
 
 export const isExpiring = ({ expiryMs }: CertificateTerm, wallMs: number): boolean =>
-  expiryMs - wallMs < EXPIRY_TOLD_MS;
+  expiryMs - wallMs < EXPIRY_WARNING_MS;
 
-/** "the certificate for the API expires in 3 days". */
+/** Returns a sentence such as "the certificate for the API expires in 3 days". */
 export function describeTerm(
   { authority, expiryMs, use }: Omit<CertificateTerm, "flaw">,
   wallMs: number,
@@ -68,7 +67,7 @@ export function describeTerm(
   return `the ${what} for the ${PORTS[use]} ${end}`;
 }
 
-/** In whole days, or in hours where there is none left. */
+/** Formats whole days, or hours if less than a day is left. */
 function describeSpan(leftMs: number): string {
   const [unitMs, unit] = leftMs < DAY_MS ? [HOUR_MS, "hour"] : [DAY_MS, "day"];
   const count = Math.floor(leftMs / unitMs);

@@ -14,7 +14,7 @@ const table = Uint32Array.from({ length: 256 }, (_, byte) => {
   return remainder;
 });
 
-/** The same function without native help; the two are compared by test. */
+/** The portable implementation. A test compares it with the native one. */
 export function crc32ByTable(bytes: Uint8Array, before = 0): number {
   let remainder = ~before;
   for (const byte of bytes) {
@@ -24,11 +24,11 @@ export function crc32ByTable(bytes: Uint8Array, before = 0): number {
 }
 
 /**
- * The checksum of `bytes` as an unsigned 32-bit integer. `before` is the checksum of the bytes in
- * front of them, so that a checksum can run over several pieces.
+ * Returns the checksum of `bytes` as an unsigned 32-bit integer. To checksum data in pieces, pass
+ * the checksum of the preceding bytes as `before`.
  *
- * Pass it through a `DataView` as a signed number (`| 0`), which has the same bytes: the runtime
- * may discard optimized code again and again in which `getUint32` or `setUint32` meets a large one.
+ * Pass the result to a `DataView` as a signed number (`| 0`), which has the same bytes. Large
+ * values in `getUint32` or `setUint32` can make the JIT deoptimize repeatedly.
  */
 export const crc32: (bytes: Uint8Array, before?: number) => number =
   bun?.hash.crc32 ?? crc32ByTable;

@@ -18,12 +18,12 @@ const MS_PER_UNIT = new Map(
 const UNIT = [...MS_PER_UNIT.keys()].sort((a, b) => b.length - a.length).join("|");
 /** The dashboard prints a no-break space before the unit. */
 const SPACE = "[ \\u00a0]?";
-const termOf = (integer: string) => `(${integer}(?:\\.[0-9]{1,9})?)${SPACE}(${UNIT})`;
-const FIRST_TERM = termOf("(?:0|[1-9][0-9]{0,12})");
+const termPattern = (integer: string) => `(${integer}(?:\\.[0-9]{1,9})?)${SPACE}(${UNIT})`;
+const FIRST_TERM = termPattern("(?:0|[1-9][0-9]{0,12})");
 /** Later terms may have leading zeros, as in `1h05m`. */
-const TERM = termOf("[0-9]{1,13}");
+const TERM = termPattern("[0-9]{1,13}");
 
-/** What a duration looks like, for schemas. */
+/** The regular expression for a duration, for use in schemas. */
 export const DURATION_PATTERN = `^${FIRST_TERM}(?:${SPACE}${TERM}){0,4}$`;
 
 /** About 1,900 years: added to the current time, it is still a valid date. */

@@ -1,9 +1,9 @@
-/** Whether a process goes on when its terminal closes. */
+/** Detects whether SIGHUP is ignored. */
 import { readFileSync } from "node:fs";
 
 /**
- * Whether the process was started to outlive its terminal, as by `nohup`: a listener would undo
- * that. Null where the system does not tell.
+ * Whether the process was started with SIGHUP ignored, as by `nohup`. Installing a signal listener
+ * would undo that. Returns null if the system does not report it.
  */
 export function isHangupIgnored(): boolean | null {
   try {

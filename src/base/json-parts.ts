@@ -1,12 +1,12 @@
 /**
- * Takes JSON apart without changing it: parsed by JavaScript, `1.0` is 1, `-0` written again is 0,
- * and members with names like numbers come first.
+ * Splits JSON text without reserializing it. A round trip through JavaScript would turn `1.0` into
+ * `1` and `-0` into `0`, and would move members with numeric names to the front.
  */
 
 export interface JsonLayout {
   /** The text without the white space between tokens. */
   readonly text: string;
-  /** Where in `text` each value of the outermost object or list begins and ends. */
+  /** The start and end offsets in `text` of each value of the outermost object or array. */
   readonly memberEdges: readonly number[];
   /** The number of members of all objects, counting repeated names. */
   readonly members: number;
@@ -23,7 +23,7 @@ export function layoutOf(
 ): JsonLayout {
   const memberEdges: number[] = [];
   let text = "";
-  /** Everything before it is in `text`. */
+  /** The input before this offset has been copied to `text`. */
   let start = 0;
   let members = 0;
   let open = 0;
@@ -67,7 +67,7 @@ export function layoutOf(
   return { text: text + json.slice(start), memberEdges, members, depth };
 }
 
-/** The texts of the values in an object or list, in order; `json` is well-formed. */
+/** Returns the text of each value in a well-formed object or array, in order. */
 export function partsOf(json: string): readonly string[] {
   const { memberEdges, text } = layoutOf(json);
   const parts: string[] = [];
@@ -78,7 +78,7 @@ export function partsOf(json: string): readonly string[] {
   return parts;
 }
 
-/** Where the closing quote of the string that opens at `start` is. */
+/** Returns the offset of the closing quote of the string that opens at `start`. */
 function endOfString(text: string, start: number): number {
   for (let end = text.indexOf('"', start + 1); ; end = text.indexOf('"', end + 1)) {
     let backslashes = 0;
@@ -87,13 +87,13 @@ function endOfString(text: string, start: number): number {
   }
 }
 
-/** JSON that is sent and shown as it is written, with every digit and every name. */
+/** JSON that is sent and displayed verbatim, which preserves digits and member order. */
 export class JsonText {
   constructor(readonly text: string) {}
 }
 
 /**
- * Parses an answer of the API. A stored value that JavaScript would write in another way becomes a
+ * Parses an API response. A stored value that JavaScript would serialize differently becomes a
  * `JsonText`. **Errors**: `SyntaxError`.
  */
 export function readAnswer(json: string): unknown {
@@ -104,12 +104,12 @@ export function readAnswer(json: string): unknown {
   if (Array.isArray(read)) return read.map((_, at) => readAnswer(parts[at] ?? ""));
   const members = Object.keys(read).map((name, at) => {
     const part = parts[at] ?? "";
-    return [name, name === "value" ? storedIn(part) : readAnswer(part)];
+    return [name, name === "value" ? parseStoredValue(part) : readAnswer(part)];
   });
   return Object.fromEntries(members);
 }
 
-function storedIn(json: string): unknown {
+function parseStoredValue(json: string): unknown {
   const read: unknown = JSON.parse(json);
   return typeof read === "string" || JSON.stringify(read) === json ? read : new JsonText(json);
 }

@@ -1,4 +1,4 @@
-/** Certificates and keys in PEM files, and what is wrong with them, in words for people. */
+/** Parses PEM certificates and keys, with readable errors. */
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { tidyPem } from "./certificates";
@@ -6,9 +6,9 @@ import { tidyPem } from "./certificates";
 const START = "-----BEGIN CERTIFICATE-";
 const CERTIFICATES = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
 
-/** A file's text. Windows marks it as UTF-8 or saves it in UTF-16. **Errors**: it has none. */
+/** Reads a PEM file in UTF-8 or, as Windows may save it, UTF-16. Throws if it is unreadable. */
 export function readPem(path: string): string {
-  const bytes = parsed(
+  const bytes = parseOrExplain(
     () => readFileSync(path),
     ({ code }) => `${path} ${FAILURES[code ?? ""] ?? `cannot be read (${code})`}`,
   );
@@ -23,11 +23,11 @@ const FAILURES: Readonly<Record<string, string>> = {
 };
 
 /**
- * The first certificate in `text`, which the file at `path` holds. **Errors**: there is none, or
- * one is damaged: the runtime would leave out that one and all behind it.
+ * Parses the first certificate in `text`. `path` is for error messages. Throws if there is none or
+ * if any is damaged, because the runtime would silently drop that one and all later ones.
  */
 export const certificateIn = (text: string, path: string): X509Certificate =>
-  parsed(
+  parseOrExplain(
     () => {
       const [, , ...others] = text.split(START);
       for (const other of others) new X509Certificate(START + other);
@@ -41,9 +41,9 @@ export const certificateIn = (text: string, path: string): X509Certificate =>
     },
   );
 
-/** **Errors**: there is none, or not without a password. */
+/** Parses a private key. Throws if it is missing, damaged or encrypted. */
 export const privateKeyIn = (text: string, path: string): KeyObject =>
-  parsed(
+  parseOrExplain(
     () => createPrivateKey(text),
     () => {
       if (text.includes("ENCRYPTED")) {
@@ -57,8 +57,8 @@ export const privateKeyIn = (text: string, path: string): KeyObject =>
   );
 
 /**
- * The certificates in `text` with that of `key` first, which is the one that TLS shows: some
- * authorities write theirs before it. **Errors**: the key is another's.
+ * Moves the certificate that matches `key` to the front, where TLS expects it. Some CAs put their
+ * own certificate first. Throws if no certificate matches.
  */
 export function ownFirst(text: string, path: string, key: KeyObject): string {
   if (certificateIn(text, path).checkPrivateKey(key)) return text;
@@ -116,14 +116,14 @@ export function authoritiesInUse(
   return all.filter((one) => !isReissued(one));
 }
 
-function parsed<Parsed>(
+function parseOrExplain<Parsed>(
   parse: () => Parsed,
-  otherwise: (error: NodeJS.ErrnoException) => string,
+  explain: (error: NodeJS.ErrnoException) => string,
 ): Parsed {
   try {
     return parse();
   } catch (cause) {
     const error = cause instanceof Error ? cause : new Error(String(cause));
-    throw new Error(otherwise(error), { cause });
+    throw new Error(explain(error), { cause });
   }
 }

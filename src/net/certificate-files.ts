@@ -1,4 +1,4 @@
-/** The certificate that a node shows, from files that are read again when they change. */
+/** Loads a node's TLS certificates and reloads them when their files change. */
 import { createSecureContext } from "node:tls";
 import type { Logger } from "../actors/logger";
 import {
@@ -28,24 +28,24 @@ import { nodesNamedIn } from "./tls";
 
 export interface CertificateFilesOptions {
   readonly paths: CertificatePaths;
-  /** What the certificate is for, in the log. */
+  /** The port that uses the certificate. It appears in log messages. */
   readonly use: CertificateUse;
   readonly logger: Logger;
-  /** Ms since the epoch. */
+  /** Returns milliseconds since the epoch. */
   readonly wallMs: () => number;
-  /** The node that others must find in the certificate; absent where any name will do. */
+  /** The node that the certificate must name. If absent, any name is accepted. */
   readonly node?: NodeId;
   /** The peer port's files, if it shares the certificate: its checks apply here, too. */
   readonly twin?: CertificateFiles;
 }
 
-/** The certificates of a node, as its flags name them. */
+/** The certificates that a node's flags configure. */
 export interface NodeCertificates {
   readonly api: CertificateFiles | null;
   readonly peer: CertificateFiles | null;
 }
 
-/** Opens them, and compares their files from now on. **Errors**: `StartupError` `bad_flag`. */
+/** Loads the certificates and starts polling their files. **Errors**: `StartupError`. */
 export function openCertificates(
   {
     apiCertificate,
@@ -70,11 +70,11 @@ export function openCertificates(
   return { api, peer };
 }
 
-/** How often the files are compared. **Units**: ms. */
+/** How often the files are checked for changes. */
 export const COMPARE_MS = 3_000;
 const WARN_AGAIN_MS = 24 * 3_600_000;
-/** Certificate and key are written one after the other: only what stays wrong is told. */
-const FLAW_TIMES_MIN = 2;
+/** The certificate and key are written separately, so only a repeated failure is reported. */
+const FAILED_POLLS_MIN = 2;
 
 /** Extended key usages. Source: RFC 5280, section 4.2.1.12. */
 const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
@@ -91,21 +91,21 @@ export class CertificateFiles implements CertificateTerm {
   readonly use: CertificateUse;
   #credentials: Credentials;
   #expiry: Expiry;
-  /** Why the files could not be used at the last comparisons, and at how many of them. */
-  #flaw: { readonly reason: string; readonly times: number } | null = null;
+  /** The last reload error and the number of consecutive polls that hit it. */
+  #reloadError: { readonly reason: string; readonly times: number } | null = null;
   #warnedMs = Number.NEGATIVE_INFINITY;
   readonly #listeners: (() => void)[] = [];
 
-  /** **Errors**: `StartupError` `bad_flag` where the files hold no certificate with its key. */
+  /** **Errors**: `StartupError` `bad_flag` unless the files hold a certificate and its key. */
   constructor(private readonly options: CertificateFilesOptions) {
     this.use = options.use;
     try {
       this.#credentials = this.#read();
-      this.#expiry = expiryOf(this.#credentials, options.paths, options.wallMs());
+      this.#expiry = findEarliestExpiry(this.#credentials, options.paths, options.wallMs());
     } catch (error) {
       throw new StartupError(
         "bad_flag",
-        `the certificate for the ${this.#port}: ${wordsOf(error)}`,
+        `the certificate for the ${this.#port}: ${errorMessage(error)}`,
       );
     }
   }
@@ -114,7 +114,7 @@ export class CertificateFiles implements CertificateTerm {
     return this.#credentials;
   }
 
-  /** Calls `listener` with each new certificate in use; if that throws, the old one stays. */
+  /** Calls `listener` after each renewal. If it throws, the old certificate stays in use. */
   onRenewed(listener: () => void): void {
     this.#listeners.push(listener);
   }
@@ -128,47 +128,49 @@ export class CertificateFiles implements CertificateTerm {
   }
 
   get flaw(): string | null {
-    return this.#flaw !== null && this.#flaw.times >= FLAW_TIMES_MIN ? this.#flaw.reason : null;
+    return this.#reloadError !== null && this.#reloadError.times >= FAILED_POLLS_MIN
+      ? this.#reloadError.reason
+      : null;
   }
 
-  /** Compares the files from now on. */
+  /** Starts polling the files. */
   watch(): void {
     const { logger, paths, wallMs } = this.options;
-    const flaw = this.#flawOf(this.#credentials, wallMs());
-    // `compare` tells of one that has expired, day after day.
+    const flaw = this.#validate(this.#credentials, wallMs());
+    // `poll` logs a daily warning for an expired certificate.
     if (flaw !== null && flaw !== EXPIRED) {
-      const what = `others will not accept the certificate for the ${this.#port}`;
-      logger("warn", what, { because: flaw, file: paths.cert });
+      const message = `others will not accept the certificate for the ${this.#port}`;
+      logger("warn", message, { because: flaw, file: paths.cert });
     }
     this.compare();
     setInterval(() => this.compare(), COMPARE_MS).unref();
   }
 
-  /** Takes what the files hold if it is new and whole; else the certificate in use stays. */
+  /** Reloads the files if they changed and are valid, and warns about an upcoming expiry. */
   compare(): void {
     const { logger, wallMs } = this.options;
     const nowMs = wallMs();
-    this.#note(this.#renew(nowMs));
+    this.#recordReloadError(this.#renew(nowMs));
     if (!isExpiring(this, nowMs) || nowMs - this.#warnedMs < WARN_AGAIN_MS) return;
     this.#warnedMs = nowMs;
     logger("warn", `${describeTerm(this, nowMs)}: replace its file`, { file: this.#expiry.file });
   }
 
-  /** Returns why the files cannot be used; null where they can, or hold nothing new. */
+  /** Returns why the files cannot be used, or null if they were loaded or are unchanged. */
   #renew(nowMs: number): string | null {
     const old = this.#credentials;
     try {
       const found = this.#read();
       if (isSame(found, old)) return null;
-      const expiry = expiryOf(found, this.options.paths, nowMs);
-      const flaw = this.#flawOf(found, nowMs);
-      if (flaw !== null && this.#flawOf(old, nowMs) === null) return flaw;
+      const expiry = findEarliestExpiry(found, this.options.paths, nowMs);
+      const flaw = this.#validate(found, nowMs);
+      if (flaw !== null && this.#validate(old, nowMs) === null) return flaw;
       this.#credentials = found;
       for (const listener of this.#listeners) listener();
       this.#expiry = expiry;
     } catch (error) {
       this.#credentials = old;
-      return wordsOf(error);
+      return errorMessage(error);
     }
     this.#warnedMs = Number.NEGATIVE_INFINITY;
     const until = new Date(this.expiryMs).toISOString();
@@ -176,42 +178,43 @@ export class CertificateFiles implements CertificateTerm {
     return null;
   }
 
-  /** Why others would not accept a certificate that is whole; null where they may. */
-  #flawOf({ ca = "", cert }: Credentials, nowMs: number): string | null {
+  /** Returns why peers or clients would reject a well-formed certificate, or null. */
+  #validate({ ca = "", cert }: Credentials, nowMs: number): string | null {
     const { node, paths, twin } = this.options;
     const certificate = certificateIn(cert, paths.cert);
     if (expiryMsOf(certificate) <= nowMs) return EXPIRED;
     if (Date.parse(certificate.validFrom) > nowMs) return "it is not valid yet: compare the clocks";
-    // A certificate that names no usages has them all.
+    // A certificate without extended key usages is valid for all of them.
     const isFor = (usage: string) => certificate.keyUsage?.includes(usage) ?? true;
     if (!isFor(SERVER_AUTH)) return "it is for another use: it needs serverAuth";
-    if (twin !== undefined) return twin.#flawOf({ ...twin.credentials, cert }, nowMs);
+    if (twin !== undefined) return twin.#validate({ ...twin.credentials, cert }, nowMs);
     if (node === undefined) return null;
     if (!isFor(CLIENT_AUTH)) return "it is for another use: a node's needs clientAuth, too";
     if (!isIssuedBy({ ca, chain: cert }, nowMs)) {
       return `it is of an authority that has expired, or that ${paths.ca} does not have`;
     }
     const nodes = nodesNamedIn(certificate);
-    const isForeign = nodes.length > 0 && !nodes.includes(`node-${node}`);
-    return isForeign ? `it is that of ${nodes[0]}` : null;
+    const namesOtherNode = nodes.length > 0 && !nodes.includes(`node-${node}`);
+    return namesOtherNode ? `it is that of ${nodes[0]}` : null;
   }
 
-  /** Tells of what stays wrong, once. */
-  #note(reason: string | null): void {
-    const times = reason !== null && reason === this.#flaw?.reason ? this.#flaw.times + 1 : 1;
-    this.#flaw = reason === null ? null : { reason, times };
-    if (reason === null || times !== FLAW_TIMES_MIN) return;
-    const what = `keeps the old certificate for the ${this.#port}: the new files are unusable`;
-    this.options.logger("warn", what, { because: reason });
+  /** Logs a persistent reload error once. */
+  #recordReloadError(reason: string | null): void {
+    const times =
+      reason !== null && reason === this.#reloadError?.reason ? this.#reloadError.times + 1 : 1;
+    this.#reloadError = reason === null ? null : { reason, times };
+    if (reason === null || times !== FAILED_POLLS_MIN) return;
+    const message = `keeps the old certificate for the ${this.#port}: the new files are unusable`;
+    this.options.logger("warn", message, { because: reason });
   }
 
-  /** **Errors**: any, in words for people, where certificate and key do not fit together. */
+  /** Throws a readable error if a file is invalid or the key does not match the certificate. */
   #read(): Credentials {
     const { ca, cert, key } = this.options.paths;
     const text = (path: string) => withOwnFiles(() => readPem(path));
     const own = { cert: text(cert), key: text(key) };
-    const shown = ownFirst(own.cert, cert, privateKeyIn(own.key, key));
-    return { cert: shown, key: own.key, ...(ca !== null && trusting(text(ca))) };
+    const chain = ownFirst(own.cert, cert, privateKeyIn(own.key, key));
+    return { cert: chain, key: own.key, ...(ca !== null && trusting(text(ca))) };
   }
 
   get #port(): string {
@@ -219,12 +222,16 @@ export class CertificateFiles implements CertificateTerm {
   }
 }
 
-/** Finds the earliest expiry. **Errors**: any, in words for people, for what cannot be used. */
-function expiryOf({ ca, cert, key }: Credentials, paths: CertificatePaths, nowMs: number): Expiry {
+/** Finds the earliest expiry. Throws a readable error if the credentials are unusable. */
+function findEarliestExpiry(
+  { ca, cert, key }: Credentials,
+  paths: CertificatePaths,
+  nowMs: number,
+): Expiry {
   const certificate = certificateIn(cert, paths.cert);
-  // Without any authority, those that everybody trusts would do.
+  // With an empty CA list, TLS would fall back to the public root CAs.
   if (ca !== undefined) certificateIn(ca, paths.ca ?? "");
-  // Also reads certificates behind the first.
+  // This also validates the rest of the chain.
   createSecureContext({ cert, key, ...(ca !== undefined && { ca }) });
   const presented = certificatesOf(cert);
   let first: Expiry = { expiryMs: expiryMsOf(certificate), file: paths.cert };
@@ -243,5 +250,5 @@ function expiryOf({ ca, cert, key }: Credentials, paths: CertificatePaths, nowMs
 const isSame = (a: Credentials, b: Credentials): boolean =>
   a.cert === b.cert && a.key === b.key && a.ca === b.ca;
 
-const wordsOf = (error: unknown): string =>
+const errorMessage = (error: unknown): string =>
   error instanceof Error ? error.message : String(error);

@@ -13,11 +13,11 @@ import type { Pipe, Relay } from "./relay";
 import { endAfterDelivery, run, waitAtMost } from "./sockets";
 import { flawOf, type PeerTls, TLS_HANDSHAKE, upgrade } from "./tls";
 
-/** What a connection shows about its client. */
+/** The result of verifying a client's certificate. */
 export interface ClientIdentity {
   /** The common name of an accepted certificate; null if none was requested. */
   readonly name: string | null;
-  /** Why the client is not accepted; null if it is. */
+  /** Why the certificate was rejected, or null if it was accepted. */
   readonly flaw: string | null;
 }
 
@@ -39,7 +39,7 @@ interface ClientSocketsOptions {
   readonly acceptsUnverified: boolean;
 }
 
-/** What currently handles the events of a connection. */
+/** The current handler of a connection's events. */
 interface Protocol extends Pipe {
   /** Called every `CHECK_MS`; false closes the connection. */
   isAlive(): boolean;
@@ -61,7 +61,7 @@ export class ClientSockets {
   readonly port: number;
   readonly #listener: TCPSocketListener<Protocol | undefined>;
   readonly #check: ReturnType<typeof setInterval>;
-  /** The connections that a stop waits for. */
+  /** The connections that `stop` waits for. */
   readonly #active = new Set<ClientSocket>();
   #onIdle = () => {};
   /** Whether any client has sent or read data since this was reset. */
@@ -154,10 +154,10 @@ export class ClientSockets {
     const handshake = (secured: ClientSocket, isDone: boolean, error: unknown) => {
       const flaw = requestCert ? flawOf(secured, isDone, error) : null;
       if (flaw !== null && !acceptsUnverified) return secured.terminate();
-      const name = requestCert && flaw === null ? commonNameOf(secured) : null;
+      const name = requestCert && flaw === null ? readCommonName(secured) : null;
       secured.data = this.#http(secured, { name, flaw });
     };
-    // The raw socket goes on reporting the encrypted bytes, which nothing must read.
+    // The raw socket keeps emitting the encrypted bytes, which must be ignored.
     socket.data = undefined;
     this.#active.delete(socket);
     const secured = upgrade(socket, bytes, {
@@ -187,7 +187,7 @@ export class ClientSockets {
       if (compareBytes(bytes.subarray(0, length), PREFACE.subarray(0, length)) !== 0) {
         switchTo(socket, this.#http1(socket, identity), bytes);
       } else if (length === PREFACE.length) {
-        switchTo(socket, http2On(socket, http2, identity.name), bytes.subarray(length));
+        switchTo(socket, startHttp2(socket, http2, identity.name), bytes.subarray(length));
       }
     });
   }
@@ -204,7 +204,7 @@ function switchTo(socket: ClientSocket, protocol: Protocol, firstBytes: Uint8Arr
   if (firstBytes.length > 0) protocol.onData(firstBytes);
 }
 
-function http2On(socket: ClientSocket, accept: AcceptStream, name: string | null): Protocol {
+function startHttp2(socket: ClientSocket, accept: AcceptStream, name: string | null): Protocol {
   const connection = new Http2Connection(
     {
       // Bun returns -1 once the client is gone.
@@ -222,7 +222,7 @@ function http2On(socket: ClientSocket, accept: AcceptStream, name: string | null
   };
 }
 
-function commonNameOf(socket: ClientSocket): string | null {
+function readCommonName(socket: ClientSocket): string | null {
   const [name = null] = [socket.getPeerCertificate().subject?.CN].flat();
   return name;
 }

@@ -1,9 +1,9 @@
 /**
- * A port for clients: the API's or etcd's.
+ * A client port, for the HTTP API or the etcd API.
  *
- * Bun's HTTP server owns the port where it can, because that is fastest. It cannot speak HTTP/2,
- * mix TLS with plain connections or report a client's certificate. For those, `ClientSockets`
- * accepts the connections and relays HTTP/1 to the same server on a loopback port.
+ * Bun's HTTP server owns the port when possible, because that is fastest. It does not support
+ * HTTP/2, mixing TLS with plaintext connections, or reporting client certificates. For those,
+ * `ClientSockets` accepts the connections and relays HTTP/1 to the same server on a loopback port.
  */
 import { formatAddress, type HostAndPort } from "../base/addresses";
 import type { Credentials } from "../base/certificates";
@@ -31,7 +31,7 @@ export interface ListenerTls {
 export interface ListenOptions {
   /** The system chooses the port if it is 0 or null. */
   readonly at: HostAndPort;
-  /** For errors: what the port is for, as in "the API address", and the flag that sets it. */
+  /** The port's description ("the API address") and its flag, for error messages. */
   readonly name: string;
   readonly flag: string;
   readonly tls: ListenerTls | null;
@@ -51,7 +51,7 @@ export interface ListenOptions {
 }
 
 export interface Listener {
-  /** With the port that the system chose, if none was given. */
+  /** The bound address, including the port that the system chose. */
   readonly address: Address;
   /** The current HTTP/1 server. */
   readonly server: Server;

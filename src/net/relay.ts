@@ -1,7 +1,7 @@
 /** Passes the bytes of client connections to an HTTP server of this process, and back. */
 import type { Socket, SocketAddress } from "bun";
 
-/** Where the HTTP server behind a `Relay` listens. */
+/** The host on which the relayed HTTP server listens. */
 export const RELAY_HOST = "127.0.0.1";
 
 /** A relayed connection. Its owner reports the events of the client's socket to it. */
@@ -16,12 +16,12 @@ export interface Pipe {
  * processes can reach that port too, so a server that relies on TLS must check `identityOf`.
  */
 export class Relay<Identity> {
-  /** By the source port of the connection to the server. */
+  /** Client identities, keyed by the source port of the relayed connection. */
   readonly #identities = new Map<number, Identity>();
 
   constructor(private readonly serverPort: number) {}
 
-  /** The client behind a connection to the server; undefined if it was not relayed. */
+  /** Returns the client of a relayed connection, or undefined if it was not relayed. */
   identityOf(source: Pick<SocketAddress, "address" | "port"> | null): Identity | undefined {
     return source?.address === RELAY_HOST ? this.#identities.get(source.port) : undefined;
   }
@@ -65,16 +65,16 @@ export class Relay<Identity> {
   }
 }
 
-/** Bytes on their way to a socket. */
+/** Copies bytes to a socket, with backpressure. */
 class Flow {
-  /** Whether the receiver has ever taken less than it was given. */
+  /** Whether a write to the destination was ever partial. */
   wasBlocked = false;
   #to: Socket<unknown> | null = null;
-  #waiting: Uint8Array[] = [];
+  #pending: Uint8Array[] = [];
   #isEnding = false;
   #hasPaused = false;
 
-  /** `from` is paused while the receiver takes no more. */
+  /** `from` is paused while the destination's buffer is full. */
   constructor(private readonly from: Socket<unknown>) {}
 
   begin(to: Socket<unknown>): void {
@@ -83,9 +83,9 @@ class Flow {
   }
 
   pass(bytes: Uint8Array): void {
-    this.#waiting.push(bytes);
-    if (this.#waiting.length === 1) this.drain();
-    if (this.#waiting.length === 0) return;
+    this.#pending.push(bytes);
+    if (this.#pending.length === 1) this.drain();
+    if (this.#pending.length === 0) return;
     this.#hasPaused = true;
     this.from.pause();
   }
@@ -93,14 +93,14 @@ class Flow {
   drain(): void {
     const to = this.#to;
     if (to === null) return;
-    for (let first = this.#waiting[0]; first !== undefined; first = this.#waiting[0]) {
-      const taken = Math.max(0, to.write(first));
-      if (taken < first.length) {
-        this.#waiting[0] = first.subarray(taken);
+    for (let first = this.#pending[0]; first !== undefined; first = this.#pending[0]) {
+      const written = Math.max(0, to.write(first));
+      if (written < first.length) {
+        this.#pending[0] = first.subarray(written);
         this.wasBlocked = true;
         return;
       }
-      this.#waiting.shift();
+      this.#pending.shift();
     }
     if (this.#isEnding) {
       to.end();
@@ -110,9 +110,9 @@ class Flow {
     }
   }
 
-  /** Closes behind what is on its way. */
+  /** Closes the destination after the pending bytes are written. */
   end(): void {
     this.#isEnding = true;
-    if (this.#waiting.length === 0) this.#to?.end();
+    if (this.#pending.length === 0) this.#to?.end();
   }
 }

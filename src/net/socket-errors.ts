@@ -1,6 +1,6 @@
-/** Errors of sockets in words a person would use. */
+/** Converts socket errors to readable messages. */
 
-/** The code of a system error; empty where it has none. */
+/** Returns the code of a system error, or an empty string if it has none. */
 export const codeOf = (error: unknown): string =>
   error instanceof Error && "code" in error && typeof error.code === "string" ? error.code : "";
 
@@ -17,7 +17,6 @@ const reasons: Readonly<Record<string, string>> = {
   EACCES: "not permitted",
 };
 
-/** A system error in words a person would use. */
 export function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const code = codeOf(error);

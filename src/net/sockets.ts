@@ -1,10 +1,10 @@
-/** Small functions that every user of Bun's sockets needs. */
+/** Helpers for Bun's sockets. */
 import type { Socket } from "bun";
 
 /**
- * Runs what an event of a socket causes. Bun reports what its callbacks throw as an error of the
- * socket, or not at all. Such an error is a fault of this program, so it is thrown again outside of
- * the callback, where it ends the process.
+ * Runs a socket event handler. Bun swallows exceptions from these callbacks or reports them as
+ * socket errors. They are bugs, so they are rethrown outside the callback, which terminates the
+ * process.
  */
 export function run(work: () => void): void {
   try {

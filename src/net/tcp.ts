@@ -1,4 +1,4 @@
-/** TCP as Bun gives it, with TLS or without, behind the byte-stream port. */
+/** Implements `StreamNetwork` with Bun's TCP sockets and optional TLS. */
 import type { X509Certificate } from "node:crypto";
 import type { Socket, SocketHandler, TCPSocketListener } from "bun";
 import type {
@@ -16,26 +16,26 @@ import { codeOf, reasonOf } from "./socket-errors";
 import { run } from "./sockets";
 import { flawOf, newsFilter, type PeerTls, TLS_HANDSHAKE, upgrade, whyNotNode } from "./tls";
 
-/** What Bun keeps for each socket: whose it is. */
-interface Owner {
+/** The data attached to each Bun socket. */
+interface SocketData {
   readonly stream: TcpStream;
-  /** Whether the stream goes on over TLS, through a socket of its own. */
+  /** Set on the raw socket once a TLS socket has taken over the stream. */
   readonly isBelowTls?: true;
 }
 
-/** `certificate` is null where connections are not secured. */
+/** Creates the peer network. `certificate` is null if TLS is disabled. */
 export function tcpNetwork(
   certificate: PeerTls["certificate"] | null,
   { acceptsPlain }: { readonly acceptsPlain: boolean },
 ): StreamNetwork {
   const tls = certificate && { certificate, acceptsPlain };
   const isNews = newsFilter();
-  /** Peers that did not take part in the last attempt with TLS. */
+  /** Peers with which the last TLS attempt failed. */
   const withoutTls = new Set<Address>();
   const resolver = new HostResolver();
   return {
     dial(address, handlers) {
-      // Versions before TLS hang up at its first byte, as does one that distrusts a certificate.
+      // A peer without TLS support closes the connection, as does one that rejects our certificate.
       const isPlain = tls === null || (tls.acceptsPlain && withoutTls.delete(address));
       const stream = new TcpStream(address, handlers);
       if (!isPlain) stream.onUnheard = () => withoutTls.add(address);
@@ -44,17 +44,17 @@ export function tcpNetwork(
     },
 
     listen(address, accept): StreamListener {
-      const place = parseAddress(address);
-      if (place === null) {
+      const parsed = parseAddress(address);
+      if (parsed === null) {
         throw new StartupError("bad_flag", `${address} is not an address: write it as host:port`);
       }
       const open = (stream: TcpStream) => {
         stream.isNews = (reason) => isNews(`${stream.remote.replace(/:\d+$/, "")} ${reason}`);
         return accept(stream);
       };
-      const listener = bind({ address, ...place }, open, tls);
+      const listener = bind({ address, ...parsed }, open, tls);
       return {
-        address: formatAddress(place.host, listener.port),
+        address: formatAddress(parsed.host, listener.port),
         stop: () => listener.stop(),
       };
     },
@@ -65,18 +65,18 @@ export const bunTcp: StreamNetwork = tcpNetwork(null, { acceptsPlain: true });
 
 /** One TCP connection, from the dial or the accept to its close. */
 class TcpStream implements ByteStream {
-  /** Called when it closes before anything has come from the other end. */
+  /** Called if the connection closes before any data was received. */
   onUnheard: () => void = () => {};
-  /** Whether a refusal is to be told. */
+  /** Whether a rejection should be reported. */
   isNews: (reason: string) => boolean = () => true;
-  private socket: Socket<Owner> | null = null;
+  private socket: Socket<SocketData> | null = null;
   closed = false;
   private isHeard = false;
-  /** Whether this node has dialled, and the other end has shown who it is. */
+  /** Whether this is an outbound connection that has completed its handshake. */
   private isOpen = false;
   /** An accepted connection that began without TLS. */
   isPlain = false;
-  /** Of the other end, once the handshake is through; null without TLS. */
+  /** The peer's certificate. Null before the handshake and without TLS. */
   private certificate: X509Certificate | null = null;
 
   constructor(
@@ -86,7 +86,7 @@ class TcpStream implements ByteStream {
 
   write(bytes: Uint8Array): number {
     if (this.closed || this.socket === null) return 0;
-    // Bun answers -1 once the other end is gone; the close event says the rest.
+    // Bun returns -1 after the peer has disconnected. The close event follows.
     return Math.max(0, this.socket.write(bytes));
   }
 
@@ -104,8 +104,8 @@ class TcpStream implements ByteStream {
     return this.certificate && whyNotNode(this.certificate, node, address);
   }
 
-  /** The handshake has ended. Returns whether the other end is admitted. */
-  secured(socket: Socket<Owner>, isDone: boolean, error: unknown): boolean {
+  /** Handles the end of the TLS handshake. Returns whether the peer is accepted. */
+  secured(socket: Socket<SocketData>, isDone: boolean, error: unknown): boolean {
     const flaw = flawOf(socket, isDone, error);
     if (flaw === null) this.certificate = socket.getPeerX509Certificate();
     else this.reject(flaw);
@@ -125,8 +125,8 @@ class TcpStream implements ByteStream {
     if (!this.closed) this.handlers.onOpen();
   }
 
-  adopt(socket: Socket<Owner>): this {
-    // Bun cannot give up a dial; one that comes through too late is closed here.
+  adopt(socket: Socket<SocketData>): this {
+    // Bun cannot cancel a dial, so a connection that opens too late is closed here.
     if (this.closed) socket.terminate();
     else this.socket = socket;
     return this;
@@ -145,7 +145,7 @@ class TcpStream implements ByteStream {
     if (this.closed) return;
     this.closed = true;
     if (!this.isHeard) this.onUnheard();
-    // A node that does not accept a certificate can only hang up: the handshake is over by then.
+    // A peer that rejects our certificate can only disconnect, as our handshake is complete.
     const isDistrusted = this.isOpen && !this.isHeard && this.certificate !== null;
     const hint = isDistrusted ? "; it may not accept this node's certificate: see its log" : "";
     this.handlers.onClose(reason + hint);
@@ -153,17 +153,17 @@ class TcpStream implements ByteStream {
 }
 
 /**
- * Events of every socket, handed to the stream that owns it. A connection that was reset before it
- * could be accepted (its process was frozen, say) fails and closes without ever having had one.
+ * Forwards socket events to the owning stream. A connection that was reset before it was accepted
+ * (for example, while this process was paused) closes without ever having a stream.
  */
-const shared = {
+const commonHandlers = {
   binaryType: "uint8array",
   data: ({ data }, bytes) => run(() => data?.stream.received(bytes)),
   drain: ({ data }) => run(() => data?.stream.drained()),
   close: ({ data }, error) =>
     run(() => data?.stream.lost(error ? reasonOf(error) : "closed by the peer")),
   error: ({ data }, error) => run(() => data?.stream.lost(reasonOf(error))),
-} satisfies SocketHandler<Owner | undefined>;
+} satisfies SocketHandler<SocketData | undefined>;
 
 /** Resolves the stream's host again, and tries its addresses until one accepts. */
 async function connect(
@@ -172,14 +172,14 @@ async function connect(
   resolver: HostResolver,
 ): Promise<void> {
   let reason = "host not found";
-  const place = parseAddress(stream.remote);
-  if (place === null)
+  const parsed = parseAddress(stream.remote);
+  if (parsed === null)
     return queueMicrotask(() => stream.lost(`${stream.remote} is not an address`));
-  for (const ip of await resolver.resolve(place.host)) {
+  for (const ip of await resolver.resolve(parsed.host)) {
     if (stream.closed) return;
     try {
-      // A link to a peer is as much the node's own as a file of its log.
-      await withAllFiles(() => connectTo({ ...place, ip }, stream, tls));
+      // Peer links may use the reserved file descriptors, like log files.
+      await withAllFiles(() => connectTo({ ...parsed, ip }, stream, tls));
       return;
     } catch (error) {
       reason = reasonOf(error);
@@ -194,21 +194,22 @@ function connectTo(
   stream: TcpStream,
   tls: PeerTls | null,
 ): Promise<unknown> {
-  const open = (socket: Socket<Owner>) =>
+  const open = (socket: Socket<SocketData>) =>
     run(() => {
       socket.setNoDelay(true);
       stream.adopt(socket);
       if (tls === null) stream.opened();
     });
   const common = { hostname: ip, port, data: { stream } };
-  if (tls === null) return Bun.connect<Owner>({ ...common, socket: { ...shared, open } });
+  if (tls === null)
+    return Bun.connect<SocketData>({ ...common, socket: { ...commonHandlers, open } });
   const name = host === ip ? {} : { serverName: host };
-  return Bun.connect<Owner>({
+  return Bun.connect<SocketData>({
     ...common,
-    // Who the other end is, is judged when the handshake has ended, with the reason.
+    // The certificate is verified after the handshake, so that the reason can be reported.
     tls: { ...tls.certificate.credentials, ...name, rejectUnauthorized: false },
     socket: {
-      ...shared,
+      ...commonHandlers,
       open,
       handshake: (socket, isDone, error) =>
         run(() => {
@@ -218,42 +219,45 @@ function connectTo(
   });
 }
 
-type Place = { readonly address: Address; readonly host: string; readonly port: number };
+type BindAddress = { readonly address: Address; readonly host: string; readonly port: number };
 
 function bind(
-  { address, host, port }: Place,
+  { address, host, port }: BindAddress,
   accept: (stream: TcpStream) => StreamHandlers,
   tls: PeerTls | null,
-): TCPSocketListener<Owner> {
+): TCPSocketListener<SocketData> {
   try {
-    return Bun.listen<Owner>({
+    return Bun.listen<SocketData>({
       hostname: host,
       port,
       socket: {
-        ...shared,
+        ...commonHandlers,
         ...(tls !== null && { data: (socket, bytes) => run(() => secure(socket, bytes, tls)) }),
         open: (socket) =>
           run(() => {
             socket.setNoDelay(true);
-            const stream = new TcpStream(remoteOf(socket), notYet).adopt(socket);
+            const stream = new TcpStream(formatRemote(socket), noHandlers).adopt(socket);
             socket.data = { stream };
             stream.handlers = accept(stream);
           }),
       },
     });
   } catch (error) {
-    const what = `cannot listen on ${address}: ${reasonOf(error)}`;
+    const message = `cannot listen on ${address}: ${reasonOf(error)}`;
     if (codeOf(error) === "EADDRINUSE") {
-      throw new StartupError("port_in_use", `${what}; stop what uses it, or choose another port`);
+      throw new StartupError(
+        "port_in_use",
+        `${message}; stop what uses it, or choose another port`,
+      );
     }
-    throw new StartupError("bad_flag", `${what}; give an address of this machine`);
+    throw new StartupError("bad_flag", `${message}; give an address of this machine`);
   }
 }
 
-/** Begins TLS on an accepted connection, as its first bytes demand. */
-function secure(socket: Socket<Owner>, bytes: Uint8Array, tls: PeerTls): void {
-  // The connection below one with TLS goes on telling what arrives.
-  const { data } = socket as Socket<Owner | undefined>;
+/** Handles data on an accepted connection, and starts TLS if it begins with a handshake. */
+function secure(socket: Socket<SocketData>, bytes: Uint8Array, tls: PeerTls): void {
+  // After the upgrade, the raw socket keeps emitting the encrypted bytes.
+  const { data } = socket as Socket<SocketData | undefined>;
   if (data === undefined || data.isBelowTls) return;
   const { stream } = data;
   if (stream.isPlain || (bytes[0] !== TLS_HANDSHAKE && tls.acceptsPlain)) {
@@ -263,11 +267,11 @@ function secure(socket: Socket<Owner>, bytes: Uint8Array, tls: PeerTls): void {
     stream.reject("it speaks without TLS, which this node demands");
   } else {
     socket.data = { stream, isBelowTls: true };
-    upgrade<Owner>(socket, bytes, {
+    upgrade<SocketData>(socket, bytes, {
       data: { stream },
       tls: { ...tls.certificate.credentials, requestCert: true, rejectUnauthorized: true },
       socket: {
-        ...shared,
+        ...commonHandlers,
         handshake: (secured, isDone, error) =>
           run(() => {
             if (stream.secured(secured, isDone, error)) stream.adopt(secured);
@@ -277,8 +281,8 @@ function secure(socket: Socket<Owner>, bytes: Uint8Array, tls: PeerTls): void {
   }
 }
 
-/** Where the other end is; a connection that was reset before it was accepted has no such place. */
-function remoteOf({
+/** Formats the remote address. A connection that was reset before it was accepted has none. */
+function formatRemote({
   remoteAddress: host,
   remotePort: port,
 }: Partial<Pick<Socket, "remoteAddress" | "remotePort">>): string {
@@ -287,5 +291,5 @@ function remoteOf({
     : formatAddress(host, port);
 }
 
-/** Stands in until `accept` has answered; nothing can happen to a stream before. */
-const notYet: StreamHandlers = { onOpen() {}, onData() {}, onDrain() {}, onClose() {} };
+/** A placeholder until `accept` returns. No event can occur before then. */
+const noHandlers: StreamHandlers = { onOpen() {}, onData() {}, onDrain() {}, onClose() {} };

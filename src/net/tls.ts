@@ -1,4 +1,4 @@
-/** Checks the other end of a TLS connection: its certificate, and the node that it names. */
+/** Verifies the remote certificate of a TLS connection and the node that it names. */
 import type { X509Certificate } from "node:crypto";
 import type { Socket } from "bun";
 import { isIpAddress, parseAddress } from "../base/addresses";
@@ -6,34 +6,35 @@ import type { Credentials } from "../base/certificates";
 import type { Address, NodeId } from "../model/types";
 import { codeOf } from "./socket-errors";
 
-/** The first byte of a TLS connection; no frame of a peer and no HTTP request begins so. */
+/** The first byte of a TLS connection. No peer frame or HTTP request starts with it. */
 export const TLS_HANDSHAKE = 22;
 
-/** How connections are secured. */
+/** The TLS settings of a port. */
 export interface PeerTls {
-  /** Of this node; it may be renewed at any time. */
+  /** This node's certificate, which can be renewed at any time. */
   readonly certificate: { readonly credentials: Credentials };
-  /** Whether peers may also speak without TLS, while a cluster moves to it. */
+  /** Whether plaintext connections are also accepted, while a cluster migrates to TLS. */
   readonly acceptsPlain: boolean;
 }
 
-/** How long the same refusal is not told again. **Units**: ms. */
-const TELL_AGAIN_MS = 60_000;
-const TOLD_MAX = 1_000;
+/** How long a repeated rejection is suppressed. */
+const REPEAT_AFTER_MS = 60_000;
+const TRACKED_MESSAGES_MAX = 1_000;
 
-/** Tells news from what was said a moment ago: who is refused tries again every second. */
-export function newsFilter(): (what: string) => boolean {
-  const toldMs = new Map<string, number>();
-  return (what) => {
+/** Returns a filter that suppresses repeated messages. A rejected peer retries every second. */
+export function newsFilter(): (message: string) => boolean {
+  const reportedAtMs = new Map<string, number>();
+  return (message) => {
     const nowMs = performance.now();
-    if (nowMs - (toldMs.get(what) ?? Number.NEGATIVE_INFINITY) < TELL_AGAIN_MS) return false;
-    if (toldMs.size >= TOLD_MAX) toldMs.clear();
-    toldMs.set(what, nowMs);
+    if (nowMs - (reportedAtMs.get(message) ?? Number.NEGATIVE_INFINITY) < REPEAT_AFTER_MS)
+      return false;
+    if (reportedAtMs.size >= TRACKED_MESSAGES_MAX) reportedAtMs.clear();
+    reportedAtMs.set(message, nowMs);
     return true;
   };
 }
 
-/** What `upgradeTLS` takes besides for a connection that was accepted; its types lack it. */
+/** Server-side options of `upgradeTLS` that are missing from Bun's types. */
 interface AcceptedTls<Data> extends Bun.TLSUpgradeOptions<Data> {
   readonly isServer: true;
   /** Bytes of the handshake that have been read already. */
@@ -41,8 +42,8 @@ interface AcceptedTls<Data> extends Bun.TLSUpgradeOptions<Data> {
 }
 
 /**
- * Goes on with an accepted connection over TLS; `bytes` began the handshake. Events come to the
- * handlers of `options` from then on; `socket` itself goes on telling what arrives encrypted.
+ * Upgrades an accepted connection to TLS. `bytes` is the start of the handshake. Later events go to
+ * the handlers in `options`, but `socket` keeps emitting the encrypted bytes.
  */
 export function upgrade<Data>(
   socket: Socket<Data>,
@@ -54,15 +55,15 @@ export function upgrade<Data>(
   return secured;
 }
 
-const FLAWS: Readonly<Record<string, string>> = {
+const CERTIFICATE_ERRORS: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: "its certificate has expired",
   CERT_NOT_YET_VALID: "its certificate is not valid yet: compare the clocks",
   INVALID_PURPOSE: "its certificate is for another use: a node's needs serverAuth and clientAuth",
 };
 
 /**
- * Why the certificate is not accepted, for people; null where it is. Its name is compared by
- * `whyNotNode`: Bun reports one that differs only where all else is right.
+ * Returns why the remote certificate is rejected, or null if it is accepted. A name mismatch, which
+ * Bun reports only if all other checks pass, is left to `checkNodeIdentity`.
  */
 export function flawOf(socket: Socket<unknown>, isDone: boolean, error: unknown): string | null {
   const certificate = socket.getPeerX509Certificate() as X509Certificate | undefined;
@@ -70,13 +71,15 @@ export function flawOf(socket: Socket<unknown>, isDone: boolean, error: unknown)
   const code = codeOf(error);
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") return null;
   if (isDone && error === null && socket.authorized) return null;
-  return FLAWS[code] ?? `its certificate is of an authority that is not trusted (${code})`;
+  return (
+    CERTIFICATE_ERRORS[code] ?? `its certificate is of an authority that is not trusted (${code})`
+  );
 }
 
 /**
- * Why `certificate` does not speak for `node`; null where it does. One that names nodes, such as
- * `node-2`, speaks for these alone; any other for the node whose peer port is at a host that it
- * names.
+ * Returns why `certificate` does not identify `node`, or null if it does. A certificate with node
+ * names such as `node-2` identifies only those nodes. Any other certificate must name the host of
+ * the node's peer address.
  */
 export function whyNotNode(
   certificate: X509Certificate,
@@ -94,9 +97,9 @@ export function whyNotNode(
   return named === undefined ? neither : null;
 }
 
-/** As `balsa certs` names them: `node-2`. */
+/** Returns the node names in a certificate, in the form that `balsa certs` uses (`node-2`). */
 export function nodesNamedIn({ subject, subjectAltName = "" }: X509Certificate): string[] {
-  // An empty subject is undefined, whatever its type says.
+  // An empty subject is undefined, despite its declared type.
   const names = [...(subject ?? "").split("\n"), ...subjectAltName.split(", ")];
   return names.flatMap((name) => /^(?:CN=|DNS:)(node-\d+)$/.exec(name)?.[1] ?? []);
 }

@@ -1,6 +1,7 @@
 /**
- * Keeps transitions on disk, so that the next start knows them: in two segments, never synced, and
- * cut off where they are damaged. An error ends the journal, never the node.
+ * Persists transitions across restarts in two segment files. The files are never synced, and
+ * reading stops at the first damaged record. An I/O error disables the journal but does not stop
+ * the node.
  */
 import type { Clock } from "../actors/clock";
 import type { Logger } from "../actors/logger";
@@ -12,15 +13,15 @@ import { encodePreamble, hasPreamble, PREAMBLE_BYTES } from "../store/directory/
 import type { File, FileSystem } from "../store/ports";
 import type { Transition } from "./transitions";
 
-/** Of one segment: about as much as a ring holds. **Units**: bytes. */
+/** Size limit of a segment, which holds about as many transitions as are kept in memory. */
 const JOURNAL_SEGMENT_BYTES_MAX = 512 * 1024;
-/** The present one, and the one before. */
+/** The current segment and the previous one. */
 const SEGMENTS_KEPT = 2;
 const NAME = /^journal-\d{1,15}$/;
-const numberOf = (name: string): number => Number(name.slice("journal-".length));
+const segmentNumber = (name: string): number => Number(name.slice("journal-".length));
 
 interface JournalOptions {
-  /** The node's own directory, which is locked already. */
+  /** The node's data directory, which the caller has already locked. */
   readonly files: FileSystem;
   readonly clock: Pick<Clock, "defer">;
   readonly logger: Logger;
@@ -30,48 +31,48 @@ interface JournalOptions {
 export class Journal {
   readonly #options: JournalOptions;
   readonly #segmentBytesMax: number;
-  #found: Transition[] = [];
-  /** The one that is written; null before the first record, and when the journal is off. */
+  #loaded: Transition[] = [];
+  /** The open segment. Null before the first record and when the journal is disabled. */
   #file: File | null = null;
   #number = 0;
   #end = 0;
-  #waiting: Uint8Array[] = [];
-  #isOff = false;
+  #pending: Uint8Array[] = [];
+  #isDisabled = false;
 
-  /** Reads what is there. Never fails: without a journal it begins with nothing. */
+  /** Loads the existing segments. Never throws: an error disables the journal. */
   constructor(options: JournalOptions) {
     this.#options = options;
     this.#segmentBytesMax = options.segmentBytesMax ?? JOURNAL_SEGMENT_BYTES_MAX;
-    this.#try(() => this.#open());
+    this.#disableOnError(() => this.#open());
   }
 
-  /** What earlier starts have left, oldest first; to be taken once. */
+  /** Returns the transitions of earlier runs, oldest first. Later calls return an empty list. */
   takeFound(): readonly Transition[] {
-    const found = this.#found;
-    this.#found = [];
+    const found = this.#loaded;
+    this.#loaded = [];
     return found;
   }
 
-  /** Written at the end of this turn of the loop. */
+  /** Queues a transition, which is written at the end of this event loop iteration. */
   add(transition: Transition): void {
-    if (this.#isOff) return;
-    this.#waiting.push(encodeTransition(transition));
-    if (this.#waiting.length === 1) this.#options.clock.defer(() => this.#flush());
+    if (this.#isDisabled) return;
+    this.#pending.push(encodeTransition(transition));
+    if (this.#pending.length === 1) this.#options.clock.defer(() => this.#flush());
   }
 
-  /** Writes what waits; nothing after it is kept. */
+  /** Flushes pending records and ignores any that are added later. */
   close(): void {
     this.#flush();
-    this.#isOff = true;
+    this.#isDisabled = true;
     this.#file?.close();
     this.#file = null;
   }
 
   #flush(): void {
-    if (this.#isOff) return;
-    const records = this.#waiting;
-    this.#waiting = [];
-    this.#try(() => this.#write(records));
+    if (this.#isDisabled) return;
+    const records = this.#pending;
+    this.#pending = [];
+    this.#disableOnError(() => this.#write(records));
   }
 
   #write(records: readonly Uint8Array[]): void {
@@ -90,12 +91,12 @@ export class Journal {
       const file = files.open(name, { create: false });
       const bytes = file.read(0, Math.min(file.size(), this.#segmentBytesMax));
       const read = readSegment(bytes, files.describe(name));
-      // A segment after a damaged one may begin with what is known already.
-      const last = this.#found.at(-1)?.seq ?? 0;
-      this.#found.push(...(read?.transitions.filter(({ seq }) => seq > last) ?? []));
+      // A segment that follows a damaged one may repeat transitions that are already loaded.
+      const last = this.#loaded.at(-1)?.seq ?? 0;
+      this.#loaded.push(...(read?.transitions.filter(({ seq }) => seq > last) ?? []));
       this.#file?.close();
       this.#file = file;
-      this.#number = numberOf(name);
+      this.#number = segmentNumber(name);
       // After damage, the next record begins a new segment.
       this.#end = read?.end === file.size() ? read.end : Number.POSITIVE_INFINITY;
     }
@@ -106,7 +107,9 @@ export class Journal {
     this.#file?.close();
     this.#file = null;
     this.#number += 1;
-    const old = this.#segments().filter((name) => numberOf(name) <= this.#number - SEGMENTS_KEPT);
+    const old = this.#segments().filter(
+      (name) => segmentNumber(name) <= this.#number - SEGMENTS_KEPT,
+    );
     for (const name of old) files.remove(name);
     this.#file = files.open(`journal-${this.#number}`, { create: true });
     this.#file.write(0, SEGMENT_HEAD);
@@ -116,48 +119,48 @@ export class Journal {
   /** The names of all segments, oldest first. */
   #segments(): readonly string[] {
     const names = this.#options.files.list().filter((name) => NAME.test(name));
-    return names.sort((a, b) => numberOf(a) - numberOf(b));
+    return names.sort((a, b) => segmentNumber(a) - segmentNumber(b));
   }
 
-  #try(work: () => void): void {
+  #disableOnError(work: () => void): void {
     try {
       work();
     } catch (error) {
-      this.#isOff = true;
-      this.#waiting = [];
+      this.#isDisabled = true;
+      this.#pending = [];
       this.#file = null;
-      const what = "the journal of transitions is off until the next start";
-      this.#options.logger("warn", what, { why: String(error) });
+      const message = "the journal of transitions is off until the next start";
+      this.#options.logger("warn", message, { why: String(error) });
     }
   }
 }
 
 const FORMAT = { magic: "BALSATRN", version: 1 } as const;
-/** A name, a state, an event. **Units**: UTF-16 units. */
+/** Maximum length of a machine, state or event name, in UTF-16 code units. */
 const NAME_LENGTH_MAX = 256;
-/** A reason may quote what a peer or the system said: more of it is left out. */
+/** Longer reasons are truncated. A reason can quote text from a peer or the OS. */
 export const REASON_LENGTH_MAX = 1024;
 
-/** What a segment begins with. */
+/** The header of a segment file. */
 export const SEGMENT_HEAD: Uint8Array = encodePreamble(FORMAT);
 
 export function encodeTransition(transition: Transition): Uint8Array {
   const { event, from, index, machine, monotonicMs, node, reason, seq, term, to, wallMs } =
     transition;
-  const cut = reason.slice(0, REASON_LENGTH_MAX).toWellFormed();
-  const place = [seq, node, machine, from, event, to];
-  return recordOf(packFields([...place, term, index, cut, monotonicMs, wallMs]));
+  const truncated = reason.slice(0, REASON_LENGTH_MAX).toWellFormed();
+  const fields = [seq, node, machine, from, event, to];
+  return recordOf(packFields([...fields, term, index, truncated, monotonicMs, wallMs]));
 }
 
 /**
- * The transitions up to the first damage, and where that or the next record begins; null for what
- * is no segment of this version.
+ * Returns the transitions before the first damaged record, and the offset at which they end.
+ * Returns null if the file is not a segment of this format version.
  */
 function readSegment(bytes: Uint8Array, path: string) {
   try {
     if (!hasPreamble(bytes, FORMAT, path)) return null;
   } catch {
-    // A later version's: it is a diary, so this one begins its own.
+    // A newer version wrote this segment. The journal is only diagnostic, so skip it.
     return null;
   }
   const reader = new ByteReader("log", bytes);

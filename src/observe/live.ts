@@ -1,4 +1,4 @@
-/** What a live view of a node needs beside its transitions: its state, and how fast it goes. */
+/** Produces the frames of the live view: the node's current state, request rates and latencies. */
 import type { Clock } from "../actors/clock";
 import type { Reach } from "../actors/members/peer-reach";
 import type { Situation } from "../actors/status/situation";
@@ -11,11 +11,11 @@ import type { RecentTransitions } from "./transitions";
 import type { Place } from "./watchers";
 import { transferFacts } from "./words/replicator";
 
-/** Between two frames. **Units**: ms. */
+/** Interval between frames. */
 export const FRAME_MS = 500;
-/** The stream of a watcher that takes none of so many frames ends: half a minute's. */
+/** A watcher's stream is closed after it misses this many consecutive frames (30 s). */
 export const FRAMES_MISSED_MAX = 60;
-/** Rates over less time than this say little. **Units**: ms. */
+/** Rates are not computed over shorter intervals, because they would be too noisy. */
 const INTERVAL_MS_MIN = 200;
 
 export interface LiveOptions {
@@ -25,9 +25,9 @@ export interface LiveOptions {
   readonly recent: RecentTransitions;
   readonly requests: RequestTallies;
   look(): Situation;
-  /** What is wrong in one sentence; null for nothing. */
+  /** Returns a summary of the most severe problem, or null if the node is healthy. */
   trouble(): string | null;
-  /** There is a new frame. */
+  /** Called when a new frame is available. */
   onFrame(): void;
 }
 
@@ -51,19 +51,19 @@ export class Live {
     this.#options = options;
   }
 
-  /** The state now. While there is no watcher, rates are over the time since the last call. */
+  /** Returns the current frame. Without watchers, rates cover the time since the last call. */
   now(): Facts {
     const ageMs = this.#options.clock.nowMs() - (this.#last?.nowMs ?? Number.NEGATIVE_INFINITY);
     return ageMs < INTERVAL_MS_MIN ? this.#frame : this.#sample();
   }
 
-  /** The place of a new watcher, which gets every frame that it has time for. */
+  /** Returns a cursor for a new watcher. A slow watcher skips frames. */
   follow(): Place {
     this.#watchers += 1;
     if (this.#watchers === 1) this.#tick();
-    // The newest frame comes first.
-    let told = this.#frameNumber - 1;
-    const isLost = () => this.#frameNumber - told > FRAMES_MISSED_MAX;
+    // The watcher starts with the latest frame.
+    let lastSent = this.#frameNumber - 1;
+    const isLost = () => this.#frameNumber - lastSent > FRAMES_MISSED_MAX;
     return {
       get isLost() {
         return isLost();
@@ -71,8 +71,8 @@ export class Live {
       take: () => {
         const says = `${FRAMES_MISSED_MAX} frames in a row were not taken`;
         if (isLost()) return [{ kind: "end", code: "too_slow", says }];
-        if (told === this.#frameNumber) return [];
-        told = this.#frameNumber;
+        if (lastSent === this.#frameNumber) return [];
+        lastSent = this.#frameNumber;
         return [{ kind: "event", event: "live", data: JSON.stringify(this.#frame) }];
       },
       leave: () => {
@@ -90,33 +90,33 @@ export class Live {
 
   #sample(): Facts {
     const { look, requests } = this.#options;
-    const situation = look();
+    const diagnostics = look();
     const sample: Sample = {
-      nowMs: situation.nowMs,
-      commitIndex: situation.context.commitIndex,
-      syncs: situation.disk.syncs,
+      nowMs: diagnostics.nowMs,
+      commitIndex: diagnostics.context.commitIndex,
+      syncs: diagnostics.disk.syncs,
       writes: requests.writes.read(),
       reads: requests.reads.read(),
     };
-    this.#frame = { ...this.#standing(situation), ...this.#pace(situation, sample, this.#last) };
+    this.#frame = { ...this.#status(diagnostics), ...this.#rates(diagnostics, sample, this.#last) };
     this.#last = sample;
     this.#frameNumber += 1;
     return this.#frame;
   }
 
-  #standing(situation: Situation): Facts {
+  #status(diagnostics: Situation): Facts {
     const { recent, recorder, trouble } = this.#options;
-    const { appliedIndex, context, disk, id, leaderId, peers, role, store } = situation;
+    const { appliedIndex, context, disk, id, leaderId, peers, role, store } = diagnostics;
     return {
       node: id,
-      monotonic_ms: Math.round(situation.nowMs),
-      wall_ms: situation.wallMs,
+      monotonic_ms: Math.round(diagnostics.nowMs),
+      wall_ms: diagnostics.wallMs,
       last_seq: recent.lastSeq,
       state: recorder.raftState.path,
       role,
       term: context.currentTerm,
       leader_id: leaderId,
-      ready: situation.unreadiness === null,
+      ready: diagnostics.unreadiness === null,
       trouble: trouble(),
       log: {
         base_index: context.log.baseIndex,
@@ -134,7 +134,7 @@ export class Live {
     };
   }
 
-  #pace({ readsUnderWay, writes }: Situation, now: Sample, before: Sample | null): Facts {
+  #rates({ readsUnderWay, writes }: Situation, now: Sample, before: Sample | null): Facts {
     const intervalMs = before && now.nowMs - before.nowMs;
     const perSecond = (count: (sample: Sample) => number): number | null =>
       before === null || !intervalMs || intervalMs < 0

@@ -1,4 +1,4 @@
-/** Log lines that a person can read and a program can split: time, level, node, words, facts. */
+/** Formats log lines for people and parsers: time, level, node, message and `name=value` fields. */
 import type { LogFacts, Logger, LogLevel } from "../actors/logger";
 import { escapeControls } from "../base/control-characters";
 import type { NodeId } from "../model/types";
@@ -10,16 +10,16 @@ export interface LogLinesOptions {
   readonly level: LogLevel;
   /** Wall time in ms since the epoch. */
   wallMs(): number;
-  /** False where the line is lost. */
+  /** Returns false if the line was dropped. */
   write(line: string): boolean;
 }
 
 /**
- * A logger that writes one line for each message at or above `level`. Where lines were lost, the
- * next one that can be written says how many.
+ * Creates a logger that writes one line for each message at or above `level`. If lines are dropped,
+ * the next successful write reports how many.
  */
 export function logLines({ level, node, wallMs, write }: LogLinesOptions): Logger {
-  const lineOf = (messageLevel: LogLevel, message: string, facts: LogFacts): string => {
+  const formatLine = (messageLevel: LogLevel, message: string, facts: LogFacts): string => {
     const time = new Date(wallMs()).toISOString();
     const text = escapeControls(message + formatFacts(facts));
     return `${time} ${messageLevel.padEnd(5)} node=${node} ${text}\n`;
@@ -27,8 +27,9 @@ export function logLines({ level, node, wallMs, write }: LogLinesOptions): Logge
   let lost = 0;
   return (messageLevel, message, facts = {}) => {
     if (severity[messageLevel] < severity[level]) return;
-    const notice = lost > 0 ? lineOf("warn", "lines of this log were lost", { lines: lost }) : "";
-    lost = write(notice + lineOf(messageLevel, message, facts)) ? 0 : lost + 1;
+    const notice =
+      lost > 0 ? formatLine("warn", "lines of this log were lost", { lines: lost }) : "";
+    lost = write(notice + formatLine(messageLevel, message, facts)) ? 0 : lost + 1;
   };
 }
 
@@ -37,7 +38,7 @@ function formatFacts(facts: LogFacts): string {
   return pairs.length === 0 ? "" : ` | ${pairs.join(" ")}`;
 }
 
-/** Quoted where a space or a control character would make the line ambiguous. */
+/** Quotes a value if a space or a special character would make the line ambiguous. */
 function formatValue(value: LogFacts[string]): string {
   const text = String(value);
   return /^[\w.:/+-]+$/.test(text) ? text : JSON.stringify(text);

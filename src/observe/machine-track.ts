@@ -1,53 +1,53 @@
-/** Follows one machine, and tells where it has come into another state. */
+/** Tracks one state machine and records its state changes. */
 import type { Cause } from "../actors/machine-watch";
 import type { Transition } from "./transitions";
 
-/** As XState tells it: a name, or a name with what is inside. */
+/** An XState state value: a state name, or an object of nested states. */
 type StateValue = string | { readonly [state: string]: StateValue | undefined };
 
-/** A machine as it is after a step. */
+/** The state and context of a machine after a step. */
 export interface Look<Context> {
   readonly value: StateValue;
   readonly context: Context;
 }
 
-/** A step into another state. */
+/** A step that changed the state. */
 export interface Moved<Context, Event> {
-  /** The state that was last told of; null for a machine that has just come. */
+  /** The last recorded state, or null if the machine has just started. */
   readonly from: string | null;
   readonly to: string;
   readonly cause: Cause<Event>;
-  /** As the step before left it; null for a machine that has just come. */
+  /** The context before the step, or null if the machine has just started. */
   readonly before: Context | null;
   readonly after: Context;
-  /** How long it was in `from`. **Units**: ms. */
+  /** Time spent in `from`. */
   readonly heldMs: number;
 }
 
 export type Facts = Readonly<Record<string, unknown>>;
 
-/** How one kind of machine is described. All pure. */
+/** Pure functions that describe the transitions of one kind of machine. */
 export interface Words<Context, Event> {
-  /** As the chart names the trigger of the transition taken. */
+  /** Returns the name that the statechart uses for the triggering event. */
   event(moved: Moved<Context, Event>): string;
-  /** In Raft's words, and one sentence without a full stop. */
+  /** Returns one sentence in Raft terminology, without a final period. */
   reason(moved: Moved<Context, Event>): string;
-  /** The place in the log that it is about. */
+  /** Returns the log index that the transition concerns, if any. */
   index(context: Context): number | null;
-  /** The small part of the context that is shown. */
+  /** Returns the fields of the context that `/v1/inspect` shows. */
   facts(context: Context): Facts;
-  /** The state as it is told, where that is coarser than the chart's. */
+  /** Maps a state path to a coarser one, to hide uninteresting substates. */
   told?(path: string): string;
-  /** Whether to tell of it. `told` is the context that was last told of. */
+  /** Whether to record the change. `recorded` is the context at the last recorded transition. */
   isNews?(moved: Moved<Context, Event>, told: Context): boolean;
 }
 
-/** What a track says of a transition; the recorder adds the rest. */
+/** The fields of a transition that a tracker supplies. The recorder adds the rest. */
 export type Told = Pick<Transition, "machine" | "from" | "event" | "to" | "index" | "reason">;
 
 interface TrackOptions<Context, Event> {
   readonly machine: string;
-  /** The chart it is a run of; null for what has none. */
+  /** The name of the machine's statechart, or null if it has none. */
   readonly chart: string | null;
   readonly words: Words<Context, Event>;
   nowMs(): number;
@@ -56,11 +56,11 @@ interface TrackOptions<Context, Event> {
 
 export class MachineTrack<Context, Event> {
   readonly #options: TrackOptions<Context, Event>;
-  #look: Look<Context> | null = null;
-  /** Of the state it is in. */
+  #state: Look<Context> | null = null;
+  /** Path of the current state. */
   #path = "";
   #sinceMs = 0;
-  /** The last transition that was told, and the context it left. */
+  /** The last recorded transition and the context after it. */
   #last: { readonly transition: Transition; readonly context: Context } | null = null;
 
   constructor(options: TrackOptions<Context, Event>) {
@@ -68,26 +68,26 @@ export class MachineTrack<Context, Event> {
   }
 
   get look(): Look<Context> | null {
-    return this.#look;
+    return this.#state;
   }
   get path(): string {
     return this.#path;
   }
-  /** How long it has been in its state. **Units**: ms. */
+  /** Time spent in the current state. */
   get inStateMs(): number {
     return this.#options.nowMs() - this.#sinceMs;
   }
 
   /**
-   * Returns the transition if the step led into another state that is worth telling. `isChanged`
-   * tells of it in any case, for a machine that changes within its state.
+   * Records and returns a transition if the step caused a significant state change. `isChanged`
+   * forces a record, for machines that can change without leaving their state.
    */
   see(look: Look<Context>, cause: Cause<Event>, isChanged = false): Transition | null {
-    const before = this.#look;
-    this.#look = look;
+    const before = this.#state;
+    this.#state = look;
     if (!isChanged && before !== null && isSameValue(before.value, look.value)) return null;
     const { machine, nowMs, record, words } = this.#options;
-    const path = pathOf(look.value);
+    const path = statePath(look.value);
     const to = words.told?.(path) ?? path;
     if (!isChanged && to === this.#path) return null;
     const [last, after] = [this.#last, look.context];
@@ -103,11 +103,11 @@ export class MachineTrack<Context, Event> {
     return transition;
   }
 
-  /** The machine is gone. */
+  /** Records that the machine has stopped. */
   end(event: string, reason: string): void {
     const from = this.#last?.transition.to ?? null;
     const { machine, record, words } = this.#options;
-    const index = this.#look && words.index(this.#look.context);
+    const index = this.#state && words.index(this.#state.context);
     if (from !== null) record({ machine, from, event, to: null, index, reason });
   }
 
@@ -120,7 +120,7 @@ export class MachineTrack<Context, Event> {
       state: this.#path,
       in_state_ms: Math.round(this.inStateMs),
       seq: transition?.to === this.#path ? transition.seq : null,
-      context: this.#look === null ? {} : words.facts(this.#look.context),
+      context: this.#state === null ? {} : words.facts(this.#state.context),
     };
   }
 }
@@ -137,11 +137,11 @@ function isSameValue(a: StateValue, b: StateValue): boolean {
   return true;
 }
 
-/** `{ open: { asked: "waiting" } }` is `open.asked.waiting`; parallel regions are joined. */
-function pathOf(value: StateValue): string {
+/** Converts `{ open: { a: "b" } }` to `open.a.b`. Parallel regions are joined with spaces. */
+function statePath(value: StateValue): string {
   if (typeof value === "string") return value;
   return Object.entries(value)
-    .map(([state, inside = {}]) => [state, pathOf(inside)].filter(Boolean).join("."))
+    .map(([state, inside = {}]) => [state, statePath(inside)].filter(Boolean).join("."))
     .join(" ");
 }
 

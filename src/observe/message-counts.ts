@@ -1,43 +1,43 @@
-/** Counts what goes to each peer and what comes from it, by kind: two additions a message. */
+/** Counts the messages sent to and received from each peer, by kind. */
 import type { Transport } from "../actors/links/transport";
 import { KIND_MAX, kindNames, kindOf } from "../codec/messages";
 import type { NodeId } from "../model/types";
 
-/** Since the start, by the name of the kind; and `bytes` of them all. */
-type Counted = Readonly<Record<string, number>>;
+/** Message counts by kind since startup, and their total size as `bytes`. */
+type CountsByKind = Readonly<Record<string, number>>;
 
-class Tallies {
-  /** By peer: a count for each kind, then the bytes. Floats are exact far beyond 2^32. */
-  readonly #tallies = new Map<NodeId, Float64Array>();
+class PeerCounters {
+  /** For each peer, one count per kind followed by the byte total. Doubles are exact to 2^53. */
+  readonly #counters = new Map<NodeId, Float64Array>();
 
   add(peer: NodeId, message: Uint8Array): void {
-    const tally = this.#tallies.get(peer) ?? new Float64Array(KIND_MAX + 2);
-    this.#tallies.set(peer, tally);
+    const counters = this.#counters.get(peer) ?? new Float64Array(KIND_MAX + 2);
+    this.#counters.set(peer, counters);
     const kind = kindOf(message);
-    tally[kind] = (tally[kind] ?? 0) + 1;
-    tally[KIND_MAX + 1] = (tally[KIND_MAX + 1] ?? 0) + message.length;
+    counters[kind] = (counters[kind] ?? 0) + 1;
+    counters[KIND_MAX + 1] = (counters[KIND_MAX + 1] ?? 0) + message.length;
   }
 
-  read(peer: NodeId): Counted {
+  read(peer: NodeId): CountsByKind {
     const sum = (kinds: readonly number[]) =>
-      kinds.reduce((total, kind) => total + (this.#tallies.get(peer)?.[kind] ?? 0), 0);
+      kinds.reduce((total, kind) => total + (this.#counters.get(peer)?.[kind] ?? 0), 0);
     const counts = kindNames.map(([name, kinds]) => [name, sum(kinds)]);
     return { ...Object.fromEntries(counts), bytes: sum([KIND_MAX + 1]) };
   }
 }
 
 export class MessageCounts {
-  readonly #sent = new Tallies();
-  readonly #received = new Tallies();
+  readonly #sent = new PeerCounters();
+  readonly #received = new PeerCounters();
 
-  sentTo(peer: NodeId): Counted {
+  sentTo(peer: NodeId): CountsByKind {
     return this.#sent.read(peer);
   }
-  receivedFrom(peer: NodeId): Counted {
+  receivedFrom(peer: NodeId): CountsByKind {
     return this.#received.read(peer);
   }
 
-  /** The same way to the network, with what goes over it counted. */
+  /** Wraps a transport so that its messages are counted. */
   over(transport: Transport): Transport {
     return {
       start: (handlers) =>
@@ -49,9 +49,9 @@ export class MessageCounts {
           },
         }),
       send: (to, message) => {
-        const isTaken = transport.send(to, message);
-        if (isTaken) this.#sent.add(to, message);
-        return isTaken;
+        const isAccepted = transport.send(to, message);
+        if (isAccepted) this.#sent.add(to, message);
+        return isAccepted;
       },
       setPeers: (peers) => transport.setPeers(peers),
       disconnect: (peer, reason) => transport.disconnect(peer, reason),

@@ -1,7 +1,7 @@
-/** Metrics as Prometheus reads them. Source: prometheus.io, "Exposition formats". */
+/** Renders metrics in the Prometheus text format (prometheus.io, "Exposition formats"). */
 import type { Metric } from "../model/metric";
 
-/** What stands before the samples of a metric. */
+/** Returns the HELP and TYPE lines of a metric. */
 export const headOf = (metric: { name: string; help: string; type: string }): readonly string[] => [
   `# HELP ${metric.name} ${metric.help.replace(/\\/g, "\\\\").replace(/\n/g, "\\n")}`,
   `# TYPE ${metric.name} ${metric.type}`,

@@ -1,6 +1,6 @@
 /**
- * Where a node is looked at from: what its machines do, how fast it goes, and why it is as it is.
- * A node knows nothing of it but the port through which it is watched.
+ * The entry point for a node's observability: state transitions, live statistics and `why`. The
+ * node depends only on the `MachineWatch` interface.
  */
 import type { Clock } from "../actors/clock";
 import type { Transport } from "../actors/links/transport";
@@ -28,30 +28,30 @@ import { explain, type Why } from "./why/why";
 import { startOf } from "./words/recovery";
 
 export interface ObservatoryOptions {
-  /** Absent where there are no ports. */
+  /** Absent if the node has no client ports. */
   readonly reach?: Reachability;
   readonly identity: Identity;
   readonly recovered: Recovered;
-  /** The node's directory, for the journal; null to keep none. */
+  /** The data directory for the journal, or null to disable the journal. */
   readonly files: FileSystem | null;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Those that the node shows; none where absent. */
+  /** The certificates that the node presents, if any. */
   readonly certificates?: readonly CertificateTerm[];
-  /** The node itself, which is made with what is here. */
+  /** Returns the node's diagnostics. It is a callback because the node is created later. */
   look(): Situation;
 }
 
-/** A chart in all its forms. */
+/** A statechart's definition and its Mermaid diagram. */
 export interface ShownChart extends ChartDefinition {
   readonly chart: string;
   readonly mermaid: string;
 }
 
 export class Observatory {
-  /** For the node: who watches its machines. */
+  /** Receives the steps of the node's state machines. */
   readonly watch: MachineWatch;
-  /** For the API: what it is asked. */
+  /** Counts client requests. */
   readonly requests = new RequestMetrics();
   readonly #options: ObservatoryOptions;
   readonly #recent = new RecentTransitions();
@@ -59,9 +59,9 @@ export class Observatory {
   readonly #journal: Journal | null;
   readonly #counts = new MessageCounts();
   readonly #watchers: Watchers;
-  readonly #pulse: Pulse;
+  readonly #stallDetector: Pulse;
   readonly #live: Live;
-  /** For the metrics, too. */
+  /** Public because the metrics report their expiry. */
   readonly certificates: readonly CertificateTerm[];
   #hasEnded = false;
 
@@ -88,7 +88,7 @@ export class Observatory {
       },
     });
     this.watch = this.#recorder;
-    this.#pulse = new Pulse({ clock, look });
+    this.#stallDetector = new Pulse({ clock, look });
     this.#live = new Live({
       clock,
       look,
@@ -104,27 +104,27 @@ export class Observatory {
     });
   }
 
-  /** The same way to the other nodes, with what goes over it counted. */
+  /** Wraps the peer transport so that its messages are counted. */
   over(transport: Transport): Transport {
     return this.#counts.over(transport);
   }
 
-  /** The node is there. */
+  /** Starts sampling. Call it once the node exists. */
   start(): void {
-    this.#pulse.start();
+    this.#stallDetector.start();
   }
 
-  /** The node ends: watchers are told, the journal says why and is closed. Counts once. */
+  /** Records why the node stopped, then closes all streams and the journal. Idempotent. */
   end(event: LifeEnd, reason: string): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
-    this.#pulse.stop();
+    this.#stallDetector.stop();
     this.#recorder.end(event, reason);
     this.#watchers.end();
     this.#journal?.close();
   }
 
-  /** Every machine that is there now, and what is kept of their transitions. */
+  /** Returns the state of every running machine and the range of retained transitions. */
   inspect(): Facts {
     const { clock, identity } = this.#options;
     const { firstSeq, lastSeq } = this.#recent;
@@ -138,18 +138,22 @@ export class Observatory {
     };
   }
 
-  /** At most `limit` of those wanted. **Errors**: `compacted` where `from` is no longer kept. */
-  transitions(wanted: Wanted, limit: number) {
+  /** Returns up to `limit` matching transitions. Throws `compacted` if `from` is too old. */
+  transitions(filter: Wanted, limit: number) {
     const { firstSeq, lastSeq } = this.#recent;
-    return { ...this.#recent.read(wanted, limit), firstSeq, lastSeq };
+    return { ...this.#recent.read(filter, limit), firstSeq, lastSeq };
   }
 
-  /** Goes on after `heard` where that is given. **Errors**: `compacted`, `overloaded`. */
-  followTransitions(wanted: Wanted, heard: number | null, onNews: () => void): Subscription {
-    const from = heard === null ? wanted.from : null;
-    const place = new TransitionPlace(this.#recent, { ...wanted, from });
-    if (heard !== null) place.resumeBehind(heard);
-    return this.#watchers.add(() => place, onNews);
+  /** Resumes after `lastSeenSeq` if it is given. **Errors**: `compacted`, `overloaded`. */
+  followTransitions(
+    filter: Wanted,
+    lastSeenSeq: number | null,
+    onAvailable: () => void,
+  ): Subscription {
+    const from = lastSeenSeq === null ? filter.from : null;
+    const cursor = new TransitionPlace(this.#recent, { ...filter, from });
+    if (lastSeenSeq !== null) cursor.resumeBehind(lastSeenSeq);
+    return this.#watchers.add(() => cursor, onAvailable);
   }
 
   live(): Facts {
@@ -157,11 +161,11 @@ export class Observatory {
   }
 
   /** **Errors**: `overloaded`. */
-  followLive(onNews: () => void): Subscription {
-    return this.#watchers.add(() => this.#live.follow(), onNews);
+  followLive(onAvailable: () => void): Subscription {
+    return this.#watchers.add(() => this.#live.follow(), onAvailable);
   }
 
-  /** By a chart's name, a machine's, or its kind. Errors: `not_found`. */
+  /** Finds a chart by chart name, machine name or machine kind. **Errors**: `not_found`. */
   chart(name: string): ShownChart {
     const kind = name.split("/", 1)[0] ?? name;
     const chart = kind === "link" ? "connection" : kind;
@@ -188,9 +192,9 @@ export class Observatory {
       inStateMs,
       certificates: this.certificates,
       lastElection: this.#recorder.lastElection,
-      clockTrouble: this.#pulse.clockTrouble,
+      clockTrouble: this.#stallDetector.clockTrouble,
       exposure: reach ? describeExposure(reach, situation.needsAccounts) : null,
-      standstillMs: (what) => this.#pulse.standstillMs(what, situation.nowMs),
+      standstillMs: (what) => this.#stallDetector.standstillMs(what, situation.nowMs),
     };
   }
 }

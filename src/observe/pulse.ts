@@ -1,33 +1,33 @@
 /**
- * Looks at the node now and then, and remembers what one look cannot show: since when something has
- * not moved, and whether time itself stood still or jumped.
+ * Samples the node periodically to detect what a single sample cannot show: stalled progress,
+ * process pauses and wall clock jumps.
  */
 import type { Clock } from "../actors/clock";
 import type { Situation } from "../actors/status/situation";
 import type { NodeId } from "../model/types";
 
-/** Between two looks. **Units**: ms. */
+/** Interval between samples. */
 export const PULSE_MS = 500;
-/** A look that comes so much too late was held up: the process was stopped, or starved. */
+/** A sample that is this late means that the process was paused or starved of CPU. */
 export const STALL_MS_MIN = 1_000;
-/** A wall clock that went so much faster or slower than time was set. */
+/** A drift of this size from the monotonic clock means that the wall clock was changed. */
 export const WALL_JUMP_MS_MIN = 1_000;
 
-/** A time that this node did not live through, or a wall clock that was set. **Units**: ms. */
+/** A process pause or a wall clock jump. */
 export interface ClockTrouble {
   readonly kind: "stood still" | "was set";
-  /** How long it stood still; by how much it was set, negative for back. */
+  /** Length of the pause or size of the jump. Negative for a backward jump. */
   readonly byMs: number;
-  /** When it was noticed. */
+  /** Monotonic time of detection. */
   readonly atMs: number;
 }
 
-interface Mark {
+interface LastAdvance {
   readonly value: number;
   readonly sinceMs: number;
 }
 
-/** What may stand still while something is owed. */
+/** An index that should advance while entries are pending. */
 export type Progress = "durable" | "commit" | `match/${number}`;
 
 export interface PulseOptions {
@@ -37,17 +37,17 @@ export interface PulseOptions {
 
 export class Pulse {
   readonly #options: PulseOptions;
-  readonly #marks = new Map<Progress, Mark>();
+  readonly #lastAdvances = new Map<Progress, LastAdvance>();
   #timer: unknown = null;
   #last: { readonly nowMs: number; readonly wallMs: number } | null = null;
-  #trouble: ClockTrouble | null = null;
+  #anomaly: ClockTrouble | null = null;
 
   constructor(options: PulseOptions) {
     this.#options = options;
   }
 
   get clockTrouble(): ClockTrouble | null {
-    return this.#trouble;
+    return this.#anomaly;
   }
 
   start(): void {
@@ -59,46 +59,49 @@ export class Pulse {
     this.#options.clock.clearTimeout(this.#timer);
   }
 
-  /** How long it has not moved, as far as was looked. **Units**: ms. */
-  standstillMs(what: Progress, nowMs: number): number {
-    const mark = this.#marks.get(what);
-    return mark === undefined ? 0 : nowMs - mark.sinceMs;
+  /** Returns how long the index has been stalled, according to the samples so far. */
+  standstillMs(index: Progress, nowMs: number): number {
+    const advance = this.#lastAdvances.get(index);
+    return advance === undefined ? 0 : nowMs - advance.sinceMs;
   }
 
   beat(): void {
-    const situation = this.#options.look();
-    this.#noteTime(situation);
-    const { context, disk, nowMs } = situation;
-    this.#note("durable", disk.durableIndex, { nowMs, isOwed: disk.durableIndex < disk.lastIndex });
+    const diagnostics = this.#options.look();
+    this.#checkClocks(diagnostics);
+    const { context, disk, nowMs } = diagnostics;
+    this.#trackIndex("durable", disk.durableIndex, {
+      nowMs,
+      isOwed: disk.durableIndex < disk.lastIndex,
+    });
     const { commitIndex, leadership, log } = context;
-    const isCommitOwed = leadership !== null && commitIndex < log.lastIndex;
-    this.#note("commit", commitIndex, { nowMs, isOwed: isCommitOwed });
-    for (const { id } of situation.peers) this.#noteMatch(id, situation);
+    const isCommitPending = leadership !== null && commitIndex < log.lastIndex;
+    this.#trackIndex("commit", commitIndex, { nowMs, isOwed: isCommitPending });
+    for (const { id } of diagnostics.peers) this.#trackMatchIndex(id, diagnostics);
   }
 
-  #noteMatch(peer: NodeId, { context, nowMs }: Situation): void {
+  #trackMatchIndex(peer: NodeId, { context, nowMs }: Situation): void {
     const match = context.leadership?.matchIndex.get(peer) ?? 0;
     const isOwed = context.leadership !== null && match < context.log.lastIndex;
-    this.#note(`match/${peer}`, match, { nowMs, isOwed });
+    this.#trackIndex(`match/${peer}`, match, { nowMs, isOwed });
   }
 
-  /** Only what is owed can stand still. */
-  #note(what: Progress, value: number, now: { nowMs: number; isOwed: boolean }): void {
-    const mark = this.#marks.get(what);
-    if (!now.isOwed) this.#marks.delete(what);
-    else if (mark?.value !== value) this.#marks.set(what, { value, sinceMs: now.nowMs });
+  /** An index counts as stalled only while entries are pending. */
+  #trackIndex(index: Progress, value: number, now: { nowMs: number; isOwed: boolean }): void {
+    const advance = this.#lastAdvances.get(index);
+    if (!now.isOwed) this.#lastAdvances.delete(index);
+    else if (advance?.value !== value) this.#lastAdvances.set(index, { value, sinceMs: now.nowMs });
   }
 
-  #noteTime({ nowMs, wallMs }: Situation): void {
+  #checkClocks({ nowMs, wallMs }: Situation): void {
     const last = this.#last;
     this.#last = { nowMs, wallMs };
     if (last === null) return;
     const passedMs = nowMs - last.nowMs;
     const lateMs = passedMs - PULSE_MS;
-    const setMs = wallMs - last.wallMs - passedMs;
-    if (lateMs >= STALL_MS_MIN) this.#trouble = { kind: "stood still", byMs: lateMs, atMs: nowMs };
-    else if (Math.abs(setMs) >= WALL_JUMP_MS_MIN) {
-      this.#trouble = { kind: "was set", byMs: setMs, atMs: nowMs };
+    const jumpMs = wallMs - last.wallMs - passedMs;
+    if (lateMs >= STALL_MS_MIN) this.#anomaly = { kind: "stood still", byMs: lateMs, atMs: nowMs };
+    else if (Math.abs(jumpMs) >= WALL_JUMP_MS_MIN) {
+      this.#anomaly = { kind: "was set", byMs: jumpMs, atMs: nowMs };
     }
   }
 }

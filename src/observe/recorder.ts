@@ -1,6 +1,6 @@
 /**
- * Watches every machine of a node and records each transition. A step that leads nowhere costs a
- * few comparisons.
+ * Records the transitions of all state machines of a node. A step that changes no state costs only
+ * a few comparisons.
  */
 import type { Clock } from "../actors/clock";
 import type { Cause, MachineWatch, RaftState } from "../actors/machine-watch";
@@ -21,22 +21,26 @@ import { replicatorWords, whyReplicatorEnded } from "./words/replicator";
 
 export interface RecorderOptions {
   readonly node: NodeId;
-  /** What this start has found; it is the first thing that is told. */
+  /** The result of recovery at startup, which is recorded as the first transition. */
   readonly recovery: RecoveryContext;
-  /** May hold transitions of earlier starts: the numbers continue after them. */
+  /** May contain transitions of earlier runs. Sequence numbers continue after them. */
   readonly recent: RecentTransitions;
   readonly clock: Pick<Clock, "nowMs" | "wallMs">;
-  /** Called within the step that it tells of: it must neither throw nor take long. */
+  /** Called synchronously during the step, so it must be fast and must not throw. */
   onTransition(transition: Transition): void;
 }
 
 export class Recorder implements MachineWatch {
   readonly #options: RecorderOptions;
   readonly #elections: Elections;
-  readonly #raft = this.#track("raft", "raft", raftWords);
-  readonly #membership = this.#track("membership", null, membershipWords);
-  readonly #recovery = this.#track<RecoveryContext, RaftEvent>("recovery", null, recoveryWords);
-  readonly #compaction = this.#track("compaction", "compaction", compactionWords);
+  readonly #raft = this.#createTracker("raft", "raft", raftWords);
+  readonly #membership = this.#createTracker("membership", null, membershipWords);
+  readonly #recovery = this.#createTracker<RecoveryContext, RaftEvent>(
+    "recovery",
+    null,
+    recoveryWords,
+  );
+  readonly #compaction = this.#createTracker("compaction", "compaction", compactionWords);
   readonly #replicators = new Map<NodeId, MachineTrack<Progress, RaftEvent>>();
   readonly #connections = new Map<NodeId, MachineTrack<ConnectionContext, ConnectionEvent>>();
   readonly #acceptances = new Map<NodeId, MachineTrack<AcceptanceContext, AcceptanceEvent>>();
@@ -55,12 +59,12 @@ export class Recorder implements MachineWatch {
   get lastElection(): Election | null {
     return this.#elections.last;
   }
-  /** The path of the Raft chart's state, "" before the start, and how long it has been in it. */
+  /** The Raft state's path (empty before startup) and the time spent in that state. */
   get raftState(): { readonly path: string; readonly inStateMs: number } {
     return this.#raft;
   }
 
-  /** Every machine that is there now. */
+  /** Describes every running machine. */
   describe(): readonly Facts[] {
     const tracks = [
       this.#recovery,
@@ -74,22 +78,23 @@ export class Recorder implements MachineWatch {
     return tracks.filter(({ look }) => look !== null).map((track) => track.describe());
   }
 
-  /** The node ends, and the next start will know how. */
+  /** Records how the node stopped, so that the next run can report it. */
   end(event: LifeEnd, reason: string): void {
     const { look } = this.#raft;
-    if (look !== null) this.#seeRecovery(look.context, "a timer");
+    if (look !== null) this.#trackRecovery(look.context, "a timer");
     this.#recovery.end(event, reason);
   }
 
   raft(state: RaftState, cause: Cause<RaftEvent>): string | null {
     const { context } = state;
     this.#term = context.currentTerm;
-    const moved = this.#raft.see(state, cause);
-    this.#elections.see(context, moved);
-    this.#seeMembership(context, cause);
-    if (recoveryState(context.forgotten) !== this.#recovery.path) this.#seeRecovery(context, cause);
-    this.#seeProgress(context, cause);
-    return moved?.reason ?? null;
+    const transition = this.#raft.see(state, cause);
+    this.#elections.see(context, transition);
+    this.#trackMembership(context, cause);
+    if (recoveryState(context.forgotten) !== this.#recovery.path)
+      this.#trackRecovery(context, cause);
+    this.#trackProgress(context, cause);
+    return transition?.reason ?? null;
   }
 
   compaction(look: Look<CompactionContext>, cause: Cause<CompactionEvent>): void {
@@ -99,25 +104,25 @@ export class Recorder implements MachineWatch {
   connection(peer: NodeId, look: Look<ConnectionContext>, cause: Cause<ConnectionEvent>): void {
     const track =
       this.#connections.get(peer) ??
-      this.#track(`link/${peer}`, "connection", connectionWords(peer));
+      this.#createTracker(`link/${peer}`, "connection", connectionWords(peer));
     this.#connections.set(peer, track);
     track.see(look, cause);
     if (look.value === "stopped") this.#connections.delete(peer);
   }
 
   acceptance(peer: NodeId, look: Look<AcceptanceContext>, cause: Cause<AcceptanceEvent>): void {
-    // The same peer has dialled anew: the track goes on with that link.
+    // The peer has reconnected. The existing tracker continues with the new link.
     if (typeof cause !== "string" && cause.type === "link.replaced") return;
     const track =
       this.#acceptances.get(peer) ??
-      this.#track(`acceptance/${peer}`, "acceptance", acceptanceWords(peer));
+      this.#createTracker(`acceptance/${peer}`, "acceptance", acceptanceWords(peer));
     this.#acceptances.set(peer, track);
     track.see(look, cause);
     if (look.value === "closed") this.#acceptances.delete(peer);
   }
 
-  /** Follows the progress of each peer while this node leads. */
-  #seeProgress({ leadership }: RaftContext, cause: Cause<RaftEvent>): void {
+  /** Tracks the replication progress of each peer while this node is the leader. */
+  #trackProgress({ leadership }: RaftContext, cause: Cause<RaftEvent>): void {
     if (leadership === null && this.#replicators.size === 0) return;
     const progress = leadership?.progress ?? new Map<NodeId, Progress>();
     if (progress === this.#progress) return;
@@ -130,32 +135,36 @@ export class Recorder implements MachineWatch {
     for (const [peer, context] of progress) {
       const track =
         this.#replicators.get(peer) ??
-        this.#track(`replicator/${peer}`, "replicator", replicatorWords);
+        this.#createTracker(`replicator/${peer}`, "replicator", replicatorWords);
       this.#replicators.set(peer, track);
       track.see({ value: context.state, context }, cause);
     }
   }
 
-  #seeMembership(context: RaftContext, cause: Cause<RaftEvent>): void {
+  #trackMembership(context: RaftContext, cause: Cause<RaftEvent>): void {
     const known = this.#membership.look?.context.configurations;
-    const isOther = context.configurations !== known;
-    if (!isOther && this.#membership.path === "settled") return;
+    const hasNewConfigurations = context.configurations !== known;
+    if (!hasNewConfigurations && this.#membership.path === "settled") return;
     const value = membershipState(context);
-    if (!isOther && value === "pending") return;
-    // A batch may bring a change together with the news that it is committed.
+    if (!hasNewConfigurations && value === "pending") return;
+    // One batch can both append and commit a configuration change.
     const isChanged = context.configurations.at(-1)?.index !== known?.at(-1)?.index;
     this.#membership.see({ value, context }, cause, isChanged);
   }
 
-  #seeRecovery({ forgotten, log }: RaftContext, cause: Cause<RaftEvent>): void {
+  #trackRecovery({ forgotten, log }: RaftContext, cause: Cause<RaftEvent>): void {
     const known = { ...this.#options.recovery, lastLogIndex: log.lastIndex };
     const context = { ...known, forgottenUpTo: forgotten?.upTo ?? null };
     this.#recovery.see({ value: recoveryState(forgotten), context }, cause);
   }
 
-  #track<Context, Event>(machine: string, chart: string | null, words: Words<Context, Event>) {
+  #createTracker<Context, Event>(
+    machine: string,
+    chart: string | null,
+    words: Words<Context, Event>,
+  ) {
     const nowMs = () => this.#options.clock.nowMs();
-    const record = (told: Told) => this.#record(told);
+    const record = (fields: Told) => this.#record(fields);
     return new MachineTrack<Context, Event>({ machine, chart, words, nowMs, record });
   }
 
@@ -175,5 +184,5 @@ export class Recorder implements MachineWatch {
   }
 }
 
-/** The event of the last transition of a life: as it should, or by a fault. */
+/** The event of a run's last transition: a clean stop or a failure. */
 export type LifeEnd = "stopped" | "failed";

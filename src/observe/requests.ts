@@ -2,7 +2,7 @@
 import type { RequestErrorCode } from "../model/errors";
 import { RequestSeries, renderSeries } from "./request-series";
 
-/** These count as failed. Other errors are results, or mistakes of the client. */
+/** Errors that count as failures. The others are normal results or client mistakes. */
 const FAILURES: ReadonlySet<string> = new Set<RequestErrorCode>([
   "overloaded",
   "internal",
@@ -14,25 +14,25 @@ const FAILURES: ReadonlySet<string> = new Set<RequestErrorCode>([
   "out_of_space",
 ]);
 
-/** Buckets between a microsecond and about a minute, four to a doubling. */
+/** Latency buckets from a microsecond to about a minute, four per power of two. */
 const BUCKETS = 26 * 4;
 
 export class RequestTally {
-  /** Requests that were answered. */
+  /** Number of completed requests. */
   total = 0;
-  /** Those of them that the node could not do, for the moment or at all. */
+  /** Number of requests that ended with one of `FAILURES`. */
   failed = 0;
-  /** How many took how long. */
+  /** Latency histogram. */
   readonly #latencies = new Float64Array(BUCKETS);
 
   observe(seconds: number, hasFailed: boolean): void {
     this.total += 1;
     if (hasFailed) this.failed += 1;
-    const bucket = bucketOf(seconds * 1e6);
+    const bucket = bucketIndex(seconds * 1e6);
     this.#latencies[bucket] = (this.#latencies[bucket] ?? 0) + 1;
   }
 
-  /** The counts now, to be compared with later ones. */
+  /** Returns a copy of the counters, for comparison with a later reading. */
   read() {
     return { total: this.total, latencies: this.#latencies.slice() };
   }
@@ -71,7 +71,7 @@ export class RequestMetrics implements RequestTallies {
   }
 }
 
-/** Percentiles in ms of what was added between two readings; null where nothing was. */
+/** Latency percentiles in ms between two readings. They are null if there were no requests. */
 export function percentiles(before: Float64Array | undefined, after: Float64Array) {
   const counts = after.map((count, bucket) => count - (before?.[bucket] ?? count));
   const total = counts.reduce((sum, count) => sum + count, 0);
@@ -81,20 +81,20 @@ export function percentiles(before: Float64Array | undefined, after: Float64Arra
       left -= count;
       return left <= 0;
     });
-    return total === 0 ? null : Number((middleOf(bucket) / 1e3).toPrecision(3));
+    return total === 0 ? null : Number((bucketMidpoint(bucket) / 1e3).toPrecision(3));
   };
   return { p50_ms: at(0.5), p90_ms: at(0.9), p99_ms: at(0.99) };
 }
 
-/** Four buckets to each doubling: the two bits behind the highest say which. */
-function bucketOf(us: number): number {
+/** The highest set bit selects the power of two, and the next two bits select its bucket. */
+function bucketIndex(us: number): number {
   const whole = Math.max(4, Math.min(us, 2 ** 27 - 1)) | 0;
   const octave = 31 - Math.clz32(whole);
   return (octave - 2) * 4 + ((whole >> (octave - 2)) & 3);
 }
 
-/** **Units**: µs. */
-function middleOf(bucket: number): number {
+/** Returns the midpoint of a bucket in microseconds. */
+function bucketMidpoint(bucket: number): number {
   const octave = (bucket >> 2) + 2;
   return 2 ** octave * (1 + ((bucket & 3) + 0.5) / 4);
 }

@@ -1,4 +1,4 @@
-/** Tells in the log what a start has found in the data directory. */
+/** Logs what recovery found in the data directory at startup. */
 import type { Logger } from "../actors/logger";
 import type { Identity, Recovered } from "../store/ports";
 
@@ -21,8 +21,8 @@ export function tellStart(logger: Logger, identity: Identity, recovered: Recover
   for (const damage of damagedSnapshots) logger("warn", damage);
   if (trimmed !== null) logger("warn", trimmed);
   if (forgottenUpTo !== null) {
-    const what = "the log ends before what was acknowledged: no vote until it has caught up";
-    logger("warn", what, { upTo: forgottenUpTo });
+    const message = "the log ends before what was acknowledged: no vote until it has caught up";
+    logger("warn", message, { upTo: forgottenUpTo });
   }
   logger("info", "starting", {
     cluster: identity.clusterId,

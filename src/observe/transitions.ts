@@ -1,33 +1,33 @@
-/** The transitions of a node's machines: what is kept of them, and a watcher's place among them. */
+/** The in-memory history of a node's state transitions, and a cursor for streaming it. */
 import { compacted } from "../model/errors";
 import type { NodeId, Term } from "../model/types";
 import type { Place, Said } from "./watchers";
 
 export interface Transition {
-  /** Counts the transitions of a node, over its restarts. */
+  /** Sequence number. It keeps increasing across restarts. */
   readonly seq: number;
   readonly node: NodeId;
   /** `raft`, `replicator/2`, `link/2`, `acceptance/2`, `compaction`, `membership`, `recovery`. */
   readonly machine: string;
-  /** A dotted path as in the chart; null where the machine was not there before. */
+  /** A dotted state path, or null if the machine has just started. */
   readonly from: string | null;
-  /** As the chart names what triggers it. */
+  /** The triggering event, as named in the statechart. */
   readonly event: string;
-  /** null where the machine is gone. */
+  /** The new state, or null if the machine has stopped. */
   readonly to: string | null;
-  /** The node's. */
+  /** The node's current term. */
   readonly term: Term;
-  /** What the machine is about: a place in the log. null where it is about none. */
+  /** The log index that the transition concerns, if any. */
   readonly index: number | null;
-  /** One sentence in Raft's words. */
+  /** One sentence in Raft terminology. */
   readonly reason: string;
-  /** Comparable within one start of one node only. **Units**: ms. */
+  /** Monotonic time, comparable only within one run of one node. */
   readonly monotonicMs: number;
-  /** **Units**: ms since the epoch. */
+  /** Milliseconds since the epoch. */
   readonly wallMs: number;
 }
 
-/** As it is shown and streamed. */
+/** Serializes a transition for the API. */
 export const transitionJson = ({ monotonicMs, wallMs, ...rest }: Transition): string =>
   JSON.stringify({ ...rest, monotonic_ms: monotonicMs, wall_ms: wallMs });
 
@@ -35,13 +35,13 @@ export const transitionJson = ({ monotonicMs, wallMs, ...rest }: Transition): st
 export const TRANSITIONS_MAX = 4096;
 
 export interface Wanted {
-  /** A machine's name, or its kind: `replicator` stands for `replicator/2`, too; null for all. */
+  /** A machine name or kind (`replicator` matches `replicator/2`), or null for all machines. */
   readonly machine: string | null;
-  /** The first number wanted; null for the oldest that is kept. */
+  /** The first sequence number to return, or null for the oldest retained one. */
   readonly from: number | null;
 }
 
-/** The last transitions of a node, the oldest first. */
+/** The most recent transitions of a node, oldest first. */
 export class RecentTransitions {
   readonly #max: number;
   readonly #items: Transition[] = [];
@@ -64,49 +64,49 @@ export class RecentTransitions {
     if (this.#items.length > this.#max) this.#items.shift();
   }
 
-  /** At most `limit` of those wanted, and where to go on. **Errors**: `compacted`. */
+  /** Returns up to `limit` matches and the next sequence number. **Errors**: `compacted`. */
   read({ from, machine }: Wanted, limit: number) {
     const { firstSeq, lastSeq } = this;
     const start = from ?? firstSeq;
     if (start < firstSeq) {
       throw compacted(`the transitions of this node are kept from number ${firstSeq} on`);
     }
-    const isWanted = (one: Transition) =>
-      machine === null || one.machine === machine || one.machine.startsWith(`${machine}/`);
-    const items = this.#items.filter((one) => one.seq >= start && isWanted(one)).slice(0, limit);
+    const matches = (item: Transition) =>
+      machine === null || item.machine === machine || item.machine.startsWith(`${machine}/`);
+    const items = this.#items.filter((item) => item.seq >= start && matches(item)).slice(0, limit);
     const last = items.length === limit ? items.at(-1) : undefined;
     return { items, nextFrom: last ? last.seq + 1 : Math.max(start, lastSeq + 1) };
   }
 }
 
-/** A watcher gets at most so many at a time. */
+/** Maximum number of transitions that a watcher receives at once. */
 const BATCH_MAX = 64;
 
-/** A watcher's position among the transitions. */
+/** A watcher's position in the transition history. */
 export class TransitionPlace implements Place {
   readonly #recent: RecentTransitions;
   readonly #machine: string | null;
   #next: number;
-  /** Told before all else. */
+  /** A pending `gap` event, which is sent before any transition. */
   #gap: readonly Said[] = [];
 
   /** **Errors**: `compacted`. */
-  constructor(recent: RecentTransitions, wanted: Wanted) {
+  constructor(recent: RecentTransitions, filter: Wanted) {
     this.#recent = recent;
-    this.#machine = wanted.machine;
-    this.#next = wanted.from ?? recent.firstSeq;
-    recent.read(wanted, 0);
+    this.#machine = filter.machine;
+    this.#next = filter.from ?? recent.firstSeq;
+    recent.read(filter, 0);
   }
 
   /**
-   * Goes on after the number that was received last. If that is from another life of the node or no
-   * longer kept, tells of the gap and begins with the oldest: a browser that resumes could not
-   * handle an error.
+   * Resumes after the last sequence number that the client received. If that number is unknown or
+   * no longer retained, emits a `gap` event and restarts from the oldest transition, because a
+   * reconnecting browser cannot handle an error.
    */
-  resumeBehind(heard: number): void {
+  resumeBehind(lastSeenSeq: number): void {
     const { firstSeq, lastSeq } = this.#recent;
-    this.#next = heard + 1;
-    if (this.#next >= firstSeq && heard <= lastSeq) return;
+    this.#next = lastSeenSeq + 1;
+    if (this.#next >= firstSeq && lastSeenSeq <= lastSeq) return;
     const data = JSON.stringify({ from: this.#next, first_seq: firstSeq });
     this.#gap = [{ kind: "event", event: "gap", data }];
     this.#next = firstSeq;
@@ -123,15 +123,15 @@ export class TransitionPlace implements Place {
         `from ${this.#recent.firstSeq} on`;
       return [{ kind: "end", code: "too_slow", says }];
     }
-    const wanted = { from: this.#next, machine: this.#machine };
-    const { items, nextFrom } = this.#recent.read(wanted, BATCH_MAX);
+    const filter = { from: this.#next, machine: this.#machine };
+    const { items, nextFrom } = this.#recent.read(filter, BATCH_MAX);
     this.#next = nextFrom;
     const gap = this.#gap;
     this.#gap = [];
     return [
       ...gap,
-      ...items.map((one): Said => {
-        return { kind: "event", event: "transition", id: one.seq, data: transitionJson(one) };
+      ...items.map((item): Said => {
+        return { kind: "event", event: "transition", id: item.seq, data: transitionJson(item) };
       }),
     ];
   }

@@ -1,33 +1,34 @@
 /**
- * Clients that follow what happens, as streams. Nothing is queued for a watcher: it has a place in
- * what is kept, takes what comes after it when it can, and is ended when its place is gone.
+ * Manages the clients of the observability streams. Events are not queued per watcher. Each watcher
+ * reads a shared history through a cursor, and its stream is closed if the cursor falls out of that
+ * history.
  */
 import type { Clock } from "../actors/clock";
 import { overloaded } from "../model/errors";
 
-/** Watchers of a node at a time, of every kind. */
+/** Maximum number of concurrent watchers of all kinds on one node. */
 export const WATCHERS_MAX = 64;
-/** A watcher gets something at least so often, to know that the node lives. **Units**: ms. */
+/** Interval between heartbeats on an idle stream. */
 export const BEAT_MS = 5_000;
 
 /** Why a stream ends. */
 export type StreamEnd = "too_slow" | "shutting_down" | "forbidden";
 
-/** One thing to tell a watcher. */
+/** A message for a watcher. */
 export type Said =
   | { readonly kind: "event"; readonly event: string; readonly id?: number; readonly data: string }
-  /** A sign of life. */
+  /** A heartbeat. */
   | { readonly kind: "beat" }
-  /** The last thing. */
+  /** The final message of a stream. */
   | { readonly kind: "end"; readonly code: StreamEnd; readonly says: string };
 
-/** A watcher's position. */
+/** A watcher's position in a stream. */
 export interface Place {
-  /** What is new since the last call. */
+  /** Returns the messages since the last call. */
   take(): readonly Said[];
-  /** What comes next is not kept any more: `take` would only tell the end. */
+  /** Whether the next message is no longer retained. If so, `take` returns only an `end`. */
   readonly isLost: boolean;
-  /** Called once, when the watcher is gone. */
+  /** Called once, when the watcher disconnects. */
   leave?(): void;
 }
 
@@ -44,48 +45,48 @@ interface Watcher {
 export class Watchers {
   readonly #clock: Clock;
   readonly #watchers = new Set<Watcher>();
-  #beatTimer: unknown = null;
-  #areNewsDue = false;
+  #heartbeatTimer: unknown = null;
+  #isNotifyScheduled = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** `onNews` is called when there may be something to take. **Errors**: `overloaded`. */
-  add(placeOf: () => Place, onNews: () => void): Subscription {
+  /** `onAvailable` is called when `take` may have new messages. **Errors**: `overloaded`. */
+  add(createCursor: () => Place, onNews: () => void): Subscription {
     if (this.#watchers.size >= WATCHERS_MAX) {
       throw overloaded(`${WATCHERS_MAX} watchers follow this node already`, null);
     }
-    const place = placeOf();
+    const cursor = createCursor();
     const watcher: Watcher = { onNews, isBeatDue: false, isEnding: false };
     this.#watchers.add(watcher);
-    this.#beatTimer ??= this.#beatLater();
+    this.#heartbeatTimer ??= this.#scheduleHeartbeat();
     return {
       get isLost() {
-        return place.isLost;
+        return cursor.isLost;
       },
-      take: () => takeFor(watcher, place),
+      take: () => takeMessages(watcher, cursor),
       cancel: () => {
         if (!this.#watchers.delete(watcher)) return;
-        place.leave?.();
+        cursor.leave?.();
         if (this.#watchers.size > 0) return;
-        this.#clock.clearTimeout(this.#beatTimer);
-        this.#beatTimer = null;
+        this.#clock.clearTimeout(this.#heartbeatTimer);
+        this.#heartbeatTimer = null;
       },
     };
   }
 
-  /** Tells watchers of news at the end of this turn of the loop. */
+  /** Notifies all watchers at the end of this event loop iteration. */
   tellSoon(): void {
-    if (this.#areNewsDue || this.#watchers.size === 0) return;
-    this.#areNewsDue = true;
+    if (this.#isNotifyScheduled || this.#watchers.size === 0) return;
+    this.#isNotifyScheduled = true;
     this.#clock.defer(() => {
-      this.#areNewsDue = false;
+      this.#isNotifyScheduled = false;
       for (const { onNews } of this.#watchers) onNews();
     });
   }
 
-  /** Ends all streams, because the node stops. */
+  /** Closes all streams when the node stops. */
   end(): void {
     for (const watcher of [...this.#watchers]) {
       watcher.isEnding = true;
@@ -93,24 +94,24 @@ export class Watchers {
     }
   }
 
-  #beatLater(): unknown {
+  #scheduleHeartbeat(): unknown {
     return this.#clock.setTimeout(() => {
       for (const watcher of this.#watchers) {
         watcher.isBeatDue = true;
         watcher.onNews();
       }
-      this.#beatTimer = this.#watchers.size > 0 ? this.#beatLater() : null;
+      this.#heartbeatTimer = this.#watchers.size > 0 ? this.#scheduleHeartbeat() : null;
     }, BEAT_MS);
   }
 }
 
-function takeFor(watcher: Watcher, place: Place): readonly Said[] {
-  const said = place.take();
-  const isBeatDue = watcher.isBeatDue && said.length === 0;
+function takeMessages(watcher: Watcher, cursor: Place): readonly Said[] {
+  const messages = cursor.take();
+  const isBeatDue = watcher.isBeatDue && messages.length === 0;
   watcher.isBeatDue = false;
   if (watcher.isEnding) {
     const says = "this node is shutting down; ask another";
-    return [...said, { kind: "end", code: "shutting_down", says }];
+    return [...messages, { kind: "end", code: "shutting_down", says }];
   }
-  return isBeatDue ? [{ kind: "beat" }] : said;
+  return isBeatDue ? [{ kind: "beat" }] : messages;
 }

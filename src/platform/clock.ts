@@ -1,10 +1,10 @@
 /** The real clock. */
 import type { Clock } from "../actors/clock";
 
-/** The longest wait a runtime's timer can hold. Units: ms. */
+/** The longest delay that `setTimeout` supports. */
 const timerMsMax = 2 ** 31 - 1;
 
-/** A timer that is armed anew until its time has really come. */
+/** A timer that is rearmed until its deadline has passed. */
 interface Timer {
   handle: ReturnType<typeof setTimeout>;
 }

@@ -1,9 +1,9 @@
 /**
- * Sole ownership of a directory, by `flock(2)` on a file in it.
+ * Locks a directory exclusively with `flock(2)` on a file in it.
  *
- * The kernel ties the lock to the open file: it ends with the process, however that dies, so there
- * is no stale lock to judge and no pid to be mistaken for another. It holds between containers that
- * share a volume, which an abstract socket would not, and works on Linux and macOS.
+ * The kernel releases the lock when the process exits for any reason, so stale locks and reused
+ * process IDs are not a problem. Unlike an abstract socket, it works across containers that share a
+ * volume, and on both Linux and macOS.
  */
 import { closeSync, ftruncateSync, openSync, readFileSync, writeSync } from "node:fs";
 import { constants } from "node:os";
@@ -19,8 +19,8 @@ export interface DirectoryLock {
 }
 
 /**
- * Takes the lock at `path` or throws. Errors: `StartupError` `data_locked`, or `data_unreadable`
- * where nothing can be locked there; those of opening the file.
+ * Acquires the lock at `path`. Throws `StartupError` with `data_locked` if another process holds
+ * it, or with `data_unreadable` if locking is unsupported. Errors from opening the file propagate.
  */
 export function lockDirectory(path: string): DirectoryLock {
   const library = cLibrary();
@@ -31,28 +31,28 @@ export function lockDirectory(path: string): DirectoryLock {
   if (library.flock(descriptor, LOCK_EX | LOCK_NB) !== 0) {
     const errno = library.errno();
     closeSync(descriptor);
-    throw errno === constants.errno.EWOULDBLOCK ? heldByAnother(path) : notLockable(path, errno);
+    throw errno === constants.errno.EWOULDBLOCK ? alreadyLocked(path) : notLockable(path, errno);
   }
-  noteOwner(descriptor);
+  writeOwnerPid(descriptor);
   return { release: () => closeSync(descriptor) };
 }
 
-/** Writes the process id, for people only: on a full disk the lock holds without it. */
-function noteOwner(descriptor: number): void {
+/** Writes the process ID for diagnostics. The lock does not need it, so errors are ignored. */
+function writeOwnerPid(descriptor: number): void {
   try {
     ftruncateSync(descriptor);
     writeSync(descriptor, `${process.pid}\n`);
   } catch {}
 }
 
-function heldByAnother(path: string): StartupError {
+function alreadyLocked(path: string): StartupError {
   const holder = readFileSync(path, "utf8").trim();
   const who = holder ? `process ${holder}` : "another process";
-  const what = `${path} is held by ${who}: stop that one, or name another --data directory`;
-  return new StartupError("data_locked", what);
+  const message = `${path} is held by ${who}: stop that one, or name another --data directory`;
+  return new StartupError("data_locked", message);
 }
 
-/** Says why `flock` failed where no other process holds the lock. */
+/** Creates the error for a `flock` failure other than contention. */
 export function notLockable(path: string, errno: number): StartupError {
   const known = Object.entries(constants.errno).find(([, number]) => number === errno);
   const code = known?.[0] ?? `error ${errno}`;

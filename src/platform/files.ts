@@ -1,4 +1,4 @@
-/** The store's file system on a real directory, by `node:fs`. */
+/** Implements the store's `FileSystem` with `node:fs`. */
 import {
   closeSync,
   existsSync,
@@ -25,13 +25,13 @@ import { withOwnFiles } from "./open-files";
 
 const LOCK_FILE = "lock";
 const TRIAL_FILE = temporaryName("trial");
-/** Files hold all keys and values, which are not for other users of the machine. */
+/** The files contain all keys and values, so only their owner may read them. */
 const FILE_MODE = 0o600;
 const FOLDER_MODE = 0o700;
 
-const messageOf = (error: unknown): string => String(error).replace(/^Error: /, "");
+const errorMessage = (error: unknown): string => String(error).replace(/^Error: /, "");
 
-/** Opens a data directory, which is created, durably, where it does not exist. */
+/** A data directory. If it does not exist, it is created and synced. */
 export class DataDirectory implements FileSystem {
   readonly #path: string;
   #lock: DirectoryLock | null = null;
@@ -43,22 +43,22 @@ export class DataDirectory implements FileSystem {
 
   lock(): void {
     assert(this.#lock === null, "the directory is locked once");
-    this.#lock = withSpace(() => lockDirectory(this.describe(LOCK_FILE)));
+    this.#lock = mapNoSpace(() => lockDirectory(this.describe(LOCK_FILE)));
     try {
-      this.#tryToMakeFile();
+      this.#checkWritable();
     } catch (error) {
       this.unlock();
       throw error;
     }
   }
 
-  /** A node makes its next segment or snapshot only after a while, and must not fail so late. */
-  #tryToMakeFile(): void {
+  /** Checks write access at startup, rather than failing at the next segment or snapshot. */
+  #checkWritable(): void {
     try {
       this.open(TRIAL_FILE, { create: true }).close();
       this.remove(TRIAL_FILE);
     } catch (error) {
-      // A node starts on a full disk, too.
+      // A full disk must not prevent startup.
       if (!(error instanceof NoSpaceError)) throw error;
     }
   }
@@ -83,11 +83,11 @@ export class DataDirectory implements FileSystem {
     const path = this.describe(name);
     const isNew = options.create && !existsSync(path);
     const open = () => openSync(path, isNew ? "wx+" : "r+", FILE_MODE);
-    return new OpenFile(withSpace(() => withOwnFiles(open)));
+    return new OpenFile(mapNoSpace(() => withOwnFiles(open)));
   }
 
   rename(from: string, to: string): void {
-    withSpace(() => renameSync(this.describe(from), this.describe(to)));
+    mapNoSpace(() => renameSync(this.describe(from), this.describe(to)));
   }
 
   remove(name: string): void {
@@ -104,8 +104,8 @@ export class DataDirectory implements FileSystem {
 }
 
 /**
- * A backup somewhere on this machine, opened when it is first looked at: a later start names it
- * still and needs it no more. Errors: `StartupError` `data_unreadable`.
+ * A backup file that is opened on first use, because later restarts may still pass `--restore`
+ * after the file is gone. **Errors**: `StartupError` `data_unreadable`.
  */
 export function backupFile(path: string): SnapshotSource {
   let file: OpenFile | null = null;
@@ -116,7 +116,7 @@ export function backupFile(path: string): SnapshotSource {
     } catch (error) {
       throw new StartupError(
         "data_unreadable",
-        `--restore ${path} cannot be read: ${messageOf(error)}`,
+        `--restore ${path} cannot be read: ${errorMessage(error)}`,
       );
     }
   };
@@ -148,19 +148,19 @@ class OpenFile implements File {
     for (let written = 0; written < bytes.length; ) {
       const left = bytes.length - written;
       const write = () => writeSync(this.descriptor, bytes, written, left, position + written);
-      const taken = withSpace(write);
-      // A disk that takes nothing and names no reason is full for all we can tell.
-      if (taken === 0) throw new NoSpaceError("the disk took no more bytes");
-      written += taken;
+      const count = mapNoSpace(write);
+      // A write of zero bytes without an error is treated as a full disk.
+      if (count === 0) throw new NoSpaceError("the disk took no more bytes");
+      written += count;
     }
   }
 
   dataSync(): void {
-    withSpace(() => fdatasyncSync(this.descriptor));
+    mapNoSpace(() => fdatasyncSync(this.descriptor));
   }
 
   startDataSync(done: (error: Error | null) => void): void {
-    fdatasync(this.descriptor, (error) => done(error ? typed(error) : null));
+    fdatasync(this.descriptor, (error) => done(error ? toNoSpaceError(error) : null));
   }
 
   close(): void {
@@ -168,7 +168,7 @@ class OpenFile implements File {
   }
 }
 
-/** Makes every folder down to `path`, each name durable in its parent. */
+/** Creates `path` and its missing parents, and syncs each new directory entry. */
 function createDirectory(path: string): void {
   let first: string | undefined;
   try {
@@ -176,9 +176,9 @@ function createDirectory(path: string): void {
     const own = mkdirSync(path, { recursive: true, mode: FOLDER_MODE });
     first = firstParent ?? own;
   } catch (error) {
-    const what = `${path} cannot be made a data directory: ${messageOf(error)}`;
+    const message = `${path} cannot be made a data directory: ${errorMessage(error)}`;
     const advice = adviceOn(error) ?? "name another with --data";
-    throw new StartupError("data_unreadable", `${what}; ${advice}`);
+    throw new StartupError("data_unreadable", `${message}; ${advice}`);
   }
   if (first === undefined) return;
   for (let created = path; ; created = dirname(created)) {
@@ -196,16 +196,16 @@ function syncDirectory(path: string): void {
   }
 }
 
-/** Runs `work`, telling a full disk from every other fault. Errors: `NoSpaceError`. */
-function withSpace<Result>(work: () => Result): Result {
+/** Runs `work` and converts a full-disk error to `NoSpaceError`. */
+function mapNoSpace<Result>(work: () => Result): Result {
   try {
     return work();
   } catch (error) {
-    throw typed(error);
+    throw toNoSpaceError(error);
   }
 }
 
-function typed<Thrown>(error: Thrown): Thrown | NoSpaceError {
+function toNoSpaceError<Thrown>(error: Thrown): Thrown | NoSpaceError {
   const code = error instanceof Error && "code" in error ? error.code : null;
   return code === "ENOSPC" || code === "EDQUOT" ? new NoSpaceError(String(error)) : error;
 }

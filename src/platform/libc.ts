@@ -11,7 +11,7 @@ const FUNCTIONS = {
   shutdown: { args: [i32, i32], returns: i32 },
 } as const;
 
-/** glibc, musl on both architectures, macOS; each with the function that finds `errno`. */
+/** Library names for glibc, musl and macOS, each with the function that locates `errno`. */
 const LIBRARIES = [
   ["libc.so.6", "__errno_location"],
   ["libc.musl-x86_64.so.1", "__errno_location"],
@@ -21,25 +21,25 @@ const LIBRARIES = [
 
 const load = (name: string, errnoFinder: string) => {
   const finders = dlopen(name, { [errnoFinder]: { args: [], returns: ptr } }).symbols;
-  const place = finders[errnoFinder]?.() ?? null;
+  const errnoAddress = finders[errnoFinder]?.() ?? null;
   const { symbols } = dlopen(name, FUNCTIONS);
   return {
     ...symbols,
-    /** Why the last call failed, to be asked right behind it: see `os.constants.errno`. */
-    errno: (): number => (place === null ? 0 : read.i32(place)),
+    /** Read it immediately after the failed call. See `os.constants.errno`. */
+    errno: (): number => (errnoAddress === null ? 0 : read.i32(errnoAddress)),
   };
 };
 
 export type CLibrary = ReturnType<typeof load>;
 let loaded: CLibrary | null = null;
 
-/** The C library; null on a system that has none of those known. */
+/** Returns the C library, or null if none of the known ones can be loaded. */
 export function cLibrary(): CLibrary | null {
   for (const [name, errnoFinder] of LIBRARIES) {
     try {
       loaded ??= load(name, errnoFinder);
     } catch {
-      // Another system: the next name may be the right one.
+      // This system does not have that library. Try the next one.
     }
   }
   return loaded;

@@ -1,72 +1,72 @@
 /**
- * The open files that the system grants this process. Connections of clients use them up, too, so
- * that some are kept back: a log segment or a snapshot can then always be opened.
+ * Manages the process's file descriptor limit. Some descriptors are reserved, so that client
+ * connections cannot prevent the node from opening a log segment or a snapshot.
  */
 import { ptr } from "bun:ffi";
 import { closeSync, openSync } from "node:fs";
 import { cLibrary } from "./libc";
 
-/** What is used of a report on this process. */
+/** The fields of `process.report` that are used here. */
 interface ProcessReport {
   readonly userLimits?: { readonly open_files?: { readonly hard?: number | "unlimited" } };
 }
 
-/** `ulimit -Hn`: no process may have more. */
+/** The hard limit (`ulimit -Hn`). */
 const filesMax = readFilesMax();
-/** Numbers of open files from here on are for the node's own files alone. */
+/** Descriptors from this number up are reserved for the node's own files. */
 export const connectionFilesMax = filesMax - Math.max(16, Math.floor(filesMax / 8));
-/** The number of this limit; macOS has another. */
+/** The resource number differs between Linux and macOS. */
 const RLIMIT_NOFILE = process.platform === "linux" ? 7 : 8;
 
-/** How long the node stands still at most until the system has a file for it. **Units**: ms. */
+/** How long the node blocks while the system-wide file table is full. */
 const WAIT_MS = 2_000;
 
-let areKeptBack = false;
+let isReserveEnabled = false;
 
-/** Keeps files back from now on: a connection that comes in finds no more. */
+/** Lowers the soft limit, so that incoming connections cannot use the reserved descriptors. */
 export function keepFilesBack(): void {
-  areKeptBack = true;
+  isReserveEnabled = true;
   limitFilesTo(connectionFilesMax);
 }
 
-/** Does `work`, which opens a file of the node, with those kept back where there is no other. */
+/** Runs `work`, which opens a file, and retries with the reserved descriptors if necessary. */
 export function withOwnFiles<Result>(work: () => Result): Result {
   const endMs = performance.now() + WAIT_MS;
   for (;;) {
     try {
       return work();
     } catch (error) {
-      const code = codeOf(error);
+      const code = findErrorCode(error);
       if (code === "EMFILE") return withAllFiles(work);
-      // The whole system has none: others may soon close some.
+      // The system-wide table is full. Other processes may close files soon.
       if (code !== "ENFILE" || performance.now() > endMs) throw error;
       Bun.sleepSync(10);
     }
   }
 }
 
-/** The system's code, which an error in words for people has in its cause. */
-function codeOf(error: unknown): unknown {
+/** Returns the system error code of `error` or of its cause. */
+function findErrorCode(error: unknown): unknown {
   if (!(error instanceof Error)) return null;
-  return "code" in error ? error.code : codeOf(error.cause);
+  return "code" in error ? error.code : findErrorCode(error.cause);
 }
 
-/** Whether connections have used up nearly all the open files that they may have. */
+/** Whether nearly all descriptors that are available to connections are in use. */
 export function isShortOfFiles(): boolean {
   try {
-    // The system gives the lowest number that is free: all below it are in use. Unlike /dev/null,
-    // the root is there in every container.
+    // The system returns the lowest free number, so all lower ones are in use. Unlike /dev/null,
+    // the root directory exists in every container.
     const next = openSync("/", "r");
     closeSync(next);
     return next > connectionFilesMax * (7 / 8);
   } catch (error) {
-    return /^E[MN]FILE$/.test(`${codeOf(error)}`);
+    return /^E[MN]FILE$/.test(`${findErrorCode(error)}`);
   }
 }
 
-/** Does `work` with those kept back among the free ones. */
+/** Runs `work` with the reserved descriptors available. */
 export function withAllFiles<Result>(work: () => Result): Result {
-  if (!areKeptBack) return work();
+  if (!isReserveEnabled) return work();
   limitFilesTo(filesMax);
   try {
     return work();

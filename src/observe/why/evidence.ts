@@ -1,4 +1,4 @@
-/** What an explanation is made from, and what it consists of. */
+/** The input and output types of `why`. */
 import type { Situation } from "../../actors/status/situation";
 import type { CertificateTerm } from "../../base/certificates";
 import type { Election } from "../elections";
@@ -11,15 +11,15 @@ export interface Evidence {
   readonly inStateMs: number;
   readonly lastElection: Election | null;
   readonly clockTrouble: ClockTrouble | null;
-  /** Those that the node shows. */
+  /** The certificates that the node presents. */
   readonly certificates: readonly CertificateTerm[];
-  /** What is open to strangers; null where nothing is. */
+  /** A warning about unprotected client ports, or null if there are none. */
   readonly exposure: string | null;
-  /** How long it has not moved though it is owed. **Units**: ms. */
+  /** Returns how long the index has not advanced although entries are pending. */
   standstillMs(what: Progress): number;
 }
 
-/** One thing that is so, in one sentence and in numbers. */
+/** One finding, as a sentence and as numbers. */
 export interface Fact {
   /** Such as `leader`, `writes`, `disk`, `peer/2`; docs/monitoring.md lists them. */
   readonly about: string;

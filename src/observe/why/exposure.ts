@@ -1,13 +1,13 @@
-/** Whether strangers may use a node. */
+/** Detects client ports that are exposed without TLS or authentication. */
 
-/** Of the ports for clients. */
+/** How the client ports are configured. */
 export interface Reachability {
-  /** Whether they listen beyond this machine. */
+  /** Whether other machines can connect to them. */
   readonly isReachable: boolean;
   readonly hasTls: boolean;
 }
 
-/** What is open to others, in a sentence; null where nothing is. */
+/** Returns a warning, or null if the ports are local or fully protected. */
 export function describeExposure(
   { hasTls, isReachable }: Reachability,
   needsAccounts: boolean,

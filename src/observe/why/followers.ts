@@ -1,4 +1,4 @@
-/** What keeps each follower behind, as its leader sees it. */
+/** Explains, from the leader's point of view, why each follower is lagging. */
 
 import { type Reach, unreachableSentence } from "../../actors/members/peer-reach";
 import { duration, formatCount } from "../../actors/status/phrases";
@@ -22,14 +22,14 @@ export interface FollowerFact extends Fact {
   readonly id: NodeId;
   readonly code: FollowerCode;
   readonly matchIndex: number;
-  /** Entries of the leader's log that it does not hold yet, as far as is known. */
+  /** Number of entries in the leader's log that the follower has not acknowledged. */
   readonly behind: number;
 }
 
-/** So many entries are no mere moment of a busy leader. */
+/** A smaller lag is normal under load. */
 export const BEHIND_ENTRIES_MIN = 10_000;
 
-/** One fact for each peer of a leader; none elsewhere. */
+/** Returns one fact for each peer on a leader, and none on other nodes. */
 export function explainFollowers(evidence: Evidence): readonly FollowerFact[] {
   const { context, peers } = evidence.situation;
   const { leadership, log } = context;
@@ -37,7 +37,7 @@ export function explainFollowers(evidence: Evidence): readonly FollowerFact[] {
   return peers.map((peer) => {
     const matchIndex = leadership.matchIndex.get(peer.id) ?? 0;
     const behind = log.lastIndex - matchIndex;
-    // Of one that has not answered this leader yet nothing is known.
+    // The lag is unknown until the follower has responded to this leader.
     const isKnown = matchIndex > 0;
     const [code, says] = describe(evidence, peer, { behind, isKnown });
     return {
@@ -53,37 +53,37 @@ export function explainFollowers(evidence: Evidence): readonly FollowerFact[] {
   });
 }
 
-type Verdict = readonly [FollowerCode, string];
+type Diagnosis = readonly [FollowerCode, string];
 
-/** How many entries of the leader's log a follower lacks; at most so many where it is not known. */
+/** The number of entries that a follower lacks. It is an upper bound unless `isKnown`. */
 interface Lag {
   readonly behind: number;
   readonly isKnown: boolean;
 }
 
-function describe(evidence: Evidence, peer: Reach, { behind, isKnown }: Lag): Verdict {
+function describe(evidence: Evidence, peer: Reach, { behind, isKnown }: Lag): Diagnosis {
   const { situation } = evidence;
-  const lag = behind === 0 ? "" : `; ${howFar(behind, isKnown)} behind`;
+  const lag = behind === 0 ? "" : `; ${formatLag(behind, isKnown)} behind`;
   if (peer.link?.state !== "open") {
     return ["link_down", `${unreachableSentence(peer, situation.uptimeMs)}${lag}`];
   }
   if (!peer.healthy) return ["silent", `${unreachableSentence(peer, situation.uptimeMs)}${lag}`];
   if (!peer.hasRoom) return ["disk_full", `the disk of node ${peer.id} is full${lag}`];
-  return describeReplication(evidence, peer.id, lag) ?? describePace(evidence, peer.id, behind);
+  return describeReplication(evidence, peer.id, lag) ?? describeProgress(evidence, peer.id, behind);
 }
 
-const howFar = (behind: number, isKnown: boolean): string =>
+const formatLag = (behind: number, isKnown: boolean): string =>
   `${isKnown ? "" : "up to "}${formatCount(behind, "entry", "entries")}`;
 
-/** Where its log is not simply replicated. */
-function describeReplication(evidence: Evidence, id: NodeId, lag: string): Verdict | null {
-  const progress = progressOf(evidence, id);
+/** Describes a follower that is being probed or sent a snapshot. Otherwise returns null. */
+function describeReplication(evidence: Evidence, id: NodeId, lag: string): Diagnosis | null {
+  const progress = findProgress(evidence, id);
   if (progress === undefined) return null;
   const { nextIndex, state, transfer } = progress;
   if (transfer !== null) {
     const share = snapshotShare(transfer);
-    const hitch = hitches[state] ?? "";
-    return ["snapshot", `node ${id} has received ${share}${hitch}${lag}`];
+    const problem = snapshotProblems[state] ?? "";
+    return ["snapshot", `node ${id} has received ${share}${problem}${lag}`];
   }
   if (state.startsWith("probe")) {
     const at = nextIndex - 1;
@@ -95,23 +95,23 @@ function describeReplication(evidence: Evidence, id: NodeId, lag: string): Verdi
   return null;
 }
 
-const progressOf = ({ situation }: Evidence, id: NodeId) =>
+const findProgress = ({ situation }: Evidence, id: NodeId) =>
   situation.context.leadership?.progress.get(id);
 
-const hitches: Readonly<Record<string, string>> = {
+const snapshotProblems: Readonly<Record<string, string>> = {
   "snapshot.silent": "; it does not answer",
   "snapshot.setBack": "; it lost what it had received, and begins again",
 };
 
-/** Of one that replicates: whether it gets on. */
-function describePace(evidence: Evidence, id: NodeId, behind: number): Verdict {
-  const stillMs = evidence.standstillMs(`match/${id}`);
-  if (stillMs < STANDSTILL_MS_MIN) {
+/** Describes whether a follower in normal replication is making progress. */
+function describeProgress(evidence: Evidence, id: NodeId, behind: number): Diagnosis {
+  const stalledMs = evidence.standstillMs(`match/${id}`);
+  if (stalledMs < STANDSTILL_MS_MIN) {
     if (behind < BEHIND_ENTRIES_MIN) return ["in_step", `node ${id} is up to date`];
     return ["behind", `node ${id} is ${behind} entries behind and is catching up`];
   }
   const lag = formatCount(behind, "entry", "entries");
-  const known = progressOf(evidence, id)?.matchIndex ?? 0;
+  const known = findProgress(evidence, id)?.matchIndex ?? 0;
   const counts = evidence.situation.context.leadership?.matchIndex.get(id) ?? 0;
   if (known > counts) {
     return [
@@ -122,7 +122,7 @@ function describePace(evidence: Evidence, id: NodeId, behind: number): Verdict {
   }
   return [
     "slow_disk",
-    `node ${id} answers, but its disk has finished no write for ${duration(stillMs)}; ` +
+    `node ${id} answers, but its disk has finished no write for ${duration(stalledMs)}; ` +
       `${lag} behind`,
   ];
 }

@@ -1,4 +1,4 @@
-/** Why the node is as it is: one sentence, and the facts behind it. */
+/** Explains the node's health with a one-sentence summary and the supporting facts. */
 
 import { describeComparison } from "../../actors/health/state-comparison";
 import {
@@ -30,17 +30,17 @@ import { explainWrites, STANDSTILL_MS_MIN, type WritesFact } from "./writes";
 export interface Why {
   readonly ok: boolean;
   readonly summary: string;
-  /** What is wrong first, the gravest before the rest. */
+  /** Problems come first, in order of severity. */
   readonly facts: readonly Fact[];
   readonly leader: LeaderFact;
   readonly ready: Fact;
   readonly writes: WritesFact;
   readonly lastElection: Election | null;
-  /** Only a leader knows. */
+  /** Empty unless this node is the leader. */
   readonly followers: readonly FollowerFact[];
 }
 
-/** A clock's trouble is told for so long. **Units**: ms. */
+/** How long a pause or a clock jump is reported after it was detected. */
 export const CLOCK_TROUBLE_TOLD_MS = 60_000;
 
 export function explain(evidence: Evidence): Why {
@@ -59,14 +59,14 @@ export function explain(evidence: Evidence): Why {
     ...explainMembership(evidence),
     ...explainCertificates(evidence),
     ...explainAccess(evidence),
-    // What is over weighs less than what is still so.
+    // Last, because a past event is less severe than a current problem.
     explainClock(evidence),
   ];
-  const wrong = facts.filter(({ ok }) => !ok);
+  const problems = facts.filter(({ ok }) => !ok);
   return {
-    ok: wrong.length === 0,
-    summary: wrong[0]?.says ?? `all is well: ${leader.says}; ${writes.says}`,
-    facts: [...wrong, ...facts.filter(({ ok }) => ok)].map(plain),
+    ok: problems.length === 0,
+    summary: problems[0]?.says ?? `all is well: ${leader.says}; ${writes.says}`,
+    facts: [...problems, ...facts.filter(({ ok }) => ok)].map(toFact),
     leader,
     ready,
     writes,
@@ -75,9 +75,9 @@ export function explain(evidence: Evidence): Why {
   };
 }
 
-const plain = ({ about, numbers, ok, says }: Fact): Fact => ({ about, ok, says, numbers });
+const toFact = ({ about, numbers, ok, says }: Fact): Fact => ({ about, ok, says, numbers });
 
-/** Told, but nothing that is wrong: a private network may protect the cluster. */
+/** Exposure is reported but is not a problem, because the network may be private. */
 const explainAccess = ({ exposure }: Evidence): readonly Fact[] =>
   exposure === null ? [] : [{ about: "access", ok: true, says: exposure, numbers: {} }];
 
@@ -88,7 +88,7 @@ function explainReadiness({ situation }: Evidence): Fact {
   return { about: "ready", ok: unreadiness === null, says, numbers };
 }
 
-/** Whether all members hold the same, as far as this node has compared it. */
+/** Reports the result of the last state comparison between members. */
 function explainState({ situation }: Evidence): Fact {
   const { comparison } = situation;
   const says =
@@ -101,15 +101,15 @@ function explainState({ situation }: Evidence): Fact {
 
 function explainDisk(evidence: Evidence): Fact {
   const { disk } = evidence.situation;
-  const leadsOn = leadsOnBecause(evidence);
+  const leadershipNote = explainRetainedLeadership(evidence);
   const numbers = { last_log_index: disk.lastIndex, durable_index: disk.durableIndex };
-  const stillMs = evidence.standstillMs("durable");
+  const stalledMs = evidence.standstillMs("durable");
   const says = disk.isFull
-    ? `${DISK_FULL}${leadsOn}`
+    ? `${DISK_FULL}${leadershipNote}`
     : !disk.hasRoom
-      ? `${DISK_ON_RESERVE}${leadsOn}`
-      : stillMs >= STANDSTILL_MS_MIN
-        ? `the disk of this node has finished no write for ${duration(stillMs)}`
+      ? `${DISK_ON_RESERVE}${leadershipNote}`
+      : stalledMs >= STANDSTILL_MS_MIN
+        ? `the disk of this node has finished no write for ${duration(stalledMs)}`
         : disk.slowSyncMs !== null
           ? slowDiskSentence(disk.slowSyncMs)
           : null;
@@ -121,8 +121,8 @@ function explainDisk(evidence: Evidence): Fact {
   };
 }
 
-/** Why a leader whose own disk is full has not handed over. */
-function leadsOnBecause({ situation, state }: Evidence): string {
+/** Explains why a leader with a full disk has not transferred leadership. */
+function explainRetainedLeadership({ situation, state }: Evidence): string {
   if (state !== "leader.serving" || situation.disk.hasRoom) return "";
   return roomySuccessors(situation.context).length > 0
     ? "; it will soon transfer leadership"
@@ -151,16 +151,16 @@ const describeClock = ({ byMs, kind }: ClockTrouble, agoMs: number): string =>
       `${duration(Math.abs(byMs))}, ${duration(agoMs)} ago; only timestamps and the ends of ` +
       "tokens and certificates depend on it";
 
-/** A follower's own view of the others; a leader's is told of its followers. */
+/** Reports peer connectivity on a non-leader. A leader reports its followers instead. */
 const explainPeers = ({ situation }: Evidence): readonly Fact[] =>
   situation.context.leadership !== null
     ? []
     : situation.peers.map((peer) => {
-        const trouble = troubleWith(peer, situation.uptimeMs);
+        const problem = describePeerProblem(peer, situation.uptimeMs);
         return {
           about: `peer/${peer.id}`,
-          ok: trouble === null,
-          says: trouble ?? `node ${peer.id} is reachable`,
+          ok: problem === null,
+          says: problem ?? `node ${peer.id} is reachable`,
           numbers: {
             silence_ms: peer.silenceMs === null ? null : Math.round(peer.silenceMs),
             link: peer.link?.state ?? null,
@@ -168,8 +168,8 @@ const explainPeers = ({ situation }: Evidence): readonly Fact[] =>
         };
       });
 
-/** Between followers nothing is said: one that is reached may be unable to reach this node. */
-const troubleWith = (peer: Reach, uptimeMs: number): string | null =>
+/** Followers exchange no Raft messages, so the inbound link is checked separately. */
+const describePeerProblem = (peer: Reach, uptimeMs: number): string | null =>
   peer.healthy && peer.link?.isHeard !== false ? null : unreachableSentence(peer, uptimeMs);
 
 function explainMembership({ situation }: Evidence): readonly Fact[] {
@@ -199,7 +199,7 @@ interface LeaderFact extends Fact {
   readonly quorum: Evidence["situation"]["quorum"];
 }
 
-/** Who leads; or why nobody does, as far as this node can know. */
+/** Names the leader, or explains why this node sees none. */
 function explainLeader(evidence: Evidence): LeaderFact {
   const { context, leaderId, quorum } = evidence.situation;
   const numbers = { ...quorum, term: context.currentTerm };
@@ -207,24 +207,25 @@ function explainLeader(evidence: Evidence): LeaderFact {
   return { about: "leader", id: leaderId, ok, says, numbers, quorum };
 }
 
-type Verdict = Pick<Fact, "ok" | "says">;
+type Diagnosis = Pick<Fact, "ok" | "says">;
 
-function describe(evidence: Evidence): Verdict {
+function describe(evidence: Evidence): Diagnosis {
   const { context, id, leaderId, peers, quorum } = evidence.situation;
   if (leaderId === id) return describeOwnLeadership(evidence);
-  if (leaderId === null) return { ok: false, says: whyNone(evidence) };
+  if (leaderId === null) return { ok: false, says: describeMissingLeader(evidence) };
   const leads = leaderSentence(leaderId, id, context.currentTerm);
   const leader = peers.find((peer) => peer.id === leaderId);
   if (leader !== undefined && !leader.healthy) {
     const last = unreachableSentence(leader, evidence.situation.uptimeMs);
     return { ok: false, says: `${leads}, as far as this node knows; ${last}` };
   }
-  const heard = leader?.silenceMs == null ? "" : `, last heard ${duration(leader.silenceMs)} ago`;
+  const lastContact =
+    leader?.silenceMs == null ? "" : `, last heard ${duration(leader.silenceMs)} ago`;
   const reachable = `${quorum.reachable} of ${quorum.voters} voters reachable from here`;
-  return { ok: true, says: `${leads}${heard}; ${reachable}` };
+  return { ok: true, says: `${leads}${lastContact}; ${reachable}` };
 }
 
-function describeOwnLeadership({ inStateMs, situation }: Evidence): Verdict {
+function describeOwnLeadership({ inStateMs, situation }: Evidence): Diagnosis {
   const { context, id, peers, quorum, uptimeMs } = situation;
   const leads = leaderSentence(id, id, context.currentTerm);
   if (quorum.reachable < quorum.needed) {
@@ -240,7 +241,7 @@ function describeOwnLeadership({ inStateMs, situation }: Evidence): Verdict {
   };
 }
 
-function whyNone({ situation, state }: Evidence): string {
+function describeMissingLeader({ situation, state }: Evidence): string {
   const says = noLeaderSentence(explainNoLeader({ ...situation, state: outermost(state) }));
   const { context, peers, quorum } = situation;
   if (context.election === null || quorum.reachable < quorum.needed) return says;

@@ -1,4 +1,4 @@
-/** Whether writes flow through this node; or why they wait, or are refused. */
+/** Explains whether writes through this node succeed, wait or are rejected, and why. */
 
 import { unreachableSentence } from "../../actors/members/peer-reach";
 import {
@@ -28,7 +28,7 @@ export interface WritesFact extends Fact {
   readonly limit: number;
 }
 
-/** What is owed so long is no mere moment of a busy disk. **Units**: ms. */
+/** A shorter stall is normal for a busy disk. */
 export const STANDSTILL_MS_MIN = 1_000;
 
 export function explainWrites(evidence: Evidence): WritesFact {
@@ -53,17 +53,19 @@ export function explainWrites(evidence: Evidence): WritesFact {
 
 function describe(evidence: Evidence): readonly [WritesCode, string] {
   return (
-    refused(evidence) ?? undecided(evidence) ?? stuck(evidence) ?? ["flowing", flowing(evidence)]
+    describeRejection(evidence) ??
+    describeUnavailableLeader(evidence) ??
+    describeStall(evidence) ?? ["flowing", describeHealthy(evidence)]
   );
 }
 
-type Verdict = readonly [WritesCode, string] | null;
+type Diagnosis = readonly [WritesCode, string] | null;
 
-/** What this node tells a client at once. */
-function refused({ situation, state }: Evidence): Verdict {
+/** Conditions under which this node rejects or queues writes on arrival. */
+function describeRejection({ situation, state }: Evidence): Diagnosis {
   const { disk, isStopping, writes } = situation;
   if (isStopping) return ["shutting_down", "this node is shutting down and accepts no writes"];
-  // Others take what they bring to the leader, or wait for the next one.
+  // Non-leaders forward writes to the leader or wait for the next one.
   if (disk.isFull && state === "leader.serving") {
     return ["disk_full", `${DISK_FULL}: sets are rejected`];
   }
@@ -76,8 +78,8 @@ function refused({ situation, state }: Evidence): Verdict {
   return null;
 }
 
-/** Where nobody decides. */
-function undecided({ inStateMs, situation, state }: Evidence): Verdict {
+/** Conditions under which no leader can commit writes. */
+function describeUnavailableLeader({ inStateMs, situation, state }: Evidence): Diagnosis {
   const { context, disk, id, leaderId, peers, quorum, uptimeMs } = situation;
   if (state === "leader.transferring") {
     const to = context.leadership?.transferTo;
@@ -104,22 +106,23 @@ function undecided({ inStateMs, situation, state }: Evidence): Verdict {
   return null;
 }
 
-/** Where a leader has taken them and gets no further. */
-function stuck({ situation, standstillMs }: Evidence): Verdict {
+/** Conditions under which the leader has appended writes that are not being committed. */
+function describeStall({ situation, standstillMs }: Evidence): Diagnosis {
   const { context, disk, id, leaderId } = situation;
   if (leaderId !== id) return null;
-  const owed = disk.lastIndex - context.commitIndex;
+  const uncommitted = disk.lastIndex - context.commitIndex;
   const waitMs = standstillMs("commit");
   if (waitMs < STANDSTILL_MS_MIN) return null;
-  const entries = formatCount(owed, "entry has", "entries have");
+  const entries = formatCount(uncommitted, "entry has", "entries have");
   const waiting = `${entries} waited for ${duration(waitMs)}`;
   return standstillMs("durable") >= STANDSTILL_MS_MIN
     ? ["not_durable", `${waiting}: the disk of this node finishes no write`]
     : ["not_committed", `${waiting}, not yet acknowledged by a majority`];
 }
 
-function flowing({ situation }: Evidence): string {
+function describeHealthy({ situation }: Evidence): string {
   const { id, leaderId, writes } = situation;
-  const way = leaderId === id ? "writes are accepted" : `writes are forwarded to node ${leaderId}`;
-  return writes.underWay === 0 ? way : `${way}, ${writes.underWay} in progress`;
+  const route =
+    leaderId === id ? "writes are accepted" : `writes are forwarded to node ${leaderId}`;
+  return writes.underWay === 0 ? route : `${route}, ${writes.underWay} in progress`;
 }

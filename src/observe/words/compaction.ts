@@ -1,9 +1,9 @@
-/** How the compaction chart is spoken of: snapshots taken, and the log that is cut behind them. */
+/** Describes the transitions of the machine that takes snapshots and truncates the log. */
 import { formatCount } from "../../actors/status/phrases";
 import type { CompactionContext, CompactionEvent } from "../../machines/snapshots/compaction-setup";
 import type { Moved, Words } from "../machine-track";
 
-type CompactionMoved = Moved<CompactionContext, CompactionEvent>;
+type CompactionChange = Moved<CompactionContext, CompactionEvent>;
 
 export const compactionWords: Words<CompactionContext, CompactionEvent> = {
   event,
@@ -22,13 +22,13 @@ const timers: Readonly<Record<string, string>> = {
   "snapshotting.aligning": "after alignDelay",
 };
 
-function event({ cause, from }: CompactionMoved): string {
+function event({ cause, from }: CompactionChange): string {
   if (cause === "the start") return "started";
   if (cause === "a timer") return timers[from ?? ""] ?? "after interval";
   return cause.type;
 }
 
-function reason({ after, cause, from, to }: CompactionMoved): string {
+function reason({ after, cause, from, to }: CompactionChange): string {
   const { appliedIndex, last } = after;
   const applied = formatCount(appliedIndex - last.index, "entry", "entries");
   switch (to) {
@@ -50,13 +50,13 @@ function reason({ after, cause, from, to }: CompactionMoved): string {
   }
 }
 
-function whyDue(cause: CompactionMoved["cause"]): string {
+function whyDue(cause: CompactionChange["cause"]): string {
   if (cause === "a timer") return "the snapshot interval has passed";
   if (cause === "the start") return "the log is long";
   return cause.type === "snapshot.requested" ? "a snapshot was requested" : "the log is long";
 }
 
-function whyIdle(from: string | null, cause: CompactionMoved["cause"], index: number): string {
+function whyIdle(from: string | null, cause: CompactionChange["cause"], index: number): string {
   if (from === null) {
     return index === 0 ? "there is no snapshot yet" : `the last snapshot ends at index ${index}`;
   }

@@ -1,15 +1,16 @@
-/** How the two links to a peer are spoken of: ours to it, and its own to us. */
+/** Describes the transitions of the outbound and inbound links to a peer. */
 import { duration } from "../../actors/status/phrases";
 import type { AcceptanceContext, AcceptanceEvent } from "../../machines/links/acceptance.machine";
 import type { ConnectionContext, ConnectionEvent } from "../../machines/links/connection.machine";
 import type { NodeId } from "../../model/types";
 import { type Moved, outermost, type Words } from "../machine-track";
 
-type ConnectionMoved = Moved<ConnectionContext, ConnectionEvent>;
-type AcceptanceMoved = Moved<AcceptanceContext, AcceptanceEvent>;
+type ConnectionChange = Moved<ConnectionContext, ConnectionEvent>;
+type AcceptanceChange = Moved<AcceptanceContext, AcceptanceEvent>;
 
-/** By its pings an open link stays what it is: they would fill a quiet node's journal. */
-const outside = (path: string): string => (path.startsWith("open.") ? outermost(path) : path);
+/** Hides the ping substates of an open link, which would fill the journal of an idle node. */
+const hideOpenSubstates = (path: string): string =>
+  path.startsWith("open.") ? outermost(path) : path;
 
 const timers: Readonly<Record<string, string>> = {
   connecting: "after connectTimeout",
@@ -20,8 +21,8 @@ const timers: Readonly<Record<string, string>> = {
   closing: "after flushTimeout",
 };
 
-/** As a chart's `after` names it; an open link has no other timer that ends it. */
-function triggerOf<Event extends { readonly type: string }>({
+/** Names the triggering event. The silence timeout is the only timer that closes an open link. */
+function triggerName<Event extends { readonly type: string }>({
   cause,
   from,
 }: Pick<Moved<unknown, Event>, "cause" | "from">): string {
@@ -30,15 +31,15 @@ function triggerOf<Event extends { readonly type: string }>({
   return cause.type;
 }
 
-/** The link that we dial to `peer`, to speak to it. */
+/** Describes the outbound link, on which this node sends to `peer`. */
 export const connectionWords = (peer: NodeId): Words<ConnectionContext, ConnectionEvent> => ({
-  told: outside,
-  event: (moved) => {
-    // A retry that is not told stands between the two states of what is.
-    const isFailedRetry = moved.from === "backoff" && moved.cause === "a timer";
-    return isFailedRetry ? "after connectTimeout" : triggerOf(moved);
+  told: hideOpenSubstates,
+  event: (change) => {
+    // The failed retry between the two recorded states was not recorded itself.
+    const isFailedRetry = change.from === "backoff" && change.cause === "a timer";
+    return isFailedRetry ? "after connectTimeout" : triggerName(change);
   },
-  reason: (moved) => connectionReason(moved, `node ${peer}`),
+  reason: (change) => connectionReason(change, `node ${peer}`),
   index: () => null,
   facts: ({ failures, reason, refusal }) => ({
     peer,
@@ -46,14 +47,14 @@ export const connectionWords = (peer: NodeId): Words<ConnectionContext, Connecti
     reason,
     refusal: refusal?.code ?? null,
   }),
-  // A peer that is down is dialled for hours, once a second: only what it fails by is news.
-  isNews: ({ after, from, to }, told) => {
+  // An unreachable peer is redialed every second, so record only a change in the failure.
+  isNews: ({ after, from, to }, recorded) => {
     if (to === "connecting" || to === "handshaking") return after.reason === null;
-    return from !== to || after.reason !== told.reason;
+    return from !== to || after.reason !== recorded.reason;
   },
 });
 
-function connectionReason({ after, cause, to }: ConnectionMoved, peer: string): string {
+function connectionReason({ after, cause, to }: ConnectionChange, peer: string): string {
   switch (to) {
     case "connecting":
       return `connects to ${peer}`;
@@ -74,16 +75,16 @@ function connectionReason({ after, cause, to }: ConnectionMoved, peer: string): 
   }
 }
 
-/** The link that `peer` dials to us, on which it is heard. */
+/** Describes the inbound link, on which this node receives from `peer`. */
 export const acceptanceWords = (peer: NodeId): Words<AcceptanceContext, AcceptanceEvent> => ({
-  told: outside,
-  event: triggerOf,
-  reason: (moved) => acceptanceReason(moved, `node ${peer}`),
+  told: hideOpenSubstates,
+  event: triggerName,
+  reason: (change) => acceptanceReason(change, `node ${peer}`),
   index: () => null,
   facts: ({ reason }) => ({ peer, reason }),
 });
 
-const acceptanceReason = ({ after, heldMs, to }: AcceptanceMoved, peer: string): string =>
+const acceptanceReason = ({ after, heldMs, to }: AcceptanceChange, peer: string): string =>
   to === "open"
     ? `${peer} has connected to this node`
     : `the connection from ${peer} ended after ${duration(heldMs)}: ${after.reason ?? "closing"}`;

@@ -1,4 +1,4 @@
-/** How the Raft chart and the membership are spoken of. */
+/** Describes the transitions of the Raft machine and of the membership. */
 import type { Cause } from "../../actors/machine-watch";
 import { duration, formatNodes, leaderSentence } from "../../actors/status/phrases";
 import { configurationOf, knownFull, majority, votersOf } from "../../machines/raft/context";
@@ -8,7 +8,7 @@ import type { RaftContext, RaftEvent } from "../../machines/raft/types";
 import { membersOf, type NodeId } from "../../model/types";
 import { type Facts, type Moved, outermost, type Words } from "../machine-track";
 
-type RaftMoved = Moved<RaftContext, RaftEvent>;
+type RaftChange = Moved<RaftContext, RaftEvent>;
 type ReceivedEvent = Extract<RaftEvent, { type: "received" }>;
 
 export const raftWords: Words<RaftContext, RaftEvent> = {
@@ -18,7 +18,7 @@ export const raftWords: Words<RaftContext, RaftEvent> = {
   facts,
 };
 
-/** What its timers are called where they lead from one state to another. */
+/** The name of the timer that leaves each state. */
 const timers: Readonly<Record<string, string>> = {
   "follower.leased": "after leaderLease",
   "follower.awaiting": "after electionTimeout",
@@ -26,24 +26,24 @@ const timers: Readonly<Record<string, string>> = {
   candidate: "after electionTimeout",
 };
 
-function event({ before, cause, from, to }: RaftMoved): string {
+function event({ before, cause, from, to }: RaftChange): string {
   if (cause === "the start") return "started";
   if (cause === "a timer") {
-    const isGivenUp = from === "leader.transferring" && !to.startsWith("follower");
-    if (isGivenUp) return "after transferTimeout";
-    // A leader's other timers leave it in its state.
+    const isTransferAborted = from === "leader.transferring" && !to.startsWith("follower");
+    if (isTransferAborted) return "after transferTimeout";
+    // The leader's other timers do not change its state.
     return timers[from ?? ""] ?? "quorumCheck.due";
   }
   if (cause.type !== "received") return cause.type;
-  // Whoever was no follower became one by the term alone, before the message reached it.
+  // The higher term made this node a follower before the message itself was handled.
   const isSuperseded = before !== null && cause.message.term > before.currentTerm;
   return isSuperseded && to === "follower.awaiting" && from !== to
     ? "term.superseded"
     : cause.message.type;
 }
 
-function reason(moved: RaftMoved): string {
-  const { after, before, from, to } = moved;
+function reason(change: RaftChange): string {
+  const { after, before, from, to } = change;
   if (before === null || from === null) {
     return isLoneVoter(after)
       ? "the only voter can lead at once"
@@ -51,18 +51,20 @@ function reason(moved: RaftMoved): string {
   }
   switch (outermost(to)) {
     case "leader":
-      return from.startsWith("leader.") ? whyStillLeader(moved, before) : howElected(moved, before);
+      return from.startsWith("leader.")
+        ? whyStillLeader(change, before)
+        : whyElected(change, before);
     case "candidate":
-      return whyCandidate(moved, before);
+      return whyCandidate(change, before);
     case "preCandidate":
-      return whyPreCandidate(moved, before);
+      return whyPreCandidate(change, before);
     default:
-      return to === "follower.leased" ? whyLed(after, before) : whyAwaiting(moved, before);
+      return to === "follower.leased" ? whyFollowing(after, before) : whyAwaiting(change, before);
   }
 }
 
-/** Which voters had granted, with the one whose word was the last that was needed. */
-function grantsOf(before: RaftContext, cause: Cause<RaftEvent>): readonly NodeId[] {
+/** Returns the voters that granted their vote, including the one that completed the quorum. */
+function grantedVoters(before: RaftContext, cause: Cause<RaftEvent>): readonly NodeId[] {
   const granted = new Set(before.election?.granted);
   if (typeof cause !== "string") {
     if (cause.type === "received") granted.add(cause.from);
@@ -73,85 +75,85 @@ function grantsOf(before: RaftContext, cause: Cause<RaftEvent>): readonly NodeId
     .filter((id) => granted.has(id));
 }
 
-const outOf = (some: readonly NodeId[], context: RaftContext, what: string): string =>
+const formatVoteCount = (some: readonly NodeId[], context: RaftContext, what: string): string =>
   `${some.length} of ${votersOf(context).length} ${what} (${formatNodes(some)})`;
 
-const neededOf = (context: RaftContext): number => majority(votersOf(context).length);
+const quorumSize = (context: RaftContext): number => majority(votersOf(context).length);
 
-const howElected = ({ after, cause }: RaftMoved, before: RaftContext): string =>
-  `won term ${after.currentTerm} with ${outOf(grantsOf(before, cause), after, "votes")}`;
+const whyElected = ({ after, cause }: RaftChange, before: RaftContext): string =>
+  `won term ${after.currentTerm} with ${formatVoteCount(grantedVoters(before, cause), after, "votes")}`;
 
-function whyStillLeader({ after, cause, to }: RaftMoved, before: RaftContext): string {
+function whyStillLeader({ after, cause, to }: RaftChange, before: RaftContext): string {
   switch (to) {
     case "leader.transferring": {
-      const isAsked = typeof cause !== "string" && cause.type === "transfer.requested";
-      const why = isAsked ? "" : ": its own disk is full";
+      const isRequested = typeof cause !== "string" && cause.type === "transfer.requested";
+      const why = isRequested ? "" : ": its own disk is full";
       return `transfers leadership to node ${after.leadership?.transferTo}${why}`;
     }
     case "leader.leaving":
       return "accepts no requests until its own removal is committed";
     default:
-      return whyGivenUp(before);
+      return whyTransferAborted(before);
   }
 }
 
-const whyGivenUp = ({ leadership, timing }: RaftContext): string =>
+const whyTransferAborted = ({ leadership, timing }: RaftContext): string =>
   `node ${leadership?.transferTo} did not become the leader within ` +
   duration(timing.electionTimeoutMs);
 
-function whyCandidate({ cause }: RaftMoved, before: RaftContext): string {
+function whyCandidate({ cause }: RaftChange, before: RaftContext): string {
   if (typeof cause !== "string" && cause.type === "received") {
     if (cause.message.type === "TimeoutNow")
       return `node ${cause.from} transfers leadership to this node`;
-    return `${outOf(grantsOf(before, cause), before, "voters")} would elect this node`;
+    return `${formatVoteCount(grantedVoters(before, cause), before, "voters")} would elect this node`;
   }
   return before.leadership === null
     ? "there is no other voter to ask"
-    : `${whyGivenUp(before)}: this node starts an election itself`;
+    : `${whyTransferAborted(before)}: this node starts an election itself`;
 }
 
-function whyPreCandidate({ from, heldMs }: RaftMoved, before: RaftContext): string {
+function whyPreCandidate({ from, heldMs }: RaftChange, before: RaftContext): string {
   if (from === "candidate") {
     const granted = [...(before.election?.granted ?? [])];
     return (
       `the election of term ${before.currentTerm} had no winner: ` +
-      `${outOf(granted, before, "votes")}, ${neededOf(before)} needed`
+      `${formatVoteCount(granted, before, "votes")}, ${quorumSize(before)} needed`
     );
   }
   if (isLoneVoter(before)) return "there is no other voter that could lead";
-  // Behind a lease only the rest of the wait was left.
+  // After a leader lease, `heldMs` covers only the remainder of the election timeout.
   const leaseMs = before.leaderId === null ? 0 : before.timing.electionTimeoutMs;
   return `heard no leader for ${duration(heldMs + leaseMs)}`;
 }
 
-function whyLed(after: RaftContext, before: RaftContext): string {
+function whyFollowing(after: RaftContext, before: RaftContext): string {
   const leads = leaderSentence(after.leaderId, after.id, after.currentTerm);
   return after.currentTerm > before.currentTerm && before.leadership !== null
     ? `${leads}, which is newer than term ${before.currentTerm} of this node`
     : leads;
 }
 
-function whyAwaiting(moved: RaftMoved, before: RaftContext): string {
-  const { cause, from } = moved;
+function whyAwaiting(change: RaftChange, before: RaftContext): string {
+  const { cause, from } = change;
   if (cause === "a timer" || cause === "the start") {
     return from === "follower.leased" ? whyLeaseEnded(before) : whySteppedDown(before);
   }
-  const isSuperseded = moved.after.currentTerm > before.currentTerm;
+  const isSuperseded = change.after.currentTerm > before.currentTerm;
   if (before.leadership !== null && !isSuperseded) return "the removal of this node is committed";
-  if (cause.type === "received") return whatWasHeard(cause, moved.after, before);
+  if (cause.type === "received") return describeMessage(cause, change.after, before);
   return cause.type === "snapshot.loaded"
     ? `installed the leader's snapshot up to index ${cause.snapshot.lastIndex}`
     : cause.type;
 }
 
-function whatWasHeard(
+function describeMessage(
   { from, message }: ReceivedEvent,
   after: RaftContext,
   before: RaftContext,
 ): string {
   if (message.type === "RequestVote" && after.votedFor === from) {
-    const wish = message.transfer ? ", to which the leader transfers leadership" : "";
-    return `voted for node ${from} in term ${after.currentTerm}${wish}`;
+    const transferNote = message.transfer ? ", to which the leader transfers leadership" : "";
+    return `voted for node ${from} in term ${after.currentTerm}${transferNote}`;
   }
   return message.term > before.currentTerm
     ? `node ${from} has the newer term ${message.term}`
@@ -169,8 +171,8 @@ function whySteppedDown(before: RaftContext): string {
     .filter((voter) => voter === id || leadership?.heard.has(voter));
   const disk = isOwnDiskStuck(before) ? ", and its own disk finishes no write" : "";
   return (
-    `heard from ${outOf(heard, before, "voters")} within ${duration(timing.electionTimeoutMs)}, ` +
-    `${neededOf(before)} needed${disk}`
+    `heard from ${formatVoteCount(heard, before, "voters")} within ${duration(timing.electionTimeoutMs)}, ` +
+    `${quorumSize(before)} needed${disk}`
   );
 }
 
@@ -203,7 +205,7 @@ function facts(context: RaftContext): Facts {
 
 const latestIndex = ({ configurations }: RaftContext): number => configurations.at(-1)?.index ?? 0;
 
-/** `pending` while the latest configuration waits to be committed: one change at a time. */
+/** `pending` until the latest configuration is committed. Only one change runs at a time. */
 export const membershipState = (context: RaftContext): "pending" | "settled" =>
   latestIndex(context) > context.commitIndex ? "pending" : "settled";
 
@@ -226,32 +228,38 @@ export const membershipWords: Words<RaftContext, RaftEvent> = {
   },
 };
 
-function membershipReason({ after, before, to }: RaftMoved): string {
+function membershipReason({ after, before, to }: RaftChange): string {
   const index = latestIndex(after);
   if (before === null) {
-    return index === 0 ? `${who(after)} (as founded)` : `${who(after)} (entry ${index})`;
+    return index === 0
+      ? `${formatMembers(after)} (as founded)`
+      : `${formatMembers(after)} (entry ${index})`;
   }
-  if (index < latestIndex(before)) return `entry ${latestIndex(before)} is replaced; ${who(after)}`;
-  if (to === "settled") return `${who(after)} (entry ${index}, committed)`;
-  const same = who(after) === who(before) ? `; it ${whatElse(after, before)}` : "";
-  return `${who(after)} (entry ${index}, not committed yet)${same}`;
+  if (index < latestIndex(before))
+    return `entry ${latestIndex(before)} is replaced; ${formatMembers(after)}`;
+  if (to === "settled") return `${formatMembers(after)} (entry ${index}, committed)`;
+  const same =
+    formatMembers(after) === formatMembers(before)
+      ? `; it ${describeOtherChange(after, before)}`
+      : "";
+  return `${formatMembers(after)} (entry ${index}, not committed yet)${same}`;
 }
 
-function who(context: RaftContext): string {
+function formatMembers(context: RaftContext): string {
   const { learners, voters } = configurationOf(context);
-  const more = learners.length === 0 ? "" : `; learners: ${formatNodes(idsOf(learners))}`;
-  return `voters: ${formatNodes(idsOf(voters))}${more}`;
+  const more = learners.length === 0 ? "" : `; learners: ${formatNodes(toIds(learners))}`;
+  return `voters: ${formatNodes(toIds(voters))}${more}`;
 }
 
-/** Where nobody came or went, a disk was bound, or an address changed. */
-function whatElse(after: RaftContext, before: RaftContext): string {
-  const known = new Set(idsOf(boundIn(before)));
-  const fresh = idsOf(boundIn(after)).filter((id) => !known.has(id));
+/** Describes a change that keeps the same members: a disk binding or a new address. */
+function describeOtherChange(after: RaftContext, before: RaftContext): string {
+  const known = new Set(toIds(membersWithDisk(before)));
+  const fresh = toIds(membersWithDisk(after)).filter((id) => !known.has(id));
   if (fresh.length === 0) return "changes an address";
   return `binds ${formatNodes(fresh)} to ${fresh.length === 1 ? "its disk" : "their disks"}`;
 }
 
-const boundIn = (context: RaftContext) =>
+const membersWithDisk = (context: RaftContext) =>
   membersOf(configurationOf(context)).filter(({ diskId }) => diskId !== null);
 
-const idsOf = (members: readonly { readonly id: NodeId }[]) => members.map(({ id }) => id);
+const toIds = (members: readonly { readonly id: NodeId }[]) => members.map(({ id }) => id);

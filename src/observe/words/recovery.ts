@@ -1,6 +1,6 @@
 /**
- * How a start is described: what was found on disk, and whether the node remembers all that it has
- * acknowledged. It has no chart, because the log store recovers before there is a node.
+ * Describes startup: what was found on disk, and whether the log still contains every entry that
+ * the node acknowledged. Recovery has no statechart, because it runs before the node exists.
  */
 import { formatCount } from "../../actors/status/phrases";
 import type { RaftEvent } from "../../machines/raft/types";
@@ -10,34 +10,34 @@ import type { Transition } from "../transitions";
 
 export type RecoveryContext = ReturnType<typeof startOf>;
 
-/** What a start has found; `earlier` are the transitions that the journal knows. */
+/** Summarizes recovery. `earlier` contains the transitions loaded from the journal. */
 export function startOf(
   { incarnation }: Identity,
   { base, entries, forgottenUpTo, hardState, snapshot }: Recovered,
   earlier: readonly Transition[],
 ) {
   return {
-    /** How often this data directory has been started. */
+    /** Number of times that a node has started on this data directory. */
     incarnation,
     term: hardState.term,
-    /** 0 for none. */
+    /** 0 if there is no snapshot. */
     snapshotIndex: snapshot?.info.lastIndex ?? 0,
     lastLogIndex: entries.at(-1)?.index ?? base.index,
     entries: entries.length,
-    /** The node may have acknowledged entries up to here, although its log ends before. */
+    /** The node may have acknowledged entries up to this index, beyond the end of its log. */
     forgottenUpTo,
-    lifeBefore: endOfLife(earlier.at(-1)),
+    lifeBefore: describeExit(earlier.at(-1)),
   };
 }
 
-/** How the life before ended, as its last transition tells; null where nothing is known. */
-function endOfLife(last: Transition | undefined): string | null {
+/** Derives how the previous run ended from its last transition. Returns null if there is none. */
+function describeExit(last: Transition | undefined): string | null {
   if (last === undefined) return null;
   if (last.machine !== "recovery" || last.to !== null) return "a crash or kill";
   return last.event === "failed" ? "a failure" : "a clean stop";
 }
 
-/** `quarantined` while it may have acknowledged what its log no longer holds. */
+/** `quarantined` while the log may be missing entries that the node acknowledged. */
 export const recoveryState = (forgotten: unknown): "quarantined" | "recovered" =>
   forgotten === null ? "recovered" : "quarantined";
 
@@ -45,7 +45,7 @@ export const recoveryWords: Words<RecoveryContext, RaftEvent> = {
   event: ({ before }) => (before === null ? "started" : "log.recovered"),
   reason: ({ after, before }) =>
     before === null
-      ? whatWasFound(after)
+      ? describeRecovery(after)
       : "the log again has every entry that this node may have acknowledged",
   index: ({ lastLogIndex }) => lastLogIndex,
   facts: ({ forgottenUpTo, incarnation }) => ({
@@ -54,9 +54,9 @@ export const recoveryWords: Words<RecoveryContext, RaftEvent> = {
   }),
 };
 
-function whatWasFound(found: RecoveryContext): string {
+function describeRecovery(found: RecoveryContext): string {
   const { entries, forgottenUpTo, incarnation, lifeBefore, snapshotIndex, term } = found;
-  const life = lifeBefore === null ? "" : `, after ${lifeBefore}`;
+  const exit = lifeBefore === null ? "" : `, after ${lifeBefore}`;
   const snapshot = snapshotIndex === 0 ? "" : `a snapshot up to index ${snapshotIndex} and `;
   const log = `${formatCount(entries, "log entry", "log entries")}, term ${term}`;
   const gap =
@@ -64,5 +64,5 @@ function whatWasFound(found: RecoveryContext): string {
       ? ""
       : `; the log ends before index ${forgottenUpTo}, up to which this node may have ` +
         "acknowledged entries: it does not vote until it has them again";
-  return `start ${incarnation}${life}: found ${snapshot}${log}${gap}`;
+  return `start ${incarnation}${exit}: found ${snapshot}${log}${gap}`;
 }

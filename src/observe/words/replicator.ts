@@ -1,11 +1,11 @@
-/** How a peer's progress is spoken of: where its log stands, as the leader sees it. */
+/** Describes the transitions of a follower's replication progress on the leader. */
 import { formatCount } from "../../actors/status/phrases";
 import { entriesInFlight, type Progress, type Transfer } from "../../machines/raft/progress";
 import type { RaftEvent } from "../../machines/raft/types";
 import type { NodeId } from "../../model/types";
 import { type Facts, type Moved, outermost, type Words } from "../machine-track";
 
-type ReplicatorMoved = Moved<Progress, RaftEvent>;
+type ReplicatorChange = Moved<Progress, RaftEvent>;
 
 export const replicatorWords: Words<Progress, RaftEvent> = {
   event,
@@ -14,13 +14,13 @@ export const replicatorWords: Words<Progress, RaftEvent> = {
   facts,
 };
 
-/** What the leader has heard, as the peer's progress hears of it. */
-function event({ after, cause }: ReplicatorMoved): string {
+/** Maps a Raft event to the corresponding event of the replicator statechart. */
+function event({ after, cause }: ReplicatorChange): string {
   if (cause === "a timer") return "heartbeat.due";
   if (cause === "the start") return "log.grew";
   switch (cause.type) {
     case "received":
-      return cause.from === after.peer ? heard(cause.message) : "log.grew";
+      return cause.from === after.peer ? replyEvent(cause.message) : "log.grew";
     case "peer.lost":
       return "link.lost";
     case "client.readRequested":
@@ -34,14 +34,14 @@ function event({ after, cause }: ReplicatorMoved): string {
 
 type Message = Extract<RaftEvent, { type: "received" }>["message"];
 
-function heard(message: Message): string {
+function replyEvent(message: Message): string {
   if (message.type === "InstallSnapshotReply") return "chunk.acknowledged";
   if (message.type !== "AppendEntriesReply") return "log.grew";
   return message.accepted ? "reply.accepted" : "reply.rejected";
 }
 
-function reason(moved: ReplicatorMoved): string {
-  const { after, from, to } = moved;
+function reason(change: ReplicatorChange): string {
+  const { after, from, to } = change;
   const peer = `node ${after.peer}`;
   switch (outermost(to)) {
     case "replicate":
@@ -49,13 +49,13 @@ function reason(moved: ReplicatorMoved): string {
         ? `${peer} has the snapshot: its log continues after index ${after.matchIndex}`
         : `the log of ${peer} matches this one up to index ${after.matchIndex}`;
     case "snapshot":
-      return whySnapshot(moved, peer);
+      return whySnapshot(change, peer);
     default:
-      return whyProbe(moved, peer);
+      return whyProbe(change, peer);
   }
 }
 
-function whyProbe({ after, before, from }: ReplicatorMoved, peer: string): string {
+function whyProbe({ after, before, from }: ReplicatorChange, peer: string): string {
   if (from === null) return `looks for the last entry at which the log of ${peer} matches`;
   if (from === "snapshot.silent") return `${peer} no longer answers about the snapshot`;
   if (from === "probe.idle") return `asks ${peer} about index ${after.nextIndex - 1}`;
@@ -64,7 +64,7 @@ function whyProbe({ after, before, from }: ReplicatorMoved, peer: string): strin
     : `the connection to ${peer} was lost`;
 }
 
-function whySnapshot({ after, to }: ReplicatorMoved, peer: string): string {
+function whySnapshot({ after, to }: ReplicatorChange, peer: string): string {
   switch (to) {
     case "snapshot.streaming":
       return `${peer} receives the snapshot`;
@@ -80,7 +80,7 @@ function whySnapshot({ after, to }: ReplicatorMoved, peer: string): string {
   }
 }
 
-/** Why a replicator is no more. */
+/** Explains why replication to a peer has stopped. */
 export const whyReplicatorEnded = (peer: NodeId, leads: boolean): string =>
   leads ? `node ${peer} is no longer a member` : "this node is no longer the leader";
 
@@ -95,7 +95,7 @@ function facts(progress: Progress): Facts {
   };
 }
 
-/** How far a snapshot on its way to a peer has come. **Units**: bytes. */
+/** The progress of a snapshot transfer. */
 export const transferFacts = ({ acknowledgedBytes, sentBytes, snapshot }: Transfer): Facts => ({
   snapshot_index: snapshot.lastIndex,
   acknowledged_bytes: acknowledgedBytes,
@@ -103,7 +103,7 @@ export const transferFacts = ({ acknowledgedBytes, sentBytes, snapshot }: Transf
   total_bytes: snapshot.byteLength,
 });
 
-/** "40 % of the snapshot up to index 1200 (3 MiB)". */
+/** Formats a transfer, as in "40 % of the snapshot up to index 1200 (3072 KiB)". */
 export function snapshotShare({ acknowledgedBytes, snapshot }: Transfer): string {
   const percent = Math.floor((100 * acknowledgedBytes) / snapshot.byteLength);
   const size = formatCount(Math.max(1, Math.round(snapshot.byteLength / 1024)), "KiB", "KiB");
