@@ -19,7 +19,7 @@ export function readPem(path: string): string {
 const FAILURES: Readonly<Record<string, string>> = {
   ENOENT: "does not exist",
   EISDIR: "is a folder, not a file",
-  EACCES: "may not be read by this user",
+  EACCES: "is not readable by this user",
 };
 
 /**

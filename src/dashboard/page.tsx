@@ -4,8 +4,8 @@ import { PageModel } from "./live/page-model";
 import { PageProvider } from "./panels/page-context";
 import { Page } from "./panels/page-frame";
 
-const place = document.getElementById("page");
-if (place === null) throw new Error("the document has no place for the page");
+const root = document.getElementById("page");
+if (root === null) throw new Error("the document has no #page element");
 
 const { layoutWorker = "", members = "", streamWorker = "" } = document.body.dataset;
 const workers = { layout: layoutWorker, streams: streamWorker };
@@ -15,5 +15,5 @@ render(
   <PageProvider value={page}>
     <Page />
   </PageProvider>,
-  place,
+  root,
 );

@@ -71,7 +71,7 @@ export function openCertificates(
 }
 
 /** How often the files are checked for changes. */
-export const COMPARE_MS = 3_000;
+export const POLL_MS = 3_000;
 const WARN_AGAIN_MS = 24 * 3_600_000;
 /** The certificate and key are written separately, so only a repeated failure is reported. */
 const FAILED_POLLS_MIN = 2;
@@ -142,12 +142,12 @@ export class CertificateFiles implements CertificateTerm {
       const message = `others will not accept the certificate for the ${this.#port}`;
       logger("warn", message, { because: flaw, file: paths.cert });
     }
-    this.compare();
-    setInterval(() => this.compare(), COMPARE_MS).unref();
+    this.poll();
+    setInterval(() => this.poll(), POLL_MS).unref();
   }
 
   /** Reloads the files if they changed and are valid, and warns about an upcoming expiry. */
-  compare(): void {
+  poll(): void {
     const { logger, wallMs } = this.options;
     const nowMs = wallMs();
     this.#recordReloadError(this.#renew(nowMs));
@@ -186,16 +186,16 @@ export class CertificateFiles implements CertificateTerm {
     if (Date.parse(certificate.validFrom) > nowMs) return "it is not valid yet: compare the clocks";
     // A certificate without extended key usages is valid for all of them.
     const isFor = (usage: string) => certificate.keyUsage?.includes(usage) ?? true;
-    if (!isFor(SERVER_AUTH)) return "it is for another use: it needs serverAuth";
+    if (!isFor(SERVER_AUTH)) return "it lacks the extended key usage serverAuth";
     if (twin !== undefined) return twin.#validate({ ...twin.credentials, cert }, nowMs);
     if (node === undefined) return null;
-    if (!isFor(CLIENT_AUTH)) return "it is for another use: a node's needs clientAuth, too";
+    if (!isFor(CLIENT_AUTH)) return "it lacks the extended key usage clientAuth";
     if (!isIssuedBy({ ca, chain: cert }, nowMs)) {
-      return `it is of an authority that has expired, or that ${paths.ca} does not have`;
+      return `its CA has expired or is missing from ${paths.ca}`;
     }
     const nodes = nodesNamedIn(certificate);
     const namesOtherNode = nodes.length > 0 && !nodes.includes(`node-${node}`);
-    return namesOtherNode ? `it is that of ${nodes[0]}` : null;
+    return namesOtherNode ? `it belongs to ${nodes[0]}` : null;
   }
 
   /** Logs a persistent reload error once. */
@@ -204,7 +204,7 @@ export class CertificateFiles implements CertificateTerm {
       reason !== null && reason === this.#reloadError?.reason ? this.#reloadError.times + 1 : 1;
     this.#reloadError = reason === null ? null : { reason, times };
     if (reason === null || times !== FAILED_POLLS_MIN) return;
-    const message = `keeps the old certificate for the ${this.#port}: the new files are unusable`;
+    const message = `cannot reload the certificate for the ${this.#port}; keeping the old one`;
     this.options.logger("warn", message, { because: reason });
   }
 

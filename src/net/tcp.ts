@@ -29,7 +29,7 @@ export function tcpNetwork(
   { acceptsPlain }: { readonly acceptsPlain: boolean },
 ): StreamNetwork {
   const tls = certificate && { certificate, acceptsPlain };
-  const isNews = newsFilter();
+  const shouldReport = newsFilter();
   /** Peers with which the last TLS attempt failed. */
   const withoutTls = new Set<Address>();
   const resolver = new HostResolver();
@@ -38,7 +38,7 @@ export function tcpNetwork(
       // A peer without TLS support closes the connection, as does one that rejects our certificate.
       const isPlain = tls === null || (tls.acceptsPlain && withoutTls.delete(address));
       const stream = new TcpStream(address, handlers);
-      if (!isPlain) stream.onUnheard = () => withoutTls.add(address);
+      if (!isPlain) stream.onClosedWithoutData = () => withoutTls.add(address);
       void connect(stream, isPlain ? null : tls, resolver);
       return stream;
     },
@@ -49,7 +49,8 @@ export function tcpNetwork(
         throw new StartupError("bad_flag", `${address} is not an address: write it as host:port`);
       }
       const open = (stream: TcpStream) => {
-        stream.isNews = (reason) => isNews(`${stream.remote.replace(/:\d+$/, "")} ${reason}`);
+        stream.shouldReport = (reason) =>
+          shouldReport(`${stream.remote.replace(/:\d+$/, "")} ${reason}`);
         return accept(stream);
       };
       const listener = bind({ address, ...parsed }, open, tls);
@@ -66,12 +67,12 @@ export const bunTcp: StreamNetwork = tcpNetwork(null, { acceptsPlain: true });
 /** One TCP connection, from the dial or the accept to its close. */
 class TcpStream implements ByteStream {
   /** Called if the connection closes before any data was received. */
-  onUnheard: () => void = () => {};
+  onClosedWithoutData: () => void = () => {};
   /** Whether a rejection should be reported. */
-  isNews: (reason: string) => boolean = () => true;
+  shouldReport: (reason: string) => boolean = () => true;
   private socket: Socket<SocketData> | null = null;
   closed = false;
-  private isHeard = false;
+  private hasReceivedData = false;
   /** Whether this is an outbound connection that has completed its handshake. */
   private isOpen = false;
   /** An accepted connection that began without TLS. */
@@ -115,8 +116,8 @@ class TcpStream implements ByteStream {
   reject(reason: string): void {
     if (this.closed) return;
     this.terminate();
-    this.onUnheard();
-    if (this.handlers.onRejected && this.isNews(reason)) this.handlers.onRejected(reason);
+    this.onClosedWithoutData();
+    if (this.handlers.onRejected && this.shouldReport(reason)) this.handlers.onRejected(reason);
     else this.handlers.onClose(reason);
   }
 
@@ -133,7 +134,7 @@ class TcpStream implements ByteStream {
   }
 
   received(bytes: Uint8Array): void {
-    this.isHeard = true;
+    this.hasReceivedData = true;
     if (!this.closed) this.handlers.onData(bytes);
   }
 
@@ -144,9 +145,9 @@ class TcpStream implements ByteStream {
   lost(reason: string): void {
     if (this.closed) return;
     this.closed = true;
-    if (!this.isHeard) this.onUnheard();
+    if (!this.hasReceivedData) this.onClosedWithoutData();
     // A peer that rejects our certificate can only disconnect, as our handshake is complete.
-    const isDistrusted = this.isOpen && !this.isHeard && this.certificate !== null;
+    const isDistrusted = this.isOpen && !this.hasReceivedData && this.certificate !== null;
     const hint = isDistrusted ? "; it may not accept this node's certificate: see its log" : "";
     this.handlers.onClose(reason + hint);
   }
@@ -264,7 +265,7 @@ function secure(socket: Socket<SocketData>, bytes: Uint8Array, tls: PeerTls): vo
     stream.isPlain = true;
     stream.received(bytes);
   } else if (bytes[0] !== TLS_HANDSHAKE) {
-    stream.reject("it speaks without TLS, which this node demands");
+    stream.reject("it connected without TLS, which this node requires");
   } else {
     socket.data = { stream, isBelowTls: true };
     upgrade<SocketData>(socket, bytes, {

@@ -58,7 +58,7 @@ export function upgrade<Data>(
 const CERTIFICATE_ERRORS: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: "its certificate has expired",
   CERT_NOT_YET_VALID: "its certificate is not valid yet: compare the clocks",
-  INVALID_PURPOSE: "its certificate is for another use: a node's needs serverAuth and clientAuth",
+  INVALID_PURPOSE: "its certificate lacks the extended key usage serverAuth or clientAuth",
 };
 
 /**
@@ -88,7 +88,7 @@ export function whyNotNode(
 ): string | null {
   const nodes = nodesNamedIn(certificate);
   if (nodes.includes(`node-${node}`)) return null;
-  if (nodes.length > 0) return `node ${node} shows the certificate of ${nodes[0]}`;
+  if (nodes.length > 0) return `node ${node} presented the certificate of ${nodes[0]}`;
   const host = parseAddress(address)?.host ?? "";
   const named = isIpAddress(host)
     ? certificate.checkIP(host)

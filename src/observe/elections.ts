@@ -31,7 +31,7 @@ export class Elections {
   }
 
   /** Called after each Raft step. `transition` is null if the state did not change. */
-  see(context: RaftContext, transition: Transition | null): void {
+  observe(context: RaftContext, transition: Transition | null): void {
     const { currentTerm, id, leaderId } = context;
     const hasLeader = transition?.to === "follower.leased" || leaderId === id;
     // The first reason is the cause. Later transitions are part of the election itself.

@@ -47,7 +47,7 @@ export class Journal {
   }
 
   /** Returns the transitions of earlier runs, oldest first. Later calls return an empty list. */
-  takeFound(): readonly Transition[] {
+  takeLoaded(): readonly Transition[] {
     const found = this.#loaded;
     this.#loaded = [];
     return found;
@@ -129,7 +129,7 @@ export class Journal {
       this.#isDisabled = true;
       this.#pending = [];
       this.#file = null;
-      const message = "the journal of transitions is off until the next start";
+      const message = "the transition journal is disabled until the next restart";
       this.#options.logger("warn", message, { why: String(error) });
     }
   }

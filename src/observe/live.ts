@@ -69,7 +69,7 @@ export class Live {
         return isLost();
       },
       take: () => {
-        const says = `${FRAMES_MISSED_MAX} frames in a row were not taken`;
+        const says = `${FRAMES_MISSED_MAX} consecutive frames were not read in time`;
         if (isLost()) return [{ kind: "end", code: "too_slow", says }];
         if (lastSent === this.#frameNumber) return [];
         lastSent = this.#frameNumber;

@@ -21,7 +21,7 @@ export interface Moved<Context, Event> {
   readonly before: Context | null;
   readonly after: Context;
   /** Time spent in `from`. */
-  readonly heldMs: number;
+  readonly timeInStateMs: number;
 }
 
 export type Facts = Readonly<Record<string, unknown>>;
@@ -29,17 +29,17 @@ export type Facts = Readonly<Record<string, unknown>>;
 /** Pure functions that describe the transitions of one kind of machine. */
 export interface Words<Context, Event> {
   /** Returns the name that the statechart uses for the triggering event. */
-  event(moved: Moved<Context, Event>): string;
+  event(change: Moved<Context, Event>): string;
   /** Returns one sentence in Raft terminology, without a final period. */
-  reason(moved: Moved<Context, Event>): string;
+  reason(change: Moved<Context, Event>): string;
   /** Returns the log index that the transition concerns, if any. */
   index(context: Context): number | null;
   /** Returns the fields of the context that `/v1/inspect` shows. */
   facts(context: Context): Facts;
   /** Maps a state path to a coarser one, to hide uninteresting substates. */
-  told?(path: string): string;
+  displayPath?(path: string): string;
   /** Whether to record the change. `recorded` is the context at the last recorded transition. */
-  isNews?(moved: Moved<Context, Event>, told: Context): boolean;
+  shouldRecord?(change: Moved<Context, Event>, recorded: Context): boolean;
 }
 
 /** The fields of a transition that a tracker supplies. The recorder adds the rest. */
@@ -49,9 +49,9 @@ interface TrackOptions<Context, Event> {
   readonly machine: string;
   /** The name of the machine's statechart, or null if it has none. */
   readonly chart: string | null;
-  readonly words: Words<Context, Event>;
+  readonly describer: Words<Context, Event>;
   nowMs(): number;
-  record(told: Told): Transition;
+  record(fields: Told): Transition;
 }
 
 export class MachineTrack<Context, Event> {
@@ -67,7 +67,7 @@ export class MachineTrack<Context, Event> {
     this.#options = options;
   }
 
-  get look(): Look<Context> | null {
+  get state(): Look<Context> | null {
     return this.#state;
   }
   get path(): string {
@@ -82,22 +82,27 @@ export class MachineTrack<Context, Event> {
    * Records and returns a transition if the step caused a significant state change. `isChanged`
    * forces a record, for machines that can change without leaving their state.
    */
-  see(look: Look<Context>, cause: Cause<Event>, isChanged = false): Transition | null {
+  observe(state: Look<Context>, cause: Cause<Event>, isChanged = false): Transition | null {
     const before = this.#state;
-    this.#state = look;
-    if (!isChanged && before !== null && isSameValue(before.value, look.value)) return null;
-    const { machine, nowMs, record, words } = this.#options;
-    const path = statePath(look.value);
-    const to = words.told?.(path) ?? path;
+    this.#state = state;
+    if (!isChanged && before !== null && isSameValue(before.value, state.value)) return null;
+    const { machine, nowMs, record, describer } = this.#options;
+    const path = statePath(state.value);
+    const to = describer.displayPath?.(path) ?? path;
     if (!isChanged && to === this.#path) return null;
-    const [last, after] = [this.#last, look.context];
+    const [last, after] = [this.#last, state.context];
     const from = last?.transition.to ?? null;
-    const heldMs = this.inStateMs;
-    const moved = { from, to, cause, before: before?.context ?? null, after, heldMs };
+    const timeInStateMs = this.inStateMs;
+    const change = { from, to, cause, before: before?.context ?? null, after, timeInStateMs };
     this.#path = to;
     this.#sinceMs = nowMs();
-    if (!isChanged && last !== null && words.isNews?.(moved, last.context) === false) return null;
-    const [event, index, reason] = [words.event(moved), words.index(after), words.reason(moved)];
+    if (!isChanged && last !== null && describer.shouldRecord?.(change, last.context) === false)
+      return null;
+    const [event, index, reason] = [
+      describer.event(change),
+      describer.index(after),
+      describer.reason(change),
+    ];
     const transition = record({ machine, from, event, to, index, reason });
     this.#last = { transition, context: after };
     return transition;
@@ -106,13 +111,13 @@ export class MachineTrack<Context, Event> {
   /** Records that the machine has stopped. */
   end(event: string, reason: string): void {
     const from = this.#last?.transition.to ?? null;
-    const { machine, record, words } = this.#options;
-    const index = this.#state && words.index(this.#state.context);
+    const { machine, record, describer } = this.#options;
+    const index = this.#state && describer.index(this.#state.context);
     if (from !== null) record({ machine, from, event, to: null, index, reason });
   }
 
   describe(): Facts {
-    const { chart, machine, words } = this.#options;
+    const { chart, machine, describer } = this.#options;
     const transition = this.#last?.transition;
     return {
       machine,
@@ -120,7 +125,7 @@ export class MachineTrack<Context, Event> {
       state: this.#path,
       in_state_ms: Math.round(this.inStateMs),
       seq: transition?.to === this.#path ? transition.seq : null,
-      context: this.#state === null ? {} : words.facts(this.#state.context),
+      context: this.#state === null ? {} : describer.facts(this.#state.context),
     };
   }
 }

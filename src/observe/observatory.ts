@@ -72,7 +72,7 @@ export class Observatory {
     this.#watchers = new Watchers(clock);
     const journal = files && new Journal({ ...options, files });
     this.#journal = journal;
-    const found = journal?.takeFound() ?? [];
+    const found = journal?.takeLoaded() ?? [];
     for (const transition of found) this.#recent.add(transition);
     this.#recorder = new Recorder({
       node: identity.nodeId,
@@ -84,7 +84,7 @@ export class Observatory {
         const what = `${machine}: ${from ?? "new"} → ${to ?? "gone"}`;
         options.logger("debug", what, { term, index, event, reason });
         journal?.add(transition);
-        this.#watchers.tellSoon();
+        this.#watchers.scheduleNotify();
       },
     });
     this.watch = this.#recorder;
@@ -100,7 +100,7 @@ export class Observatory {
         const { ok, summary } = explain(this.#evidence());
         return ok ? null : summary;
       },
-      onFrame: () => this.#watchers.tellSoon(),
+      onFrame: () => this.#watchers.scheduleNotify(),
     });
   }
 
@@ -152,7 +152,7 @@ export class Observatory {
   ): Subscription {
     const from = lastSeenSeq === null ? filter.from : null;
     const cursor = new TransitionPlace(this.#recent, { ...filter, from });
-    if (lastSeenSeq !== null) cursor.resumeBehind(lastSeenSeq);
+    if (lastSeenSeq !== null) cursor.resumeAfter(lastSeenSeq);
     return this.#watchers.add(() => cursor, onAvailable);
   }
 
@@ -171,7 +171,7 @@ export class Observatory {
     const chart = kind === "link" ? "connection" : kind;
     const machine = Object.hasOwn(charts, chart) ? charts[chart] : undefined;
     if (machine === undefined) {
-      throw notFound(`there is no chart of ${name}; there are ${Object.keys(charts).join(", ")}`);
+      throw notFound(`no chart is named ${name}; choose one of ${Object.keys(charts).join(", ")}`);
     }
     return { chart, ...defineChart(machine), mermaid: drawChart(machine) };
   }
@@ -192,9 +192,9 @@ export class Observatory {
       inStateMs,
       certificates: this.certificates,
       lastElection: this.#recorder.lastElection,
-      clockTrouble: this.#stallDetector.clockTrouble,
+      clockAnomaly: this.#stallDetector.clockAnomaly,
       exposure: reach ? describeExposure(reach, situation.needsAccounts) : null,
-      standstillMs: (what) => this.#stallDetector.standstillMs(what, situation.nowMs),
+      stalledForMs: (what) => this.#stallDetector.stalledForMs(what, situation.nowMs),
     };
   }
 }

@@ -15,7 +15,7 @@ export const WALL_JUMP_MS_MIN = 1_000;
 
 /** A process pause or a wall clock jump. */
 export interface ClockTrouble {
-  readonly kind: "stood still" | "was set";
+  readonly kind: "paused" | "jumped";
   /** Length of the pause or size of the jump. Negative for a backward jump. */
   readonly byMs: number;
   /** Monotonic time of detection. */
@@ -46,12 +46,12 @@ export class Pulse {
     this.#options = options;
   }
 
-  get clockTrouble(): ClockTrouble | null {
+  get clockAnomaly(): ClockTrouble | null {
     return this.#anomaly;
   }
 
   start(): void {
-    this.beat();
+    this.sample();
     this.#timer = this.#options.clock.setTimeout(() => this.start(), PULSE_MS);
   }
 
@@ -60,35 +60,35 @@ export class Pulse {
   }
 
   /** Returns how long the index has been stalled, according to the samples so far. */
-  standstillMs(index: Progress, nowMs: number): number {
+  stalledForMs(index: Progress, nowMs: number): number {
     const advance = this.#lastAdvances.get(index);
     return advance === undefined ? 0 : nowMs - advance.sinceMs;
   }
 
-  beat(): void {
+  sample(): void {
     const diagnostics = this.#options.look();
     this.#checkClocks(diagnostics);
     const { context, disk, nowMs } = diagnostics;
     this.#trackIndex("durable", disk.durableIndex, {
       nowMs,
-      isOwed: disk.durableIndex < disk.lastIndex,
+      isPending: disk.durableIndex < disk.lastIndex,
     });
     const { commitIndex, leadership, log } = context;
     const isCommitPending = leadership !== null && commitIndex < log.lastIndex;
-    this.#trackIndex("commit", commitIndex, { nowMs, isOwed: isCommitPending });
+    this.#trackIndex("commit", commitIndex, { nowMs, isPending: isCommitPending });
     for (const { id } of diagnostics.peers) this.#trackMatchIndex(id, diagnostics);
   }
 
   #trackMatchIndex(peer: NodeId, { context, nowMs }: Situation): void {
     const match = context.leadership?.matchIndex.get(peer) ?? 0;
-    const isOwed = context.leadership !== null && match < context.log.lastIndex;
-    this.#trackIndex(`match/${peer}`, match, { nowMs, isOwed });
+    const isPending = context.leadership !== null && match < context.log.lastIndex;
+    this.#trackIndex(`match/${peer}`, match, { nowMs, isPending });
   }
 
   /** An index counts as stalled only while entries are pending. */
-  #trackIndex(index: Progress, value: number, now: { nowMs: number; isOwed: boolean }): void {
+  #trackIndex(index: Progress, value: number, now: { nowMs: number; isPending: boolean }): void {
     const advance = this.#lastAdvances.get(index);
-    if (!now.isOwed) this.#lastAdvances.delete(index);
+    if (!now.isPending) this.#lastAdvances.delete(index);
     else if (advance?.value !== value) this.#lastAdvances.set(index, { value, sinceMs: now.nowMs });
   }
 
@@ -99,9 +99,9 @@ export class Pulse {
     const passedMs = nowMs - last.nowMs;
     const lateMs = passedMs - PULSE_MS;
     const jumpMs = wallMs - last.wallMs - passedMs;
-    if (lateMs >= STALL_MS_MIN) this.#anomaly = { kind: "stood still", byMs: lateMs, atMs: nowMs };
+    if (lateMs >= STALL_MS_MIN) this.#anomaly = { kind: "paused", byMs: lateMs, atMs: nowMs };
     else if (Math.abs(jumpMs) >= WALL_JUMP_MS_MIN) {
-      this.#anomaly = { kind: "was set", byMs: jumpMs, atMs: nowMs };
+      this.#anomaly = { kind: "jumped", byMs: jumpMs, atMs: nowMs };
     }
   }
 }

@@ -53,7 +53,7 @@ export class Recorder implements MachineWatch {
     this.#term = recovery.term;
     this.#elections = new Elections(clock, recovery.term);
     const value = recoveryState(recovery.forgottenUpTo);
-    this.#recovery.see({ value, context: recovery }, "the start");
+    this.#recovery.observe({ value, context: recovery }, "the start");
   }
 
   get lastElection(): Election | null {
@@ -75,21 +75,21 @@ export class Recorder implements MachineWatch {
       this.#compaction,
       this.#membership,
     ];
-    return tracks.filter(({ look }) => look !== null).map((track) => track.describe());
+    return tracks.filter(({ state }) => state !== null).map((track) => track.describe());
   }
 
   /** Records how the node stopped, so that the next run can report it. */
   end(event: LifeEnd, reason: string): void {
-    const { look } = this.#raft;
-    if (look !== null) this.#trackRecovery(look.context, "a timer");
+    const { state } = this.#raft;
+    if (state !== null) this.#trackRecovery(state.context, "a timer");
     this.#recovery.end(event, reason);
   }
 
   raft(state: RaftState, cause: Cause<RaftEvent>): string | null {
     const { context } = state;
     this.#term = context.currentTerm;
-    const transition = this.#raft.see(state, cause);
-    this.#elections.see(context, transition);
+    const transition = this.#raft.observe(state, cause);
+    this.#elections.observe(context, transition);
     this.#trackMembership(context, cause);
     if (recoveryState(context.forgotten) !== this.#recovery.path)
       this.#trackRecovery(context, cause);
@@ -97,28 +97,28 @@ export class Recorder implements MachineWatch {
     return transition?.reason ?? null;
   }
 
-  compaction(look: Look<CompactionContext>, cause: Cause<CompactionEvent>): void {
-    this.#compaction.see(look, cause);
+  compaction(state: Look<CompactionContext>, cause: Cause<CompactionEvent>): void {
+    this.#compaction.observe(state, cause);
   }
 
-  connection(peer: NodeId, look: Look<ConnectionContext>, cause: Cause<ConnectionEvent>): void {
+  connection(peer: NodeId, state: Look<ConnectionContext>, cause: Cause<ConnectionEvent>): void {
     const track =
       this.#connections.get(peer) ??
       this.#createTracker(`link/${peer}`, "connection", connectionWords(peer));
     this.#connections.set(peer, track);
-    track.see(look, cause);
-    if (look.value === "stopped") this.#connections.delete(peer);
+    track.observe(state, cause);
+    if (state.value === "stopped") this.#connections.delete(peer);
   }
 
-  acceptance(peer: NodeId, look: Look<AcceptanceContext>, cause: Cause<AcceptanceEvent>): void {
+  acceptance(peer: NodeId, state: Look<AcceptanceContext>, cause: Cause<AcceptanceEvent>): void {
     // The peer has reconnected. The existing tracker continues with the new link.
     if (typeof cause !== "string" && cause.type === "link.replaced") return;
     const track =
       this.#acceptances.get(peer) ??
       this.#createTracker(`acceptance/${peer}`, "acceptance", acceptanceWords(peer));
     this.#acceptances.set(peer, track);
-    track.see(look, cause);
-    if (look.value === "closed") this.#acceptances.delete(peer);
+    track.observe(state, cause);
+    if (state.value === "closed") this.#acceptances.delete(peer);
   }
 
   /** Tracks the replication progress of each peer while this node is the leader. */
@@ -137,35 +137,35 @@ export class Recorder implements MachineWatch {
         this.#replicators.get(peer) ??
         this.#createTracker(`replicator/${peer}`, "replicator", replicatorWords);
       this.#replicators.set(peer, track);
-      track.see({ value: context.state, context }, cause);
+      track.observe({ value: context.state, context }, cause);
     }
   }
 
   #trackMembership(context: RaftContext, cause: Cause<RaftEvent>): void {
-    const known = this.#membership.look?.context.configurations;
+    const known = this.#membership.state?.context.configurations;
     const hasNewConfigurations = context.configurations !== known;
     if (!hasNewConfigurations && this.#membership.path === "settled") return;
     const value = membershipState(context);
     if (!hasNewConfigurations && value === "pending") return;
     // One batch can both append and commit a configuration change.
     const isChanged = context.configurations.at(-1)?.index !== known?.at(-1)?.index;
-    this.#membership.see({ value, context }, cause, isChanged);
+    this.#membership.observe({ value, context }, cause, isChanged);
   }
 
   #trackRecovery({ forgotten, log }: RaftContext, cause: Cause<RaftEvent>): void {
     const known = { ...this.#options.recovery, lastLogIndex: log.lastIndex };
     const context = { ...known, forgottenUpTo: forgotten?.upTo ?? null };
-    this.#recovery.see({ value: recoveryState(forgotten), context }, cause);
+    this.#recovery.observe({ value: recoveryState(forgotten), context }, cause);
   }
 
   #createTracker<Context, Event>(
     machine: string,
     chart: string | null,
-    words: Words<Context, Event>,
+    describer: Words<Context, Event>,
   ) {
     const nowMs = () => this.#options.clock.nowMs();
     const record = (fields: Told) => this.#record(fields);
-    return new MachineTrack<Context, Event>({ machine, chart, words, nowMs, record });
+    return new MachineTrack<Context, Event>({ machine, chart, describer, nowMs, record });
   }
 
   #record({ machine, from, event, to, index, reason }: Told): Transition {

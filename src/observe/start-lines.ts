@@ -14,14 +14,14 @@ export function tellStart(logger: Logger, identity: Identity, recovered: Recover
     trimmed,
   } = recovered;
   if (discarded !== null) {
-    logger("warn", "state and log are discarded, to be replaced by those of the others", {
+    logger("warn", "discarded the state and log; they will be restored from the leader", {
       because: discarded,
     });
   }
   for (const damage of damagedSnapshots) logger("warn", damage);
   if (trimmed !== null) logger("warn", trimmed);
   if (forgottenUpTo !== null) {
-    const message = "the log ends before what was acknowledged: no vote until it has caught up";
+    const message = "the log lacks acknowledged entries; this node cannot vote until it catches up";
     logger("warn", message, { upTo: forgottenUpTo });
   }
   logger("info", "starting", {

@@ -103,7 +103,7 @@ export class TransitionPlace implements Place {
    * no longer retained, emits a `gap` event and restarts from the oldest transition, because a
    * reconnecting browser cannot handle an error.
    */
-  resumeBehind(lastSeenSeq: number): void {
+  resumeAfter(lastSeenSeq: number): void {
     const { firstSeq, lastSeq } = this.#recent;
     this.#next = lastSeenSeq + 1;
     if (this.#next >= firstSeq && lastSeenSeq <= lastSeq) return;
@@ -119,7 +119,7 @@ export class TransitionPlace implements Place {
   take(): readonly Said[] {
     if (this.isLost) {
       const says =
-        `transitions from number ${this.#next} on were not taken in time: the node keeps them ` +
+        `transitions from number ${this.#next} on were not read in time: the node keeps them ` +
         `from ${this.#recent.firstSeq} on`;
       return [{ kind: "end", code: "too_slow", says }];
     }

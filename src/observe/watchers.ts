@@ -37,8 +37,8 @@ export interface Subscription extends Omit<Place, "leave"> {
 }
 
 interface Watcher {
-  readonly onNews: () => void;
-  isBeatDue: boolean;
+  readonly onAvailable: () => void;
+  isHeartbeatDue: boolean;
   isEnding: boolean;
 }
 
@@ -53,12 +53,12 @@ export class Watchers {
   }
 
   /** `onAvailable` is called when `take` may have new messages. **Errors**: `overloaded`. */
-  add(createCursor: () => Place, onNews: () => void): Subscription {
+  add(createCursor: () => Place, onAvailable: () => void): Subscription {
     if (this.#watchers.size >= WATCHERS_MAX) {
-      throw overloaded(`${WATCHERS_MAX} watchers follow this node already`, null);
+      throw overloaded(`${WATCHERS_MAX} streams are already open on this node`, null);
     }
     const cursor = createCursor();
-    const watcher: Watcher = { onNews, isBeatDue: false, isEnding: false };
+    const watcher: Watcher = { onAvailable, isHeartbeatDue: false, isEnding: false };
     this.#watchers.add(watcher);
     this.#heartbeatTimer ??= this.#scheduleHeartbeat();
     return {
@@ -77,12 +77,12 @@ export class Watchers {
   }
 
   /** Notifies all watchers at the end of this event loop iteration. */
-  tellSoon(): void {
+  scheduleNotify(): void {
     if (this.#isNotifyScheduled || this.#watchers.size === 0) return;
     this.#isNotifyScheduled = true;
     this.#clock.defer(() => {
       this.#isNotifyScheduled = false;
-      for (const { onNews } of this.#watchers) onNews();
+      for (const { onAvailable } of this.#watchers) onAvailable();
     });
   }
 
@@ -90,15 +90,15 @@ export class Watchers {
   end(): void {
     for (const watcher of [...this.#watchers]) {
       watcher.isEnding = true;
-      watcher.onNews();
+      watcher.onAvailable();
     }
   }
 
   #scheduleHeartbeat(): unknown {
     return this.#clock.setTimeout(() => {
       for (const watcher of this.#watchers) {
-        watcher.isBeatDue = true;
-        watcher.onNews();
+        watcher.isHeartbeatDue = true;
+        watcher.onAvailable();
       }
       this.#heartbeatTimer = this.#watchers.size > 0 ? this.#scheduleHeartbeat() : null;
     }, BEAT_MS);
@@ -107,11 +107,11 @@ export class Watchers {
 
 function takeMessages(watcher: Watcher, cursor: Place): readonly Said[] {
   const messages = cursor.take();
-  const isBeatDue = watcher.isBeatDue && messages.length === 0;
-  watcher.isBeatDue = false;
+  const isHeartbeatDue = watcher.isHeartbeatDue && messages.length === 0;
+  watcher.isHeartbeatDue = false;
   if (watcher.isEnding) {
     const says = "this node is shutting down; ask another";
     return [...messages, { kind: "end", code: "shutting_down", says }];
   }
-  return isBeatDue ? [{ kind: "beat" }] : messages;
+  return isHeartbeatDue ? [{ kind: "beat" }] : messages;
 }

@@ -25,7 +25,7 @@ export interface DirectoryLock {
 export function lockDirectory(path: string): DirectoryLock {
   const library = cLibrary();
   if (library === null) {
-    throw new StartupError("data_unreadable", "no C library found whose flock could be called");
+    throw new StartupError("data_unreadable", "cannot load a C library that provides flock");
   }
   const descriptor = openSync(path, "a+");
   if (library.flock(descriptor, LOCK_EX | LOCK_NB) !== 0) {

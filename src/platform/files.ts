@@ -150,7 +150,7 @@ class OpenFile implements File {
       const write = () => writeSync(this.descriptor, bytes, written, left, position + written);
       const count = mapNoSpace(write);
       // A write of zero bytes without an error is treated as a full disk.
-      if (count === 0) throw new NoSpaceError("the disk took no more bytes");
+      if (count === 0) throw new NoSpaceError("the disk accepted no more bytes");
       written += count;
     }
   }
@@ -176,7 +176,7 @@ function createDirectory(path: string): void {
     const own = mkdirSync(path, { recursive: true, mode: FOLDER_MODE });
     first = firstParent ?? own;
   } catch (error) {
-    const message = `${path} cannot be made a data directory: ${errorMessage(error)}`;
+    const message = `${path} cannot be created as a data directory: ${errorMessage(error)}`;
     const advice = adviceOn(error) ?? "name another with --data";
     throw new StartupError("data_unreadable", `${message}; ${advice}`);
   }

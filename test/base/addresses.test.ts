@@ -7,7 +7,7 @@ import {
   parseHostAndPort,
 } from "../../src/base/addresses";
 
-describe("an address", () => {
+describe("parseHostAndPort", () => {
   const good: readonly (readonly [text: string, host: string, port: number | null])[] = [
     ["127.0.0.1:8080", "127.0.0.1", 8080],
     ["localhost", "localhost", null],
@@ -40,7 +40,7 @@ describe("an address", () => {
     ...[`${"a".repeat(254)}:1`, "a:1:2", "http://a"],
   ];
   for (const text of bad) {
-    test(`${text.slice(0, 20)} is none`, () => expect(parseHostAndPort(text)).toBeNull());
+    test(`rejects ${text.slice(0, 20)}`, () => expect(parseHostAndPort(text)).toBeNull());
   }
 });
 

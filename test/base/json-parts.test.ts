@@ -9,6 +9,6 @@ test.each([
   ['[[],{"a":[1,2]},-0]', ["[]", '{"a":[1,2]}', "-0"]],
   ['{"2":"a,\\":]","1":[{}, null]}', ['"a,\\":]"', "[{},null]"]],
   ['\n[ "a b" ,\ttrue ]', ['"a b"', "true"]],
-])("splits %j into its values as they are written", (json, parts) => {
+])("splits %j into its values without reformatting them", (json, parts) => {
   expect(partsOf(json)).toEqual(parts);
 });

@@ -41,21 +41,21 @@ const DAY_MS = 24 * 3_600_000;
 const inDays = (days: number) => new Date(Date.now() + days * DAY_MS);
 const lasting = (days: number) => credentialsOf({ notAfter: inDays(days) });
 const loaded = (files: Credentials) => ({ ...files, allowPartialTrustChain: true });
-const KEPT = "warn keeps the old certificate for the peer port: the new files are unusable";
+const KEPT = "warn cannot reload the certificate for the peer port; keeping the old one";
 
 describe("certificate files", () => {
-  test("are used anew once they are whole, which takes two writes", () => {
+  test("are reloaded once both the certificate and the key are written", () => {
     const [old, renewed] = [lasting(30), lasting(60)];
     const { files, log, write } = station(old);
     let renewals = 0;
     files.onRenewed(() => renewals++);
-    files.compare();
+    files.poll();
     write({ cert: renewed.cert });
-    files.compare();
+    files.poll();
     expect([files.credentials, renewals, log]).toEqual([loaded(old), 0, []]);
     write({ key: renewed.key });
-    files.compare();
-    files.compare();
+    files.poll();
+    files.poll();
     expect([files.credentials, renewals]).toEqual([loaded(renewed), 1]);
     expect(log).toEqual(["info uses a new certificate for the peer port "]);
   });
@@ -69,37 +69,44 @@ describe("certificate files", () => {
     ["another key", { key: lasting(30).key }, "the key is not that of the certificate"],
     ["an expired certificate", credentialsOf({ notAfter: PAST }), "it has expired"],
     ["one from tomorrow on", credentialsOf({ notBefore: TOMORROW }), "it is not valid yet"],
-    ["that of another node", credentialsOf({ name: "node-2" }), "it is that of node-2"],
-    ["one of another authority", credentialsOf({ authority: theirs }), "it is of an authority"],
-    ["another authority alone", { ca: theirs.certificate }, "it is of an authority"],
-    ["a client's", credentialsOf({ isServer: false }), "it is for another use"],
+    ["that of another node", credentialsOf({ name: "node-2" }), "it belongs to node-2"],
+    [
+      "one of another authority",
+      credentialsOf({ authority: theirs }),
+      "its CA has expired or is missing",
+    ],
+    ["another authority alone", { ca: theirs.certificate }, "its CA has expired or is missing"],
+    ["a client's", credentialsOf({ isServer: false }), "it lacks the extended key usage"],
     ["a damaged second authority", { ca: ours.certificate + half }, "the certificate in"],
   ];
-  test.each(wrong)("with %s are told of once, and the old one stays", (_, changed, reason) => {
-    const { files, log, write } = station(old);
-    write(changed);
-    for (let times = 0; times < 4; times++) files.compare();
-    expect(files.credentials).toEqual(loaded(old));
-    expect(log).toHaveLength(1);
-    expect(log[0]).toStartWith(`${KEPT} ${reason}`);
-    // Later, too, as the next start will find the same files.
-    expect(log[0]).toEndWith(String(files.flaw));
-    write(old);
-    files.compare();
-    expect(files.flaw).toBeNull();
-  });
+  test.each(wrong)(
+    "with %s are reported once, and the old certificate stays in use",
+    (_, changed, reason) => {
+      const { files, log, write } = station(old);
+      write(changed);
+      for (let times = 0; times < 4; times++) files.poll();
+      expect(files.credentials).toEqual(loaded(old));
+      expect(log).toHaveLength(1);
+      expect(log[0]).toStartWith(`${KEPT} ${reason}`);
+      // Later, too, as the next start will find the same files.
+      expect(log[0]).toEndWith(String(files.flaw));
+      write(old);
+      files.poll();
+      expect(files.flaw).toBeNull();
+    },
+  );
 
-  test("that both ports share stay in use for the API where peers would refuse them", () => {
+  test("shared by both ports are not reloaded for the API if peers would reject them", () => {
     const { files: twin, paths, write } = station(old);
     const common = { use: "api", logger() {}, wallMs: Date.now, paths: { ...paths, ca: null } };
     const [shared, own] = [new CertificateFiles({ ...common, twin }), new CertificateFiles(common)];
     const foreign = credentialsOf({ authority: theirs });
     write(foreign);
-    for (const files of [shared, own]) files.compare();
+    for (const files of [shared, own]) files.poll();
     expect([shared.credentials.cert, own.credentials.cert]).toEqual([old.cert, foreign.cert]);
   });
 
-  test("are issued by an authority only until that expires", () => {
+  test("are not trusted after their CA expires", () => {
     const { cert } = old;
     expect(isIssuedBy({ ca: ours.certificate, chain: cert }, Date.now())).toBeTrue();
     expect(
@@ -107,32 +114,32 @@ describe("certificate files", () => {
     ).toBeFalse();
   });
 
-  test("of another node are told of at the start", () => {
+  test("of another node cause a warning at startup", () => {
     const { files, log } = station(credentialsOf({ name: "node-2", notAfter: inDays(30) }));
     files.watch();
     const what = "others will not accept the certificate for the peer port";
-    expect(log).toEqual([`warn ${what} it is that of node-2`]);
+    expect(log).toEqual([`warn ${what} it belongs to node-2`]);
   });
 
-  test("stay in use where whoever takes the new ones cannot use them", () => {
+  test("are not replaced if a renewal listener throws", () => {
     const { files, log, write } = station(old);
     files.onRenewed(() => {
       throw new Error("no");
     });
     write(lasting(60));
-    files.compare();
-    files.compare();
+    files.poll();
+    files.poll();
     expect([files.credentials, log]).toEqual([loaded(old), [`${KEPT} no`]]);
   });
 
-  test("that end soon are warned of once a day", () => {
+  test("that expire soon cause one warning a day", () => {
     const { clock, files, log } = station(lasting(30));
     clock.nowMs += 15 * DAY_MS;
-    files.compare();
+    files.poll();
     expect(log).toEqual([]);
     clock.nowMs += 2 * DAY_MS;
     for (let hours = 0; hours < 48; hours++) {
-      files.compare();
+      files.poll();
       clock.nowMs += DAY_MS / 24;
     }
     const end = "warn the certificate for the peer port expires in";
@@ -159,14 +166,14 @@ describe("certificate files", () => {
     const own = lasting(60);
     const { files, write } = station(old);
     write({ ...own, ...save(own) });
-    files.compare();
+    files.poll();
     const { cert, key } = files.credentials;
     const shown = new X509Certificate(cert);
     expect(shown.checkPrivateKey(createPrivateKey(key))).toBe(true);
     expect(shown.fingerprint256).toBe(new X509Certificate(own.cert).fingerprint256);
   });
 
-  test("say what else they hold than a certificate or its key", () => {
+  test("with unexpected contents cause an error that names the contents", () => {
     const { cert, key } = old;
     const cipher = {
       type: "pkcs8",
@@ -182,7 +189,7 @@ describe("certificate files", () => {
     expect(start({ cert: cert.slice(0, 200) })).toThrow(/the certificate in .* is damaged/);
   });
 
-  test("without a certificate keep a node from starting", () => {
+  test("without a certificate prevent startup", () => {
     expect(() => station({ cert: "x", key: "y", ca: "z" })).toThrow("the peer port");
   });
 });

@@ -16,7 +16,7 @@ const places = [
 ];
 
 for (const place of places) {
-  test(`an assertion that fails in a callback ends the process: ${place}`, async () => {
+  test(`a failed assertion in a socket callback terminates the process: ${place}`, async () => {
     const program = join(import.meta.dir, "failing-process.ts");
     const child = Bun.spawn([process.execPath, program, place], { stderr: "pipe" });
     const told = await new Response(child.stderr).text();

@@ -81,27 +81,27 @@ describe("client certificates", () => {
   const credentials = { cert, key, ca };
   const foreign = { ...credentialsOf({ name: "app", authority: theirs }), ca };
 
-  test("an accepted one gives its name, and any other fails the handshake", async () => {
+  test("a valid certificate yields its name, and an invalid one fails the handshake", async () => {
     const url = `https://${open({ credentials }).listener.address}`;
     expect(await get(url, credentialsOf({ name: "app" }))).toBe("app");
     await expect(get(url, foreign)).rejects.toThrow();
     await expect(get(url, { ca })).rejects.toThrow();
   });
 
-  test("fetchUnverified receives the reason instead", async () => {
+  test("fetchUnverified receives the reason for a rejected certificate", async () => {
     const fetchUnverified = (_, flaw) => new Response(flaw);
     const url = `https://${open({ credentials, fetchUnverified }).listener.address}`;
     expect(await get(url, { ca })).toBe("it shows no certificate");
     expect(await get(url, foreign)).toContain("an authority that is not trusted");
   });
 
-  test("cannot be avoided without TLS or through the loopback port", async () => {
+  test("cannot be bypassed with plaintext or through the loopback port", async () => {
     const { listener } = open({ credentials });
     await expect(get(`http://${listener.address}`)).rejects.toThrow();
     expect((await fetch(`http://${HOST}:${listener.server.port}`)).status).toBe(403);
   });
 
-  test("an identity is forgotten with its connection, whose port can be reused", async () => {
+  test("an identity is dropped when its connection closes, because the port can be reused", async () => {
     let source = null;
     await using server = Bun.serve({
       hostname: HOST,

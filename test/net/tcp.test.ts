@@ -104,7 +104,7 @@ async function pair() {
 const bytesOf = (text: string) => new Uint8Array(Buffer.from(text));
 
 describe("two transports over TCP", () => {
-  test("hear each other's messages in order", async () => {
+  test("deliver messages in order", async () => {
     const { one, two } = await pair();
     const count = 2_000;
     for (let i = 0; i < count; i++) {
@@ -118,7 +118,7 @@ describe("two transports over TCP", () => {
     expect(texts(one)).toEqual(Array.from({ length: count }, (_, i) => `two ${i}`));
   });
 
-  test("carry five megabytes whole, and what follows after them", async () => {
+  test("deliver a 5 MB message intact, followed by later messages", async () => {
     const { one, two } = await pair();
     const large = Uint8Array.from({ length: 5 * 1024 * 1024 }, (_, i) => (i * 31) ^ (i >> 8));
     expect(one.links.send(nodeId(2), large)).toBe(true);
@@ -129,7 +129,7 @@ describe("two transports over TCP", () => {
     expect(Bun.hash(two.received[1] ?? "")).toBe(Bun.hash(large));
   });
 
-  test("send what is queued before they stop", async () => {
+  test("flush queued messages before they stop", async () => {
     const { one, two } = await pair();
     const large = new Uint8Array(5 * 1024 * 1024).fill(7);
     one.links.send(nodeId(2), large);
@@ -140,7 +140,7 @@ describe("two transports over TCP", () => {
     await two.diary.heard("lost 1: closed by the peer");
   });
 
-  test("find each other again after one was away", async () => {
+  test("reconnect after one of them restarts", async () => {
     const { one, two } = await pair();
     await two.links.stop();
     await one.diary.heard("lost 2: closed by the peer");
@@ -169,7 +169,7 @@ describe("two transports over TCP", () => {
     await diary.heard("welcome back");
   });
 
-  test("refuse a foreign cluster with the reason at both ends", async () => {
+  test("reject a different cluster and report the reason on both sides", async () => {
     const judge = (mine: Hello) => (hello: Hello) =>
       hello.clusterId === mine.clusterId
         ? null
@@ -223,7 +223,7 @@ describe("the peer port", () => {
     await other.diary.heard("met 1");
   });
 
-  test("cuts garbage off, and that connection only", async () => {
+  test("closes only the connection that sends garbage", async () => {
     const { one, two } = await pair();
     const random = crypto.getRandomValues(new Uint8Array(4_096));
     random[0] = 0; // Never our magic by chance.
@@ -249,7 +249,7 @@ describe("listening and dialling", () => {
     return listener;
   };
 
-  test("a port in use is a StartupError that says what to do", async () => {
+  test("a port in use causes a StartupError with advice", async () => {
     const { address } = await listen("127.0.0.1:0");
     const failure = await listen(address).catch((error: unknown) => error);
     expect(failure).toBeInstanceOf(StartupError);
@@ -261,12 +261,12 @@ describe("listening and dialling", () => {
     });
   });
 
-  test("an address that is none, or not ours, is a bad flag", async () => {
+  test("a malformed or non-local address causes bad_flag", async () => {
     await expect(listen("nonsense")).rejects.toMatchObject({ code: "bad_flag" });
     await expect(listen("192.0.2.1:0")).rejects.toMatchObject({ code: "bad_flag" });
   });
 
-  test("IPv6 literals stand in brackets", async () => {
+  test("IPv6 addresses are written in brackets", async () => {
     const { address } = await listen("[::1]:0");
     expect(address).toMatch(/^\[::1\]:\d+$/);
     const opened = Promise.withResolvers<void>();
@@ -275,7 +275,7 @@ describe("listening and dialling", () => {
     stream.terminate();
   });
 
-  test("a dial that fails says why", async () => {
+  test("a failed dial reports its reason", async () => {
     const { address, stop } = await listen("127.0.0.1:0");
     stop();
     expect(await rawStream(address, () => {})).toBe("connection refused");

@@ -53,7 +53,7 @@ async function startNode(id: number, credentials: Credentials | null, acceptsPla
 }
 
 describe("a node with certificates", () => {
-  test("meets a peer whose certificate names it", async () => {
+  test("connects to a peer whose certificate has its node name", async () => {
     const one = await startNode(1, credentialsOf({ name: "node-1" }));
     const two = await startNode(2, credentialsOf({ hosts: ["node-2", "elsewhere"] }));
     two.dial(1, one);
@@ -62,7 +62,7 @@ describe("a node with certificates", () => {
     await one.until("heard 1000000 bytes");
   });
 
-  test("meets one whose certificate names the host of its peer address", async () => {
+  test("connects to a peer whose certificate names the host of its peer address", async () => {
     const one = await startNode(1, credentialsOf({ hosts: ["127.0.0.1"] }));
     const two = await startNode(2, credentialsOf({ hosts: ["127.0.0.1"] }));
     one.dial(2, two);
@@ -71,7 +71,7 @@ describe("a node with certificates", () => {
   });
 
   const refused: readonly (readonly [who: string, shown: Credentials | null, reason: string])[] = [
-    ["without TLS", null, "speaks without TLS"],
+    ["without TLS", null, "connected without TLS"],
     ["of another authority", credentialsOf({ name: "node-2", authority: theirs }), "not trusted"],
     [
       "whose certificate has expired",
@@ -81,7 +81,7 @@ describe("a node with certificates", () => {
     [
       "with the certificate of another node",
       credentialsOf({ name: "node-3" }),
-      "node 2 shows the certificate of node-3",
+      "node 2 presented the certificate of node-3",
     ],
     ["with the certificate of a client", credentialsOf({ name: "app" }), "names neither node-2"],
   ];
@@ -94,7 +94,7 @@ describe("a node with certificates", () => {
     expect(one.links.links()).toEqual([]);
   });
 
-  test("tells once of a peer that tries again and again", async () => {
+  test("reports a repeatedly rejected peer only once", async () => {
     const one = await startNode(1, credentialsOf({ name: "node-1" }));
     const two = await startNode(2, credentialsOf({ name: "node-2", authority: theirs }));
     two.dial(1, one);
@@ -108,7 +108,7 @@ describe("a node with certificates", () => {
     expect(one.events).toHaveLength(1);
   });
 
-  test("says of peers that hang up why they may do so", async () => {
+  test("suggests a certificate problem if a peer disconnects after the handshake", async () => {
     const one = await startNode(1, credentialsOf({ name: "node-1" }));
     const two = await startNode(2, credentialsOf({ name: "node-2", notAfter: PAST }));
     two.dial(1, one);
@@ -130,7 +130,7 @@ describe("a node with certificates", () => {
     const one = await startNode(1, credentialsOf({ name: "node-1" }));
     const two = await startNode(2, credentialsOf({ name: "node-3" }));
     one.dial(2, two);
-    await one.until("node 2 shows the certificate of node-3");
+    await one.until("node 2 presented the certificate of node-3");
     expect(one.links.send(nodeId(2), new Uint8Array(1))).toBe(false);
     expect(two.events.filter((line) => line.startsWith("heard"))).toEqual([]);
   });
@@ -141,16 +141,19 @@ describe("a node with certificates", () => {
     ["that has expired", credentialsOf({ name: "node-2", notAfter: PAST }), "has expired"],
     ["for clients alone", credentialsOf({ name: "node-2", isServer: false }), "needs serverAuth"],
   ];
-  test.each(strangers)("does not greet a peer with a certificate %s", async (_, shown, reason) => {
-    const one = await startNode(1, credentialsOf({ name: "node-1" }));
-    const two = await startNode(2, shown);
-    one.dial(2, two);
-    while (!one.links.links()[0]?.reason?.includes(reason)) await Bun.sleep(1);
-    expect(two.events.filter((line) => line.startsWith("met"))).toEqual([]);
-  });
+  test.each(strangers)(
+    "sends no handshake to a peer with a certificate %s",
+    async (_, shown, reason) => {
+      const one = await startNode(1, credentialsOf({ name: "node-1" }));
+      const two = await startNode(2, shown);
+      one.dial(2, two);
+      while (!one.links.links()[0]?.reason?.includes(reason)) await Bun.sleep(1);
+      expect(two.events.filter((line) => line.startsWith("met"))).toEqual([]);
+    },
+  );
 });
 
-test("a node that moves to TLS meets peers with it and without it", async () => {
+test("a node that is migrating to TLS connects to both TLS and plaintext peers", async () => {
   const moving = await startNode(1, credentialsOf({ name: "node-1" }), true);
   const plain = await startNode(2, null);
   const secured = await startNode(3, credentialsOf({ name: "node-3" }));

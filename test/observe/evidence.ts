@@ -15,9 +15,9 @@ export const evidence = (
   state: "follower.leased",
   inStateMs: 3_000,
   lastElection: null,
-  clockTrouble: null,
+  clockAnomaly: null,
   certificates: [],
-  standstillMs: () => 0,
+  stalledForMs: () => 0,
   ...change,
 });
 

@@ -30,18 +30,18 @@ describe("a leader whose own disk is full", () => {
   const says = (about: string, { facts }: ReturnType<typeof explain>) =>
     facts.find((fact) => fact.about === about)?.says;
 
-  test("hands over where others have room", () => {
+  test("announces a leadership transfer if other voters have free space", () => {
     expect(says("disk", whileLeading("leader.serving", 1))).toBe(
       "the disk of this node is full: it uses its reserve; it will soon transfer leadership",
     );
   });
-  test("leads on where it is needed", () => {
+  test("remains the leader if no other voter can replace it", () => {
     expect(says("disk", whileLeading("leader.serving", 1, 2))).toBe(
       "the disk of this node is full: it uses its reserve; it remains the leader because no " +
         "voter with free space could replace it",
     );
   });
-  test("says so while it hands over", () => {
+  test("reports the full disk during the transfer", () => {
     const { summary } = whileLeading("leader.transferring", 1);
     expect(summary).toMatch(
       /^this node transfers leadership to node 3, for .*, because its disk is full: writes wait/,
@@ -49,7 +49,7 @@ describe("a leader whose own disk is full", () => {
   });
 });
 
-test("a full node that follows refuses nothing itself", () => {
+test("a follower with a full disk does not reject writes itself", () => {
   const { disk } = stillSituation();
   const { facts, writes } = explain(evidence({ disk: { ...disk, hasRoom: false, isFull: true } }));
   expect(writes.code).toBe("flowing");
@@ -58,7 +58,7 @@ test("a full node that follows refuses nothing itself", () => {
   );
 });
 
-test("the story tells why it hands over, and so does its log", () => {
+test("the transitions and the log name a full disk as the reason for a transfer", () => {
   const lines: unknown[] = [];
   const cluster = new WatchedCluster({
     seed: 1,
@@ -82,7 +82,7 @@ test("the story tells why it hands over, and so does its log", () => {
   expect(cluster.why(successor).summary).toStartWith(`the disk of node ${full.id} is full`);
 });
 
-test("a disk freed after its node led is not taken for full by the other followers", () => {
+test("followers do not report a former leader's disk as full after space is freed", () => {
   const cluster = new WatchedCluster({ seed: 1, nodes: 3 });
   const { sim } = cluster;
   const first = sim.leader();

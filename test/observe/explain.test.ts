@@ -14,7 +14,7 @@ import { evidence, leading } from "./evidence";
 import { stillContext, stillSituation } from "./still-situation";
 
 const standstill = (ms: Partial<Record<Progress, number>>) => ({
-  standstillMs: (what: Progress) => ms[what] ?? 0,
+  stalledForMs: (what: Progress) => ms[what] ?? 0,
 });
 
 /** A leader that knows so much of node 2's log. */
@@ -34,7 +34,7 @@ const knowing = (
   return { ...leader, context: { ...leader.context, leadership: known } };
 };
 
-describe("writes", () => {
+describe("why: writes", () => {
   const disk = stillSituation().disk;
   const cases: Readonly<Record<string, readonly [Evidence, string]>> = {
     shutting_down: [
@@ -43,7 +43,7 @@ describe("writes", () => {
     ],
     queue_full: [
       evidence({ writes: { underWay: 8192, max: 8192 } }),
-      "this node already handles 8192 writes: more have to wait",
+      "this node already handles 8192 writes: further writes wait",
     ],
     disk_full: [
       evidence({ disk: { ...disk, isFull: true } }, { state: "leader.serving" }),
@@ -73,7 +73,7 @@ describe("writes", () => {
         },
         standstill({ commit: 2_000, durable: 2_000 }),
       ),
-      "2 entries have waited for 2 s: the disk of this node finishes no write",
+      "2 entries have waited for 2 s: the disk of this node is stalled",
     ],
     not_committed: [
       evidence(
@@ -106,22 +106,22 @@ describe("writes", () => {
   });
 });
 
-describe("no leader", () => {
+describe("why: no leader", () => {
   const nobody = (change: Partial<RaftContext>, state = "follower.awaiting") =>
     explain(evidence({ leaderId: null, context: { ...stillContext, ...change } }, { state }))
       .summary;
 
-  test("none was heard yet, and an election is near", () => {
+  test("reports that an election is about to start", () => {
     expect(nobody({})).toBe("no leader: this node hears none, and will soon ask for an election");
   });
-  test("a node that has forgotten what it acknowledged gives no vote", () => {
+  test("reports that a node which lost acknowledged entries does not vote", () => {
     const forgotten = { upTo: logIndex(9), inTerm: term(3) };
     expect(nobody({ forgotten })).toBe(
       "no leader: this node hears none, and does not vote: its log ends before index 9, up to " +
         "which it may have acknowledged entries",
     );
   });
-  test("a node without a vote can only listen", () => {
+  test("reports that a non-voter cannot start an election", () => {
     const [, ...others] = votersUpTo(3).voters;
     const configuration = { ...votersUpTo(3), voters: others };
     const configurations = [{ index: logIndex(0), configuration }];
@@ -129,35 +129,35 @@ describe("no leader", () => {
       "no leader: this node hears none, and has no vote in this cluster yet",
     );
   });
-  test("an election that nobody grants says who has not", () => {
+  test("names the voters that have not granted their vote", () => {
     const election = { granted: new Set([nodeId(1)]), transfer: false };
     expect(nobody({ election }, "preCandidate")).toBe(
       "no leader: this node asks the voters whether they would elect it: 1 of 2 votes needed; no " +
-        "vote from nodes 2 and 3, which may hear a leader or have a newer log",
+        "vote from nodes 2 and 3, which may still follow a leader or have a newer log",
     );
   });
 });
 
-describe("followers", () => {
+describe("why: followers", () => {
   const codeOf = (found: Evidence) => {
     const [follower] = explain(found).followers;
     return [follower?.code, follower?.says];
   };
 
-  test("far behind, and catching up", () => {
+  test("reports a follower that is far behind and catching up", () => {
     const log = logOf(...Array.from({ length: BEHIND_ENTRIES_MIN + 5 }, () => 3));
     const far = leading([5, 5], { log });
     const says = `node 2 is ${BEHIND_ENTRIES_MIN} entries behind and is catching up`;
     expect(codeOf(evidence(knowing(far, "replicate", 5)))).toEqual(["behind", says]);
   });
-  test("being asked where its log agrees", () => {
+  test("reports a follower that is being probed", () => {
     const found = evidence(knowing(leading([0, 5]), "probe.waiting", 3));
     const says =
       "looking for the last entry at which the log of node 2 matches, now at 3; up to 5 entries " +
       "behind";
     expect(codeOf(found)).toEqual(["probing", says]);
   });
-  test("it has forgotten what it acknowledged, and does not count yet", () => {
+  test("reports that a follower which lost acknowledged entries is not counted", () => {
     const found = evidence(
       knowing(leading([0, 5]), "replicate", 4),
       standstill({ "match/2": 2_000 }),
@@ -169,7 +169,7 @@ describe("followers", () => {
   });
 });
 
-describe("half a link: a peer that is spoken to, and has no link to this node", () => {
+describe("why: a link that works in only one direction", () => {
   const deaf = "this node reaches it, but it has no connection to this node";
   const peersWith = (change: Partial<Reach>) =>
     stillSituation().peers.map((peer) => {
@@ -177,12 +177,12 @@ describe("half a link: a peer that is spoken to, and has no link to this node", 
       return { ...peer, ...change, link: { ...peer.link, isHeard: false } };
     });
 
-  test("is told by a leader, which hears none of its answers", () => {
+  test("a leader reports a peer that has no link back to it", () => {
     const peers = peersWith({ healthy: false, silenceMs: 9_000 });
     const { followers } = explain(evidence({ ...leading([5, 5]), peers }));
     expect(followers[0]).toMatchObject({ code: "silent", says: `node 2 silent for 9 s: ${deaf}` });
   });
-  test("the other half: a leader that is heard is not called unreachable, but not reached", () => {
+  test("a follower reports that it receives from the leader but cannot send to it", () => {
     const peers = stillSituation().peers.map((peer) => {
       const link = peer.link && {
         ...peer.link,
@@ -198,7 +198,7 @@ describe("half a link: a peer that is spoken to, and has no link to this node", 
         "connection",
     });
   });
-  test("is told by a follower, which misses nothing yet", () => {
+  test("a follower reports a peer that has no link back to it", () => {
     const { facts, ok } = explain(evidence({ leaderId: nodeId(3), peers: peersWith({}) }));
     expect(ok).toBe(false);
     expect(facts.find(({ about }) => about === "peer/2")?.says).toEndWith(deaf);
@@ -206,36 +206,36 @@ describe("half a link: a peer that is spoken to, and has no link to this node", 
   });
 });
 
-describe("the clock", () => {
-  test("stood still once: that weighs less than what is wrong now", () => {
+describe("why: the clock", () => {
+  test("ranks a past pause below current problems", () => {
     const peers = stillSituation().peers.map((peer) => ({ ...peer, healthy: peer.id !== 3 }));
-    const trouble = { kind: "stood still", byMs: 14_000, atMs: 50_000 } as const;
-    const { facts, summary } = explain(evidence({ peers }, { clockTrouble: trouble }));
+    const trouble = { kind: "paused", byMs: 14_000, atMs: 50_000 } as const;
+    const { facts, summary } = explain(evidence({ peers }, { clockAnomaly: trouble }));
     expect(facts.filter(({ ok }) => !ok).map(({ about }) => about)).toContain("clock");
     expect(summary).toStartWith("node 3 ");
   });
 
-  const clock = (kind: "stood still" | "was set", byMs: number, agoMs: number) =>
-    explain(evidence({}, { clockTrouble: { kind, byMs, atMs: 60_000 - agoMs } })).facts.find(
+  const clock = (kind: "paused" | "jumped", byMs: number, agoMs: number) =>
+    explain(evidence({}, { clockAnomaly: { kind, byMs, atMs: 60_000 - agoMs } })).facts.find(
       ({ about }) => about === "clock",
     );
 
-  test("its trouble is told for a minute", () => {
-    expect(clock("stood still", 14_000, 3_000)).toMatchObject({
+  test("reports a clock anomaly for one minute", () => {
+    expect(clock("paused", 14_000, 3_000)).toMatchObject({
       ok: false,
       says:
         "this node did not run for 14 s, until 3 s ago: its process was paused, or its machine " +
         "was too busy",
     });
-    expect(clock("was set", 2_000, 3_000)?.says).toStartWith(
+    expect(clock("jumped", 2_000, 3_000)?.says).toStartWith(
       "the wall clock of this node was set f",
     );
-    expect(clock("stood still", 14_000, CLOCK_TROUBLE_TOLD_MS)?.ok).toBe(false);
-    expect(clock("stood still", 14_000, CLOCK_TROUBLE_TOLD_MS + 1)?.ok).toBe(true);
+    expect(clock("paused", 14_000, CLOCK_TROUBLE_TOLD_MS)?.ok).toBe(false);
+    expect(clock("paused", 14_000, CLOCK_TROUBLE_TOLD_MS + 1)?.ok).toBe(true);
   });
 });
 
-test("what is wrong comes first, the gravest before the rest", () => {
+test("why lists problems first, in order of severity", () => {
   const found = evidence({
     leaderId: null,
     unreadiness: "no leader is known",
@@ -249,7 +249,7 @@ test("what is wrong comes first, the gravest before the rest", () => {
   expect(facts.at(-1)?.ok).toBe(true);
 });
 
-test("a slow disk is told in the words of the log", () => {
+test("why describes a slow disk with the same sentence as the log", () => {
   const { disk } = stillSituation();
   const factOf = (slowSyncMs: number | null) =>
     explain(evidence({ disk: { ...disk, slowSyncMs } })).facts.find(
@@ -262,7 +262,7 @@ test("a slow disk is told in the words of the log", () => {
   expect(factOf(null)).toMatchObject({ ok: true });
 });
 
-test("a certificate is a problem that ends within two weeks, or cannot be replaced", () => {
+test("why reports a certificate that expires within two weeks or cannot be reloaded", () => {
   const DAY_MS = 24 * 3_600_000;
   const { wallMs } = stillSituation();
   const whyWith = (days: number, flaw: string | null = null) => {
@@ -278,7 +278,7 @@ test("a certificate is a problem that ends within two weeks, or cannot be replac
     "the certificate for the API has expired",
   ]);
   expect(whyWith(15, "the key is not that of the certificate").summary).toBe(
-    "the certificate for the API expires in 15 days; its files hold another one by now, which " +
+    "the certificate for the API expires in 15 days; its files contain a new certificate, which " +
       "cannot be used: the key is not that of the certificate",
   );
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { describeExposure } from "../../src/observe/why/exposure";
 
-test("says what is open to other machines, and nothing where nothing is", () => {
+test("warns only about reachable client ports without TLS or authentication", () => {
   const open = { isReachable: true, hasTls: false };
   expect(describeExposure(open, false)).toContain("without TLS and accounts:");
   expect(describeExposure(open, true)).toContain("without TLS:");

@@ -41,7 +41,7 @@ function diary(segmentBytesMax = 1_000) {
       logger: (level, message) => lines.push(`${level}: ${message}`),
       segmentBytesMax,
     });
-  const seqs = (journal: Journal) => journal.takeFound().map(({ seq }) => seq);
+  const seqs = (journal: Journal) => journal.takeLoaded().map(({ seq }) => seq);
   const write = (transitions: readonly Transition[]) => {
     const journal = start();
     for (const transition of transitions) journal.add(transition);
@@ -52,7 +52,7 @@ function diary(segmentBytesMax = 1_000) {
 }
 
 describe("the journal", () => {
-  test("gives back what was written, to the last field", () => {
+  test("restores every field of a transition", () => {
     const { start, write } = diary();
     const told = [
       at(1),
@@ -60,10 +60,10 @@ describe("the journal", () => {
       at(3, { to: null, reason: "ende, ü" }),
     ];
     write(told);
-    expect(start().takeFound()).toEqual(told);
+    expect(start().takeLoaded()).toEqual(told);
   });
 
-  test("writes behind the turn of the loop, and at its end", () => {
+  test("writes at the end of the event loop iteration and on close", () => {
     const { disk, seqs, start } = diary();
     const journal = start();
     journal.add(at(1));
@@ -74,7 +74,7 @@ describe("the journal", () => {
     expect(seqs(start())).toEqual([1]);
   });
 
-  test("goes on where the start before has ended", () => {
+  test("appends to the segment of the previous run", () => {
     const { disk, seqs, start, write } = diary();
     write(range(1, 3));
     write(range(4, 5));
@@ -82,7 +82,7 @@ describe("the journal", () => {
     expect(disk.list()).toEqual(["journal-1"]);
   });
 
-  test("keeps two segments, the older one whole", () => {
+  test("keeps the current segment and the complete previous one", () => {
     const { disk, seqs, start, write } = diary();
     write(range(1, 100));
     const found = seqs(start());
@@ -94,7 +94,7 @@ describe("the journal", () => {
     expect(found).toEqual(range(101 - found.length, 100).map(({ seq }) => seq));
   });
 
-  test("cuts off quietly what is damaged, and begins a new segment behind it", () => {
+  test("silently drops damaged records and starts a new segment", () => {
     const { disk, lines, seqs, start, write } = diary(100_000);
     write(range(1, 10));
     const length = encodeTransition(at(1)).length;
@@ -106,7 +106,7 @@ describe("the journal", () => {
     expect(lines).toEqual([]);
   });
 
-  test("cuts off a torn tail", () => {
+  test("drops a torn last record", () => {
     const { disk, seqs, start, write } = diary();
     write(range(1, 3));
     disk.cut("journal-1", disk.usedBytes - 1);
@@ -115,7 +115,7 @@ describe("the journal", () => {
     expect(seqs(start())).toEqual([1, 2, 3]);
   });
 
-  test("does not read what a later version wrote, nor touch it", () => {
+  test("neither reads nor modifies a segment of a newer version", () => {
     const { clock, disk, lines, seqs, start, write } = diary();
     const later = disk.mount(clock).open("journal-1", { create: true });
     later.write(0, encodePreamble({ magic: "BALSATRN", version: 2 }));
@@ -125,15 +125,15 @@ describe("the journal", () => {
     expect(lines).toEqual([]);
   });
 
-  test("takes what a peer said only up to a limit", () => {
+  test("truncates a long reason", () => {
     const { start, write } = diary(100_000);
     write([at(1, { reason: "x".repeat(REASON_LENGTH_MAX + 1) })]);
-    expect(start().takeFound()[0]?.reason).toHaveLength(REASON_LENGTH_MAX);
+    expect(start().takeLoaded()[0]?.reason).toHaveLength(REASON_LENGTH_MAX);
   });
 
-  const off = "warn: the journal of transitions is off until the next start";
+  const off = "warn: the transition journal is disabled until the next restart";
 
-  test("gives up on a full disk with one line, and nothing else", () => {
+  test("disables itself with one warning if the disk is full", () => {
     const { clock, disk, lines, start } = diary();
     disk.capacityBytes = 300;
     const journal = start();
@@ -145,17 +145,17 @@ describe("the journal", () => {
     journal.close();
   });
 
-  test("gives up on a disk that errs, at the start and later", () => {
+  test("disables itself after an I/O error, at startup or later", () => {
     const { clock, disk, lines, start, write } = diary();
     write(range(1, 3));
     disk.readOnly = true;
     const journal = start();
-    expect(journal.takeFound()).toHaveLength(3);
+    expect(journal.takeLoaded()).toHaveLength(3);
     journal.add(at(4));
     clock.settle();
     expect(lines).toEqual([off]);
     disk.onOperation = ({ kind }) => (kind === "read" ? { kind: "ioError" } : null);
-    expect(start().takeFound()).toEqual([]);
+    expect(start().takeLoaded()).toEqual([]);
     expect(lines).toEqual([off, off]);
   });
 });

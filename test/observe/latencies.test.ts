@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { percentiles, RequestTally } from "../../src/observe/requests";
 
-test("percentiles are of what was added in between, within an eighth", () => {
+test("percentiles cover the requests between two readings, accurate to an eighth", () => {
   const latencies = new RequestTally();
   for (let count = 0; count < 100; count++) latencies.observe(60, false);
   const before = latencies.read().latencies;
@@ -13,12 +13,12 @@ test("percentiles are of what was added in between, within an eighth", () => {
   }
 });
 
-test("nothing added, nothing known", () => {
+test("percentiles are null without requests", () => {
   const counts = new RequestTally().read().latencies;
   expect(percentiles(counts, counts).p50_ms).toBeNull();
 });
 
-test("no duration falls out of the buckets", () => {
+test("every duration falls into a latency bucket", () => {
   const latencies = new RequestTally();
   const none = latencies.read().latencies;
   for (const seconds of [0, 1e-9, 4e-6, 1, 130, 1e9, Number.POSITIVE_INFINITY]) {

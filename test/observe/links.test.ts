@@ -16,7 +16,7 @@ async function watched() {
   const recent = new RecentTransitions();
   const recorder = new Recorder({
     node: nodeId(1),
-    recovery: { incarnation: 1, term: term(0), ...found, lifeBefore: null },
+    recovery: { incarnation: 1, term: term(0), ...found, previousExit: null },
     recent,
     clock,
     onTransition: () => {},
@@ -43,7 +43,7 @@ async function watched() {
   return { ...shared, links, news, recorder, peer: new Node(shared, 2, [1]) };
 }
 
-test("a peer that is not there is told of once, and when it comes", async () => {
+test("records an unreachable peer once, and again when it connects", async () => {
   const { clock, news, peer } = await watched();
   clock.advance(0);
   expect(news()).toEqual([
@@ -61,7 +61,7 @@ test("a peer that is not there is told of once, and when it comes", async () => 
   ]);
 });
 
-test("open links are open, whatever they ask each other; and then they are lost", async () => {
+test("records the loss of an open link, but not its pings", async () => {
   const { clock, network, news, peer } = await watched();
   await peer.start();
   clock.advance(2_000);
@@ -81,7 +81,7 @@ test("open links are open, whatever they ask each other; and then they are lost"
   ]);
 });
 
-test("a refusal is told once, with whose it is", async () => {
+test("records a refused link once, with the side that refused", async () => {
   const { clock, news, peer } = await watched();
   const refusal: Refusal = { code: "foreign_cluster", detail: "not of this cluster" };
   peer.judge = () => refusal;
@@ -93,7 +93,7 @@ test("a refusal is told once, with whose it is", async () => {
   expect(ours).toHaveLength(3);
 });
 
-test("a link that is dialled no more is gone", async () => {
+test("stops tracking a link that is no longer dialled", async () => {
   const { clock, links, news, peer, recorder } = await watched();
   await peer.start();
   clock.advance(2_000);

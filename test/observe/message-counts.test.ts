@@ -6,7 +6,7 @@ import { MessageCounts } from "../../src/observe/message-counts";
 import { helloOf } from "../codec/greeting-fixture";
 import { messages as sampleMessages } from "../codec/sample-messages";
 
-test("counts what is taken and what comes, by peer and kind", async () => {
+test("counts sent and received messages by peer and kind", async () => {
   const messages = sampleMessages.map(encodePeerMessage);
   let isTaking = true;
   let inner: TransportHandlers | null = null;

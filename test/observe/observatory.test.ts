@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { stillObservatory } from "./still-situation";
 
-test("every transition of a machine is a line of the log at debug, with its reason", () => {
+test("logs every transition with its reason at debug level", () => {
   const lines: string[] = [];
   const { observatory } = stillObservatory({
     logger: (level, message, facts) => lines.push(`${level} ${message}: ${facts?.reason}`),

@@ -21,10 +21,10 @@ function beating() {
     },
   });
   pulse.start();
-  return { clock, node, pulse, still: () => pulse.standstillMs("durable", clock.nowMs()) };
+  return { clock, node, pulse, still: () => pulse.stalledForMs("durable", clock.nowMs()) };
 }
 
-test("only what is owed can stand still", () => {
+test("reports a stall only while entries are pending", () => {
   const { clock, node, still } = beating();
   clock.advance(10_000);
   expect(still()).toBe(0);
@@ -41,19 +41,19 @@ test("only what is owed can stand still", () => {
   expect(still()).toBe(0);
 });
 
-test("time that was not lived through is noticed, and a wall clock that was set", () => {
+test("detects a process pause and a wall clock jump", () => {
   const { clock, node, pulse } = beating();
   clock.advance(10_000);
-  expect(pulse.clockTrouble).toBeNull();
+  expect(pulse.clockAnomaly).toBeNull();
   node.jumpMs = 7_000;
   clock.advance(PULSE_MS);
-  expect(pulse.clockTrouble).toEqual({ kind: "stood still", byMs: 7_000, atMs: 17_500 });
+  expect(pulse.clockAnomaly).toEqual({ kind: "paused", byMs: 7_000, atMs: 17_500 });
   node.wallOffsetMs = -60_000;
   clock.advance(PULSE_MS);
-  expect(pulse.clockTrouble).toEqual({ kind: "was set", byMs: -60_000, atMs: 18_000 });
+  expect(pulse.clockAnomaly).toEqual({ kind: "jumped", byMs: -60_000, atMs: 18_000 });
 });
 
-test("a pulse ends with the node", () => {
+test("stops sampling when the node stops", () => {
   const { clock, pulse } = beating();
   pulse.stop();
   expect(clock.pending).toBe(0);

@@ -8,7 +8,7 @@ import { StillClock } from "../still-clock";
 import { stillObservatory } from "./still-situation";
 import { WatchedCluster } from "./watched-cluster";
 
-describe("a start", () => {
+describe("the startup transition", () => {
   const startAfter = (event: LifeEnd | null) => {
     const clock = new StillClock();
     const disk = new SimulatedDisk();
@@ -23,13 +23,13 @@ describe("a start", () => {
     return page.items.map(({ event: told, reason, seq }) => `${seq} ${told}: ${reason}`);
   };
 
-  test("knows that the life before has ended without a word", () => {
+  test("reports that the previous run crashed", () => {
     expect(startAfter(null)).toEqual([
       "1 started: start 2: found 0 log entries, term 3",
       "2 started: start 2, after a crash or kill: found 0 log entries, term 3",
     ]);
   });
-  test("knows that it has ended in good order, or by a fault", () => {
+  test("reports that the previous run stopped cleanly or failed", () => {
     expect(startAfter("stopped").slice(1)).toEqual([
       "2 stopped: for a reason",
       "3 started: start 2, after a clean stop: found 0 log entries, term 3",
@@ -38,8 +38,8 @@ describe("a start", () => {
   });
 });
 
-describe("a node that has forgotten what it acknowledged", () => {
-  test("is quarantined until it holds it again", () => {
+describe("a node that lost acknowledged entries", () => {
+  test("is quarantined until its log has them again", () => {
     const cluster = new WatchedCluster({ seed: 1, nodes: 3 });
     const { sim } = cluster;
     const leader = sim.leader();
@@ -64,7 +64,7 @@ describe("a node that has forgotten what it acknowledged", () => {
   });
 });
 
-test("events are called what the charts call them", () => {
+test("recorded events have the same names as in the statecharts", () => {
   const cluster = new WatchedCluster({ seed: 5, nodes: 3, snapshotEntries: 30 });
   const { sim } = cluster;
   for (let round = 0; round < 2; round++) {

@@ -31,7 +31,7 @@ test("the log and the diagnosis name the leader in the same words", () => {
   }
 });
 
-test("the log, the diagnosis, readiness and a refused write explain alike why none leads", () => {
+test("the log, why, readiness and a rejected write explain a missing leader identically", () => {
   const { cluster, lastLine, leader, one, other, sim } = logging();
   for (const node of [leader, one, other]) sim.kill(node);
   sim.boot(one);

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { WatchedCluster } from "./watched-cluster";
 
-test("from start to failover it reads like the paper", () => {
+test("records the transitions from startup through a failover", () => {
   const cluster = new WatchedCluster({ seed: 1, nodes: 3 });
   const { sim } = cluster;
   const first = sim.leader();
@@ -49,7 +49,7 @@ test("from start to failover it reads like the paper", () => {
   expect(lastAfterRestart()).toBe(`${leads}; its election began before this node started`);
 });
 
-test("leadership transferred, a leader cut off, a member that comes and one that goes", () => {
+test("records a leadership transfer, a partitioned leader and membership changes", () => {
   const cluster = new WatchedCluster({ seed: 3, nodes: 3 });
   const { sim } = cluster;
   const first = sim.leader();
@@ -96,7 +96,7 @@ test("leadership transferred, a leader cut off, a member that comes and one that
   );
 });
 
-test("a moment without word of the leader is no reason for an election much later", () => {
+test("does not blame an election on a much earlier gap in heartbeats", () => {
   const cluster = new WatchedCluster({ seed: 2, nodes: 3 });
   const { sim } = cluster;
   const leader = sim.leader();
@@ -115,7 +115,7 @@ test("a moment without word of the leader is no reason for an election much late
   );
 });
 
-test("a follower that lacks what is compacted is brought up, step by step", () => {
+test("records each step of a follower's catch-up from a snapshot", () => {
   const cluster = new WatchedCluster({ seed: 1, nodes: 3, snapshotEntries: 20 });
   const { sim } = cluster;
   const leader = sim.leader();
@@ -146,7 +146,7 @@ test("a follower that lacks what is compacted is brought up, step by step", () =
   ]);
 });
 
-test("after a restart the journal still has it, and the numbers go on", () => {
+test("transitions survive a restart, and their sequence numbers continue", () => {
   const cluster = new WatchedCluster({ seed: 1, nodes: 3 });
   const { sim } = cluster;
   const leader = sim.leader();
@@ -165,7 +165,7 @@ test("after a restart the journal still has it, and the numbers go on", () => {
   });
 });
 
-test("a cluster that is well tells nothing", () => {
+test("a healthy cluster records no transitions", () => {
   const cluster = new WatchedCluster({ seed: 1, nodes: 3, streams: true });
   const { sim } = cluster;
   const counts = () => sim.nodes.map((node) => cluster.transitions(node).length);

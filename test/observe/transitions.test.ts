@@ -23,19 +23,19 @@ function recentOf(max: number, ...seqs: readonly number[]) {
   return { recent, from };
 }
 
-test("without transitions, the first number to come is 1", () => {
+test("an empty history starts at sequence number 1", () => {
   const { from, recent } = recentOf(3);
   expect([recent.firstSeq, recent.lastSeq, from(1)]).toEqual([1, 0, []]);
 });
 
-test("the newest transitions take the place of the oldest", () => {
+test("a full history drops its oldest transitions", () => {
   const { from, recent } = recentOf(3, 1, 2, 3, 4, 5);
   expect([recent.firstSeq, recent.lastSeq]).toEqual([3, 5]);
   expect([from(null), from(4), from(5), from(6)]).toEqual([[3, 4, 5], [4, 5], [5], []]);
   expect(from(null, 2)).toEqual([3, 4]);
 });
 
-test("numbers may be missing where a journal was damaged", () => {
+test("the history tolerates gaps from a damaged journal", () => {
   const { from } = recentOf(5, 2, 3, 8, 9);
   expect([from(null), from(4), from(8)]).toEqual([
     [2, 3, 8, 9],
@@ -44,6 +44,6 @@ test("numbers may be missing where a journal was damaged", () => {
   ]);
 });
 
-test("a limit counts the transitions of the wanted machine only", () => {
+test("the limit counts only transitions that match the filter", () => {
   expect(recentOf(10, 1, 2, 3, 4, 5, 6).from(1, 2, "raft")).toEqual([2, 4]);
 });

@@ -34,8 +34,8 @@ function placed(wanted: Partial<Wanted> = {}, seqs = 5, max = 100) {
   return { ring, place, take: () => idsOf(place.take()) };
 }
 
-describe("a place", () => {
-  test("begins with the oldest, or where it is told, and goes on with what comes", () => {
+describe("a transition cursor", () => {
+  test("starts at the oldest or the requested transition, and returns later ones", () => {
     const { ring, take } = placed();
     expect(take()).toEqual([1, 2, 3, 4, 5]);
     expect(take()).toEqual([]);
@@ -43,23 +43,23 @@ describe("a place", () => {
     expect(take()).toEqual([6]);
     expect(placed({ from: 4 }).take()).toEqual([4, 5]);
   });
-  test("may be beyond the end", () => {
+  test("can start beyond the last transition", () => {
     const { ring, take } = placed({ from: 7 });
     ring.add(at(6));
     expect(take()).toEqual([]);
     ring.add(at(7));
     expect(take()).toEqual([7]);
   });
-  test("has one machine, or all of a kind", () => {
+  test("filters by machine name or kind", () => {
     expect(placed({ machine: "raft" }).take()).toEqual([2, 4]);
     expect(placed({ machine: "link" }).take()).toEqual([1, 3, 5]);
     expect(placed({ machine: "link/3" }).take()).toEqual([]);
   });
-  test("takes a long story piece by piece", () => {
+  test("returns a long history in batches", () => {
     const { take } = placed({}, 150, 200);
     expect([take().length, take().length, take().length, take().length]).toEqual([64, 64, 22, 0]);
   });
-  test("that is not kept any more is refused", () => {
+  test("rejects a position that is no longer retained", () => {
     expect(() => placed({ from: 1 }, 5, 3)).toThrow(
       expect.objectContaining({
         code: "compacted",
@@ -67,7 +67,7 @@ describe("a place", () => {
       }),
     );
   });
-  test("that is lost for slowness is told so at last", () => {
+  test("ends with too_slow if it falls out of the history", () => {
     const { ring, place, take } = placed({}, 3, 3);
     expect(take()).toEqual([1, 2, 3]);
     for (let seq = 4; seq <= 8; seq++) ring.add(at(seq));
@@ -76,14 +76,14 @@ describe("a place", () => {
       {
         kind: "end",
         code: "too_slow",
-        says: "transitions from number 4 on were not taken in time: the node keeps them from 6 on",
+        says: "transitions from number 4 on were not read in time: the node keeps them from 6 on",
       },
     ]);
   });
-  test("resumes behind what was heard, or tells of the gap", () => {
+  test("resumes after the last received transition, or emits a gap event", () => {
     const resumed = (heard: number) => {
       const { place, take } = placed({}, 5, 3);
-      place.resumeBehind(heard);
+      place.resumeAfter(heard);
       return take();
     };
     expect([resumed(2), resumed(4), resumed(5)]).toEqual([[3, 4, 5], [5], []]);
@@ -92,7 +92,7 @@ describe("a place", () => {
       ["gap", 3, 4, 5],
     ]);
   });
-  test("tells each as it is shown on a page", () => {
+  test("serializes transitions like the paginated API", () => {
     const { place } = placed({ from: 5 });
     const data = transitionJson(at(5, "link/2"));
     expect(place.take()).toEqual([{ kind: "event", event: "transition", id: 5, data }]);
@@ -115,15 +115,15 @@ describe("watchers", () => {
     return { clock, watchers, news, subscription, callsNow: () => calls };
   }
 
-  test("hear of news once, at the end of the turn", () => {
+  test("are notified once, at the end of the event loop iteration", () => {
     const { callsNow, clock, watchers } = watching();
-    watchers.tellSoon();
-    watchers.tellSoon();
+    watchers.scheduleNotify();
+    watchers.scheduleNotify();
     expect(callsNow()).toBe(0);
     clock.settle();
     expect(callsNow()).toBe(1);
   });
-  test("hear a sign of life where there is nothing else", () => {
+  test("receive heartbeats while idle", () => {
     const { clock, news, subscription } = watching();
     clock.advance(BEAT_MS);
     expect(subscription.take()).toEqual([{ kind: "beat" }]);
@@ -133,13 +133,13 @@ describe("watchers", () => {
     expect(subscription.take()).toHaveLength(1);
     expect(subscription.take()).toEqual([]);
   });
-  test("that are gone cost nothing", () => {
+  test("leave no timer behind after they cancel", () => {
     const { clock, subscription } = watching();
     expect(clock.pending).toBe(1);
     subscription.cancel();
     expect(clock.pending).toBe(0);
   });
-  test("are told the end behind all that there was", () => {
+  test("receive pending messages before the end of the stream", () => {
     const { callsNow, news, subscription, watchers } = watching();
     news.push({ kind: "event", event: "x", data: "{}" });
     watchers.end();

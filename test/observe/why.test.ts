@@ -17,7 +17,7 @@ function settled(options: { readonly snapshotEntries?: number } = {}) {
   return { cluster, sim, leader, one, other, factOf, followerOf };
 }
 
-test("all is well, and says so", () => {
+test("why reports a healthy cluster", () => {
   const { cluster, leader, one, other } = settled();
   const leads = "this node is the leader of term 1, for 1 s; 3 of 3 voters reachable";
   expect(cluster.why(leader)).toMatchObject({
@@ -36,7 +36,7 @@ test("all is well, and says so", () => {
   }
 });
 
-test("no quorum: who is missing, for how long, and what its machine says", () => {
+test("why names the unreachable voters and their link state if there is no quorum", () => {
   const { cluster, leader, one, other, sim } = settled();
   sim.kill(leader);
   sim.kill(other);
@@ -63,7 +63,7 @@ test("no quorum: who is missing, for how long, and what its machine says", () =>
   });
 });
 
-test("no quorum: a leader that lost its followers has no leadership to explain any more", () => {
+test("why reports no leader after a leader has lost its quorum", () => {
   const { cluster, leader, one, other, sim } = settled();
   for (const node of [one, other]) sim.pause(node);
   sim.run(1000);
@@ -74,7 +74,7 @@ test("no quorum: a leader that lost its followers has no leadership to explain a
   expect(why.lastElection?.leaderId).toBe(leader.id);
 });
 
-test("one link cut: the one behind it hears no leader, and nobody elects it", () => {
+test("why explains that a node cut off from the leader gets no votes", () => {
   const { cluster, followerOf, leader, one, other, sim } = settled();
   sim.cut(leader, one);
   sim.cut(one, leader);
@@ -92,7 +92,7 @@ test("one link cut: the one behind it hears no leader, and nobody elects it", ()
   );
 });
 
-test("follower behind: of one that a new leader never heard, only what is known", () => {
+test("why gives only an upper bound for the lag of a follower that has never responded", () => {
   const { followerOf, leader, one, other, sim } = settled();
   sim.set("key", "value").wait();
   sim.kill(leader);
@@ -102,7 +102,7 @@ test("follower behind: of one that a new leader never heard, only what is known"
   expect(followerOf(next, leader)?.says).toMatch(/connection refused; up to \d entries behind$/);
 });
 
-test("disk full: sets are refused by a quorum without room, and one full disk is only told", () => {
+test("why reports one full disk, and rejected sets if a quorum has no free space", () => {
   const { cluster, factOf, followerOf, leader, one, other, sim } = settled();
   one.disk.capacityBytes = one.disk.usedBytes;
   for (let count = 0; count < 20; count++) sim.set(`key ${count}`, "x".repeat(900)).wait();
@@ -123,7 +123,7 @@ test("disk full: sets are refused by a quorum without room, and one full disk is
   });
 });
 
-test("clock stopped: a peer that is stopped, seen from outside and, afterwards, by itself", () => {
+test("why reports a paused node, on its peers and afterwards on the node itself", () => {
   const { factOf, followerOf, leader, one, sim } = settled();
   sim.pause(one);
   sim.run(1000);
@@ -150,7 +150,7 @@ test("clock stopped: a peer that is stopped, seen from outside and, afterwards, 
   });
 });
 
-test("clock stopped: a wall clock that is set is told, and decides nothing", () => {
+test("why reports a wall clock jump, which does not affect Raft", () => {
   const { cluster, factOf, one, sim } = settled();
   one.wallOffsetMs = -3_600_000;
   sim.run(1000);
@@ -160,7 +160,7 @@ test("clock stopped: a wall clock that is set is told, and decides nothing", () 
   expect(cluster.why(one).leader.ok).toBe(true);
 });
 
-test("follower behind: for its disk makes nothing durable", () => {
+test("why reports a follower that lags because its disk is stalled", () => {
   const { cluster, factOf, followerOf, leader, one, sim } = settled();
   one.disk.syncDelayMs = () => null;
   for (let count = 0; count < 5; count++) sim.set(`key ${count}`, "value").wait();
@@ -169,14 +169,16 @@ test("follower behind: for its disk makes nothing durable", () => {
     code: "slow_disk",
     behind: 5,
     says: expect.stringMatching(
-      /^node \d answers, but its disk has finished no write for 3\.\d s; 5 entries behind$/,
+      /^node \d answers, but its disk has not completed a write for 3\.\d s; 5 entries behind$/,
     ),
   });
-  expect(factOf(one, "disk")?.says).toMatch(/^the disk of this node has finished no write for /);
+  expect(factOf(one, "disk")?.says).toMatch(
+    /^the disk of this node has not completed a write for /,
+  );
   expect(cluster.why(leader).writes.code).toBe("flowing");
 });
 
-test("follower behind: it is sent a snapshot, so much of it", () => {
+test("why reports the progress of a snapshot transfer", () => {
   const { followerOf, leader, one, sim } = settled({ snapshotEntries: 20 });
   sim.kill(one);
   sim.run(2000);
@@ -189,7 +191,7 @@ test("follower behind: it is sent a snapshot, so much of it", () => {
   sim.until(() => followerOf(leader, one)?.code === "in_step");
 });
 
-test("writes wait while leadership is transferred, and for a leader's own disk", () => {
+test("why reports that writes wait for a leadership transfer or the leader's disk", () => {
   const { cluster, leader, one, other, sim } = settled();
   one.disk.syncDelayMs = () => 2_000;
   other.disk.syncDelayMs = () => 2_000;
@@ -209,7 +211,7 @@ test("writes wait while leadership is transferred, and for a leader's own disk",
   });
 });
 
-test("a leader's disk that makes nothing durable holds up what only it can decide", () => {
+test("why reports a stalled leader disk that blocks commits", () => {
   const timing = { electionTimeoutMs: 500, heartbeatIntervalMs: 100 };
   const cluster = new WatchedCluster({ seed: 1, nodes: 1, timing });
   const { sim } = cluster;

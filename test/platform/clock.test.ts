@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { bunClock } from "../../src/platform/clock";
 
 describe("the real clock", () => {
-  test("never fires before the time", async () => {
+  test("never fires a timer early", async () => {
     const early: number[] = [];
     const waits = Array.from({ length: 60 }, (_, i) => i * 0.37);
     await Promise.all(
@@ -20,7 +20,7 @@ describe("the real clock", () => {
     expect(early).toEqual([]);
   });
 
-  test("does not fire what was cleared", async () => {
+  test("does not fire a cleared timer", async () => {
     const fired: string[] = [];
     const handle = bunClock.setTimeout(() => fired.push("cleared"), 1);
     bunClock.clearTimeout(handle);
@@ -31,7 +31,7 @@ describe("the real clock", () => {
     expect(fired).toEqual([]);
   });
 
-  test("defers behind the present turn and its promises", async () => {
+  test("runs deferred callbacks after the current task and its microtasks", async () => {
     const order: string[] = [];
     const { promise, resolve } = Promise.withResolvers<void>();
     bunClock.defer(() => {
@@ -44,7 +44,7 @@ describe("the real clock", () => {
     expect(order).toEqual(["turn", "promise", "deferred"]);
   });
 
-  test("does not go back, and tells wall time", () => {
+  test("is monotonic and reports wall clock time", () => {
     const before = bunClock.nowMs();
     expect(bunClock.nowMs()).toBeGreaterThanOrEqual(before);
     expect(bunClock.wallMs()).toBeGreaterThan(1_600_000_000_000);

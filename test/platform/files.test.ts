@@ -59,8 +59,8 @@ async function lockElsewhere(path: string) {
   return child;
 }
 
-describe("the lock", () => {
-  test("excludes a second process, names it, and ends with kill -9", async () => {
+describe("the directory lock", () => {
+  test("excludes a second process, names the holder, and is released by kill -9", async () => {
     const path = newDirectory();
     const child = await lockElsewhere(path);
     const directory = new DataDirectory(path);
@@ -84,7 +84,7 @@ describe("the lock", () => {
     second.unlock();
   });
 
-  test("that cannot be had for another reason is not told as held", () => {
+  test("does not report other flock errors as contention", () => {
     const { EACCES, EIO, ENOLCK, ENOTSUP } = constants.errno;
     const told = [ENOLCK, ENOTSUP, EACCES, EIO, 4711].map((errno) => notLockable("/a/lock", errno));
     expect(told.map(({ message }) => /\((.*)\): (\w+ \w+)/.exec(message)?.slice(1))).toEqual([
@@ -98,7 +98,7 @@ describe("the lock", () => {
   });
 });
 
-describe("a directory", () => {
+describe("a data directory", () => {
   test("is created with its parents, and closed to other users", () => {
     const path = join(newDirectory(), "a", "b");
     new DataDirectory(path);
@@ -106,7 +106,7 @@ describe("a directory", () => {
     expect(statSync(path).mode & 0o077).toBe(0);
   });
 
-  test("that takes no new files cannot be locked, and stays free", () => {
+  test("that is not writable cannot be locked, and stays unlocked", () => {
     const path = newDirectory();
     const directory = new DataDirectory(path);
     directory.lock();
@@ -120,13 +120,13 @@ describe("a directory", () => {
     directory.unlock();
   });
 
-  test("that others may enter has files that they cannot read", () => {
+  test("that other users can enter has files that they cannot read", () => {
     const path = newDirectory();
     new DataDirectory(path).open("a", { create: true }).close();
     expect(statSync(join(path, "a")).mode & 0o077).toBe(0);
   });
 
-  test("that is deleted while a node runs is told as gone", () => {
+  test("that is deleted while a node runs is reported as missing", () => {
     const path = newDirectory();
     const directory = new DataDirectory(path);
     rmSync(path, { recursive: true });
@@ -140,7 +140,7 @@ describe("a directory", () => {
     expect(writeFailed("a", fault).facts.nextStep).toStartWith("bring back the folder");
   });
 
-  test("that is a file is refused with the next step", () => {
+  test("that is a regular file is rejected with advice", () => {
     const path = join(newDirectory(), "a");
     writeFileSync(path, "");
     const advice = "name a folder with --data, not a file";
@@ -162,7 +162,7 @@ describe("a directory", () => {
     expect(directory.describe("c")).toBe(join(path, "c"));
   });
 
-  test("opens an existing file without emptying it, and no missing one unasked", () => {
+  test("opens an existing file without truncating it, and creates one only on request", () => {
     const directory = new DataDirectory(newDirectory());
     const file = directory.open("a", { create: true });
     file.write(0, Uint8Array.of(1, 2, 3));
@@ -175,7 +175,7 @@ describe("a directory", () => {
 });
 
 describe("a file", () => {
-  test("reads and writes anywhere, and syncs both ways", async () => {
+  test("supports positional reads and writes, and both kinds of sync", async () => {
     const directory = new DataDirectory(newDirectory());
     const file = directory.open("a", { create: true });
     file.write(5, Uint8Array.of(9, 8));
@@ -196,7 +196,7 @@ describe("a file", () => {
     file.close();
   });
 
-  test.skipIf(!existsSync("/dev/full"))("tells a full disk from other faults", () => {
+  test.skipIf(!existsSync("/dev/full"))("distinguishes a full disk from other errors", () => {
     const directory = new DataDirectory("/dev");
     const file = directory.open("full", { create: false });
     expect(() => file.write(0, Uint8Array.of(1))).toThrow(NoSpaceError);
@@ -205,7 +205,7 @@ describe("a file", () => {
   });
 });
 
-describe("the store on it", () => {
+describe("the log store on a real directory", () => {
   /** Opens the store; `durable` resolves when `lastIndex` is reported. */
   function open(path: string) {
     let reached: (index: number) => void = () => {};
@@ -226,7 +226,7 @@ describe("the store on it", () => {
     return { ...opened, durable };
   }
 
-  test("comes back with the same bytes over many segments", async () => {
+  test("recovers the same bytes from many segments", async () => {
     const path = newDirectory();
     const { store, durable } = open(path);
     const entries = makeEntries(1, 60, 500);

@@ -1,4 +1,4 @@
-/** The clients through which the page calls the nodes. */
+/** Creates the API clients that the dashboard uses. */
 import { readAnswer } from "../../base/json-parts";
 import { type Client, type ClientError, createClient, isClientError } from "../../client/index";
 
@@ -15,14 +15,14 @@ export interface ClientSettings {
 const TIMEOUT_MS = 6_000;
 
 /**
- * A client of the nodes at `origins`, where an empty origin is the page's own. The page creates one
- * for each call, because it follows the health of the nodes itself and knows best which to try.
+ * Creates a client for the nodes at `origins`. An empty origin means the page's own. The dashboard
+ * creates a client per call, because it tracks node health itself.
  */
 export function clientOf(origins: readonly string[], settings: ClientSettings): Client {
   const { onNode, readJson = readAnswer, timeoutMs = TIMEOUT_MS, token } = settings;
   return createClient({
     endpoints: origins.map((origin) => origin || location.origin),
-    // No header can carry other characters. Without a token, the node asks for a sign-in again.
+    // Other characters are invalid in a header. Without a token, the sign-in form appears again.
     token: token.includes(":") || /^[ -~]*$/.test(token) ? token : undefined,
     timeoutMs,
     tryTimeoutMs: timeoutMs,
@@ -41,7 +41,7 @@ export function clientOf(origins: readonly string[], settings: ClientSettings): 
   });
 }
 
-/** The result of a call, or its `ClientError`. */
+/** Resolves to the result of a call, or to its `ClientError`. */
 export const attempt = <Result>(call: Promise<Result>): Promise<Result | ClientError> =>
   call.catch((error: unknown) => {
     if (isClientError(error)) return error;

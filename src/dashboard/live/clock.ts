@@ -1,12 +1,12 @@
-/** The page's clock: at each tick, ages are computed and moving parts are drawn again. */
+/** The dashboard's clock. Each tick updates the displayed ages and time-based graphics. */
 import { batch, signal } from "@preact/signals";
 
 export const TICK_MS = 500;
 
-/** Monotonic, as of the last tick. **Units**: ms. */
+/** Monotonic time at the last tick. */
 export const nowMs = signal(performance.now());
 
-/** The wall clock of this machine, as of the same tick. **Units**: ms since the epoch. */
+/** Wall clock time at the last tick, in milliseconds since the epoch. */
 export const wallMs = signal(Date.now());
 
 /** Ticks until the returned function is called. */

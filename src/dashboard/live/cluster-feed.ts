@@ -1,6 +1,6 @@
 /**
- * The state of the whole cluster: a feed from each node, and the status that one of them, the
- * gateway, reports of all. The page reconnects to a lost node only once another node reaches it.
+ * Tracks the whole cluster with a stream from each node and by polling the status from one node,
+ * the gateway. The page reconnects to a lost node only once the gateway reports it as healthy.
  */
 import { batch, computed, effect, signal, untracked } from "@preact/signals";
 import type { Client, ClientError, OwnAccess, StatusAnswer, WhyAnswer } from "../../client/index";
@@ -16,19 +16,19 @@ import { NodeFeed } from "./node-feed";
 import { keepToken, token } from "./session";
 
 /**
- * Two missed frames: the node is dead, frozen or unreachable from here. Together with a tick of the
- * clock, the page shows that within two seconds.
+ * After two missed frames, a node is considered dead, paused or unreachable. Including one clock
+ * tick, the page shows this within two seconds.
  */
 export const FRESH_MS_MAX = 1_400;
 const POLL_MS = 1_000;
 const POLL_TIMEOUT_MS = 1_500;
-/** Between two attempts: the other nodes also take a moment to notice a death. */
+/** Delay before reconnecting. It gives the other nodes time to detect the failure too. */
 const RETRY_MS = 3_000;
-/** For a node that this page has never reached, and perhaps never can. */
-const RETRY_UNHEARD_MS = 20_000;
+/** Retry delay for a node that the page has never reached and may be unable to reach. */
+const RETRY_NEVER_REACHED_MS = 20_000;
 
-/** Loads the page from the address that its node announces, if that is another. */
-function redirected({ nodes }: StatusAnswer, id: number | null): boolean {
+/** Redirects to the node's advertised address if necessary. Returns whether it did. */
+function redirectIfNeeded({ nodes }: StatusAnswer, id: number | null): boolean {
   const own = nodes.find((node) => node.id === id);
   const better = betterHost(location.host, own?.address ?? null);
   if (better === null) return false;
@@ -40,37 +40,37 @@ export class ClusterFeed {
   readonly feeds = signal<readonly NodeFeed[]>([]);
   readonly status = signal<StatusAnswer | null>(null);
   readonly why = signal<WhyAnswer | null>(null);
-  /** The node that served this page; null before its first answer. */
+  /** The node that served this page, or null before its first response. */
   readonly homeId = signal<number | null>(null);
   /** The origin that requests go to; empty for the page's own. */
   readonly gateway = signal("");
-  /** The cluster needs an account, and the visitor has shown none that it knows. */
+  /** Authentication is enabled, and the user has no valid credentials. */
   readonly isSignedOut = signal(false);
   /** No node has answered the last poll. */
   readonly isUnanswered = signal(false);
-  /** The rights of the visitor; null until a node has reported them. */
+  /** The user's permissions, or null until a node has reported them. */
   readonly rights = signal<Rights | null>(null);
-  /** False for an account that the nodes refuse their diagnosis, load and transitions. */
+  /** Whether the account may read the diagnosis, load and transitions. */
   readonly mayInspect = signal(true);
 
   readonly nodes = computed<readonly NodeView[]>(() =>
-    (this.status.value?.nodes ?? []).map((told) => {
-      const feed = this.feedOf(told.id);
+    (this.status.value?.nodes ?? []).map((reported) => {
+      const feed = this.feedOf(reported.id);
       const live = feed?.live.value ?? null;
-      return nodeView(told, {
+      return nodeView(reported, {
         live,
         isFresh: feed !== null && this.isFresh(feed),
-        wasHeard: live !== null,
+        hasReceivedFrame: live !== null,
       });
     }),
   );
-  /** The store's totals, from the connected node that has applied the most; null without one. */
+  /** Store totals from the connected node with the highest revision, or null if there is none. */
   readonly store = computed(() => {
     const fresh = this.feeds.value.filter((feed) => this.isFresh(feed));
     const stores = fresh.flatMap(({ live }) => live.value?.store ?? []);
     return stores.toSorted((one, other) => other.revision - one.revision)[0] ?? null;
   });
-  /** Changes whenever a key may have changed. The commit index serves where no stream is open. */
+  /** Changes whenever a key may have changed. Falls back to the commit index without a stream. */
   readonly storeVersion = computed(
     () =>
       this.store.value?.revision ??
@@ -82,10 +82,11 @@ export class ClusterFeed {
   readonly gatewayId = computed(
     () => this.feeds.value.find(({ origin }) => origin === this.gateway.value)?.id ?? null,
   );
-  /** Members that joined after the page was loaded: its policy does not allow their addresses. */
+  /** Members that joined after page load. The Content Security Policy blocks their addresses. */
   readonly newMembers = computed(() =>
     (this.status.value?.nodes ?? []).filter(
-      ({ address, id }) => address !== null && id !== this.homeId.value && !this.mayAsk(address),
+      ({ address, id }) =>
+        address !== null && id !== this.homeId.value && !this.isAllowedAddress(address),
     ),
   );
 
@@ -94,7 +95,7 @@ export class ClusterFeed {
   private isRunning = false;
   private stopWatching: () => void = () => {};
 
-  /** `members` are the addresses that the page's policy allows. */
+  /** `members` are the addresses that the page's Content Security Policy allows. */
   constructor(
     members: readonly string[],
     readonly streams: SharedStreams,
@@ -106,13 +107,13 @@ export class ClusterFeed {
     if (this.isRunning) return;
     this.isRunning = true;
     for (const feed of this.feeds.peek()) feed.resume();
-    // The end of a stream tells of a death earlier than the next poll.
+    // A closed stream reveals a failed node sooner than the next poll does.
     this.stopWatching = effect(() => {
       this.selectGateway(false);
-      // A frozen node keeps its connections open.
-      for (const feed of this.feeds.value) if (!this.isFresh(feed)) feed.noteSilence();
+      // A paused node keeps its connections open, so also check the age of its last frame.
+      for (const feed of this.feeds.value) if (!this.isFresh(feed)) feed.recordOutage();
     });
-    void this.askRound();
+    void this.pollGateway();
   }
 
   stop(): void {
@@ -122,7 +123,7 @@ export class ClusterFeed {
     for (const feed of this.feeds.peek()) feed.close();
   }
 
-  /** Goes on as another account; with an empty text as none. */
+  /** Switches to other credentials. An empty string signs out. */
   signIn(text: string): void {
     keepToken(text);
     this.stop();
@@ -142,7 +143,7 @@ export class ClusterFeed {
   }
 
   isFresh(feed: NodeFeed): boolean {
-    const age = nowMs.value - feed.heardAtMs.value;
+    const age = nowMs.value - feed.lastFrameAtMs.value;
     return feed.connection.value !== "lost" && age < FRESH_MS_MAX;
   }
 
@@ -153,11 +154,11 @@ export class ClusterFeed {
     return clientOf([...origins], { token: token.peek() });
   }
 
-  private mayAsk(address: string): boolean {
+  private isAllowedAddress(address: string): boolean {
     return this.members.has(address) || address === location.host;
   }
 
-  private async askRound(): Promise<void> {
+  private async pollGateway(): Promise<void> {
     const origin = this.gateway.peek();
     const polledAs = token.peek();
     let nodeId: number | null = null;
@@ -172,10 +173,10 @@ export class ClusterFeed {
     ]);
     if (!this.isRunning || token.peek() !== polledAs) return;
     this.isSignedOut.value = isClientError(status, "unauthenticated");
-    // Until the visitor signs in.
+    // Polling resumes when the user signs in.
     if (this.isSignedOut.peek()) return this.stop();
     if (!isClientError(status)) {
-      if (this.homeId.peek() === null && redirected(status, nodeId)) return;
+      if (this.homeId.peek() === null && redirectIfNeeded(status, nodeId)) return;
       batch(() => {
         if (origin === "") this.homeId.value = nodeId ?? this.homeId.peek();
         this.status.value = status;
@@ -185,9 +186,9 @@ export class ClusterFeed {
         this.updateFeeds(status);
       });
     } else this.retryAll();
-    // A page that was hidden for a moment has two polls under way.
+    // Hiding and showing the tab quickly can leave two polls in progress.
     clearTimeout(this.poll);
-    this.poll = setTimeout(() => void this.askRound(), POLL_MS);
+    this.poll = setTimeout(() => void this.pollGateway(), POLL_MS);
   }
 
   private updateDiagnosis(why: WhyAnswer | ClientError): void {
@@ -211,13 +212,13 @@ export class ClusterFeed {
     const added = nodes.flatMap(({ address, id }) => {
       if (kept.some((feed) => feed.id === id)) return [];
       if (id === this.homeId.peek()) return [new NodeFeed(id, "", this.streams)];
-      if (address === null || !this.mayAsk(address)) return [];
+      if (address === null || !this.isAllowedAddress(address)) return [];
       return [new NodeFeed(id, `${location.protocol}//${address}`, this.streams)];
     });
     if (added.length > 0 || kept.length < known.length) this.feeds.value = [...kept, ...added];
     for (const feed of this.feeds.peek()) {
-      const told = nodes.find(({ id }) => id === feed.id);
-      if (told?.healthy === true || added.includes(feed)) this.reconnect(feed);
+      const reported = nodes.find(({ id }) => id === feed.id);
+      if (reported?.healthy === true || added.includes(feed)) this.reconnect(feed);
     }
   }
 
@@ -232,7 +233,7 @@ export class ClusterFeed {
 
   private reconnect(feed: NodeFeed): void {
     if (!this.mayInspect.peek()) return;
-    const waitMs = feed.live.peek() === null ? RETRY_UNHEARD_MS : RETRY_MS;
+    const waitMs = feed.live.peek() === null ? RETRY_NEVER_REACHED_MS : RETRY_MS;
     const lastMs = Math.max(feed.triedAtMs, feed.lostAtMs);
     if (performance.now() - lastMs >= waitMs) void feed.connect();
   }

@@ -1,14 +1,14 @@
 /** Reads lists that span several pages, up to a limit. */
 import type { Client, KeyChange, LeaseStatus, ListedKey } from "../../client/index";
 
-/** How many keys, and how many leases, the page holds. */
+/** Maximum number of keys or leases that the dashboard loads. */
 export const LISTED_MAX = 10_000;
 const CHANGES_PER_REQUEST = 20;
 
 export interface Listing<Item> {
   readonly items: readonly Item[];
-  /** There are more items than these. */
-  readonly isCut: boolean;
+  /** Whether the list was truncated. */
+  readonly isTruncated: boolean;
 }
 
 /** The keys under `prefixes`, without their values. */
@@ -19,11 +19,11 @@ export async function listKeys(
   const items: ListedKey[] = [];
   for (const prefix of prefixes) {
     for await (const item of client.list({ prefix, keysOnly: true })) {
-      if (items.length === LISTED_MAX) return { items, isCut: true };
+      if (items.length === LISTED_MAX) return { items, isTruncated: true };
       items.push(item);
     }
   }
-  return { items, isCut: false };
+  return { items, isTruncated: false };
 }
 
 export const listLeases = (client: Client): Promise<Listing<LeaseStatus>> =>
@@ -53,5 +53,8 @@ async function listPages<Item, Cursor>(
     page = await read(page.next);
     items.push(...page.items);
   }
-  return { items: items.slice(0, itemsMax), isCut: page.next !== null || items.length > itemsMax };
+  return {
+    items: items.slice(0, itemsMax),
+    isTruncated: page.next !== null || items.length > itemsMax,
+  };
 }

@@ -1,4 +1,4 @@
-/** The state that the panels share: the cluster, and what the visitor has chosen and typed. */
+/** State shared by all panels: the cluster, and the user's selections and drafts. */
 import { computed, effect, type Signal, signal, untracked } from "@preact/signals";
 import ELK from "elkjs/lib/elk-api";
 import type { ChartAnswer, KeyValue } from "../../client/index";
@@ -13,11 +13,11 @@ import { ClusterFeed } from "./cluster-feed";
 import { sharedStreams } from "./live-streams";
 import { token } from "./session";
 
-/** What is typed for one key; kept while other keys and views are open. */
+/** Unsaved edits of one key. They survive navigation to other keys and views. */
 export interface KeptDraft {
   readonly name: Signal<string>;
   readonly value: Signal<EditableValue>;
-  /** What the key held when the draft began. The node refuses a set if it has changed. */
+  /** The stored value when editing began. A save fails if the key has changed since. */
   readonly base: Signal<KeyValue | null>;
 }
 
@@ -30,10 +30,10 @@ export class PageModel {
   readonly machine = signal("raft");
 
   readonly route = signal<Route>(routeOf(location.hash) ?? { view: "cluster", key: null });
-  /** By key; that of a new key is under the empty one. */
+  /** Drafts by key. The draft of a new key is stored under the empty string. */
   readonly drafts = new Map<string, KeptDraft>();
 
-  /** What the plots show: a sample at each tick. */
+  /** The plotted samples, one per clock tick. */
   readonly load = signal<LoadColumns>({ times: [], loads: [] });
 
   readonly leader = computed(() => leaderOf(this.cluster.nodes.value));
@@ -68,12 +68,12 @@ export class PageModel {
   private sampleLoad(atMs: number): void {
     untracked(() => {
       const fresh = this.cluster.feeds.value.filter((feed) => this.cluster.isFresh(feed));
-      const lives = fresh.flatMap(({ live }) => live.value ?? []);
-      if (lives.length > 0) this.load.value = withLoad(this.load.value, atMs, loadOf(lives));
+      const frames = fresh.flatMap(({ live }) => live.value ?? []);
+      if (frames.length > 0) this.load.value = withLoad(this.load.value, atMs, loadOf(frames));
     });
   }
 
-  /** Listens while the page is visible: a hidden tab holds no connection. */
+  /** Connects while the tab is visible. A hidden tab holds no connections. */
   start(): void {
     let stopClock = () => {};
     const listen = () => {
@@ -101,7 +101,7 @@ export interface DrawnChart {
 /** Reads each chart once, and lays it out in a worker. */
 class ChartLayouts {
   private readonly elk: InstanceType<typeof ELK>;
-  /** By the name of the chart: it is the same on every node. */
+  /** Cached by chart name, because charts are the same on every node. */
   private readonly drawn = new Map<string, Promise<DrawnChart | null>>();
 
   /** Starts the worker at once, because its node may be down when the first chart is opened. */
@@ -114,8 +114,8 @@ class ChartLayouts {
 
   /** The chart with its layout; null if no node answers. */
   async draw(name: string): Promise<DrawnChart | null> {
-    const held = this.drawn.get(name);
-    if (held !== undefined) return held;
+    const cached = this.drawn.get(name);
+    if (cached !== undefined) return cached;
     const drawing = this.layOut(name);
     this.drawn.set(name, drawing);
     const done = await drawing;
@@ -127,7 +127,7 @@ class ChartLayouts {
     const chart = await attempt(this.cluster.client().inspection.chart(name));
     if (chart instanceof Error) return null;
     const arrows = arrowsOf(chart);
-    const laid = await this.elk.layout(layoutInput(chart, arrows));
-    return { chart, arrows, shapes: chartShapes(chart, arrows, laid) };
+    const layout = await this.elk.layout(layoutInput(chart, arrows));
+    return { chart, arrows, shapes: chartShapes(chart, arrows, layout) };
   }
 }

@@ -1,13 +1,13 @@
-/** Who the visitor is: a token that is kept for this tab alone, and never shown. */
+/** The user's credentials, stored for this tab only and never displayed. */
 import { signal } from "@preact/signals";
 
-const KEPT = "balsa-token";
+const STORAGE_KEY = "balsa-token";
 
 /** The token, or `name:password`; empty for none. */
-export const token = signal(sessionStorage.getItem(KEPT) ?? "");
+export const token = signal(sessionStorage.getItem(STORAGE_KEY) ?? "");
 
 export function keepToken(text: string): void {
   token.value = text;
-  if (text === "") sessionStorage.removeItem(KEPT);
-  else sessionStorage.setItem(KEPT, text);
+  if (text === "") sessionStorage.removeItem(STORAGE_KEY);
+  else sessionStorage.setItem(STORAGE_KEY, text);
 }

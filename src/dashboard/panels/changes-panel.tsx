@@ -1,4 +1,4 @@
-/** Changes of keys as they happen. */
+/** Shows key changes as they happen. */
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import type { KeyChange } from "../../client/index";
@@ -17,8 +17,8 @@ const PREVIEW_LENGTH = 160;
 const DRAW_MS = 200;
 const RETRY_MS = 1_000;
 /**
- * So often in a row the panel asks for the changes that it has missed. Then it asks for new ones
- * alone, because the nodes may have compacted the others.
+ * After this many consecutive failures to resume, the panel watches only for new changes, because
+ * the missed ones may have been compacted.
  */
 const RESUME_TRIES_MAX = 5;
 
@@ -73,7 +73,7 @@ interface Row {
   readonly preview: string;
 }
 
-const rowOf = (change: KeyChange): Row => ({
+const toRow = (change: KeyChange): Row => ({
   revision: change.mod_revision,
   key: change.key,
   title: shortened(keyTitle(change), PREVIEW_LENGTH),
@@ -106,35 +106,35 @@ function useChanges(prefixes: readonly string[]): Changes {
   const drawn = useSignal(NO_CHANGES);
   const attempt = useSignal(0);
   const isShown = useIsTabShown();
-  const { current: heard } = useRef({ query, revision: 0, failures: 0, changes: NO_CHANGES });
+  const { current: watchState } = useRef({ query, revision: 0, failures: 0, changes: NO_CHANGES });
   const origin = cluster.gateway.value;
   useEffect(() => {
-    const timer = setInterval(() => (drawn.value = heard.changes), DRAW_MS);
+    const timer = setInterval(() => (drawn.value = watchState.changes), DRAW_MS);
     return () => clearInterval(timer);
   }, []);
   useEffect(() => {
-    if (heard.query !== query) {
-      Object.assign(heard, { query, revision: 0, failures: 0, changes: NO_CHANGES });
+    if (watchState.query !== query) {
+      Object.assign(watchState, { query, revision: 0, failures: 0, changes: NO_CHANGES });
     }
     if (!isShown || prefixes.length === 0) return;
-    const from = heard.revision > 0 ? heard.revision + 1 : undefined;
+    const from = watchState.revision > 0 ? watchState.revision + 1 : undefined;
     const topic = { kind: "watch", origin, prefix: prefixes, from } as const;
     let retry: ReturnType<typeof setTimeout> | undefined;
     const stop = cluster.streams.listen(topic, (event) => {
       if (event === null) {
-        if (++heard.failures > RESUME_TRIES_MAX) heard.revision = 0;
-        heard.changes = { ...heard.changes, isBroken: true };
+        if (++watchState.failures > RESUME_TRIES_MAX) watchState.revision = 0;
+        watchState.changes = { ...watchState.changes, isBroken: true };
         retry = setTimeout(() => (attempt.value += 1), RETRY_MS);
         return;
       }
-      const { hasGap, isBroken, rows } = heard.changes;
-      const added = event.events.slice(-CHANGES_SHOWN).map(rowOf).reverse();
-      heard.changes = {
+      const { hasGap, isBroken, rows } = watchState.changes;
+      const added = event.events.slice(-CHANGES_SHOWN).map(toRow).reverse();
+      watchState.changes = {
         rows: [...added, ...rows].slice(0, CHANGES_SHOWN),
         isBroken: false,
-        hasGap: hasGap || (isBroken && heard.revision === 0),
+        hasGap: hasGap || (isBroken && watchState.revision === 0),
       };
-      Object.assign(heard, { revision: event.revision, failures: 0 });
+      Object.assign(watchState, { revision: event.revision, failures: 0 });
     });
     return () => {
       clearTimeout(retry);

@@ -10,19 +10,19 @@ import {
   TITLE_HEIGHT,
 } from "../view/chart";
 
-interface ChartFigureParts {
+interface ChartFigureProps {
   readonly shapes: ChartShapes;
   readonly lit: ReadonlySet<string>;
   /** The id of the arrow that was taken last. */
   readonly taken: string | null;
-  /** The number of the last transition: each new one starts the animation again. */
+  /** The sequence number of the last transition. A new one restarts the animation. */
   readonly takenSeq: number;
   readonly label: string;
 }
 
 const MARGIN = 2;
 
-export function ChartFigure({ label, lit, shapes, taken, takenSeq }: ChartFigureParts) {
+export function ChartFigure({ label, lit, shapes, taken, takenSeq }: ChartFigureProps) {
   const { height, width } = shapes;
   const scroll = useRef<HTMLElement>(null);
   const active = [...lit].at(-1);
@@ -119,7 +119,7 @@ function ArrowLine({ isTaken, seq, shape }: { shape: ArrowShape; isTaken: boolea
   );
 }
 
-/** All transitions of a chart, also those that change no state. */
+/** Lists all transitions of a chart, including those that do not change the state. */
 export function ChartTable({ transitions }: { transitions: readonly ChartTransition[] }) {
   return (
     <details class="chart-table">

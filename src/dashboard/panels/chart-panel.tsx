@@ -1,4 +1,4 @@
-/** The state machines of a node, and the chart of one, drawn from the machine itself. */
+/** Lists a node's state machines and draws the statechart of the selected one. */
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import type { InspectAnswer, Transition } from "../../client/index";
@@ -13,26 +13,26 @@ import { Panel } from "./panel";
 
 type Machine = InspectAnswer["machines"][number];
 
-/** If no node answers, the chart is asked for again after this. */
+/** Delay before a failed chart request is retried. */
 const RETRY_MS = 2_000;
-/** Contexts change without a transition: those of the chosen node are read again. */
-const LOOK_AGAIN_MS = 2_000;
+/** Contexts can change without a transition, so they are reloaded at this interval. */
+const REFRESH_MS = 2_000;
 
 export function ChartPanel() {
   const { machine: chosen, shownFeed, shownNode } = usePage();
   const node = shownNode.value;
   const feed = shownFeed.value;
   useEffect(() => {
-    const timer = setInterval(() => void feed?.inspect(), LOOK_AGAIN_MS);
+    const timer = setInterval(() => void feed?.inspect(), REFRESH_MS);
     return () => clearInterval(timer);
   }, [feed]);
   const machines = feed?.inspection.value?.machines ?? [];
   const machine = machines.find((one) => one.machine === chosen.value) ?? null;
-  // A follower has no replicators: the chart stays, with nothing lit.
+  // A follower has no replicators. Their chart is then shown without an active state.
   const name = machine?.machine ?? chosen.value;
   const drawn = useChart(machine?.chart ?? name.split("/", 1)[0] ?? name);
   const last = feed?.transitions.value.findLast((one) => one.machine === name) ?? null;
-  const state = machines.length > 0 ? stands(machine) : "unknown";
+  const state = machines.length > 0 ? describeState(machine) : "unknown";
   return (
     <Panel
       id="chart"
@@ -50,23 +50,23 @@ export function ChartPanel() {
       {drawn === null ? (
         <p class="empty chart-empty">Drawing the chart…</p>
       ) : (
-        <Drawn drawn={drawn} machine={machine} last={last} name={name} />
+        <ChartView drawn={drawn} machine={machine} last={last} name={name} />
       )}
     </Panel>
   );
 }
 
-const stands = (machine: Machine | null): string =>
-  machine === null ? "does not run now" : `${machine.state} for ${duration(machine.in_state_ms)}`;
+const describeState = (machine: Machine | null): string =>
+  machine === null ? "not running" : `${machine.state} for ${duration(machine.in_state_ms)}`;
 
-interface DrawnParts {
+interface ChartViewProps {
   readonly drawn: DrawnChart;
   readonly machine: Machine | null;
   readonly last: Transition | null;
   readonly name: string;
 }
 
-function Drawn({ drawn, last, machine, name }: DrawnParts) {
+function ChartView({ drawn, last, machine, name }: ChartViewProps) {
   const taken = last === null ? null : arrowTaken(drawn.arrows, last);
   return (
     <>
@@ -76,7 +76,7 @@ function Drawn({ drawn, last, machine, name }: DrawnParts) {
           lit={litStates(machine?.state ?? null)}
           taken={taken?.id ?? null}
           takenSeq={last?.seq ?? 0}
-          label={`The chart of ${name}: ${stands(machine)}`}
+          label={`The chart of ${name}: ${describeState(machine)}`}
         />
         {last !== null && (
           <figcaption class="chart-last">
@@ -91,29 +91,29 @@ function Drawn({ drawn, last, machine, name }: DrawnParts) {
   );
 }
 
-/** The chart of a machine; the previous chart until it is laid out. */
+/** Returns the named chart, or the previous one until the layout is ready. */
 function useChart(name: string): DrawnChart | null {
   const { layouts } = usePage();
   const drawn = useSignal<DrawnChart | null>(null);
   useEffect(() => {
-    let isWanted = true;
+    let isCurrent = true;
     let retry: ReturnType<typeof setTimeout> | undefined;
     const draw = async () => {
       const done = await layouts.draw(name);
-      if (!isWanted) return;
+      if (!isCurrent) return;
       if (done !== null) drawn.value = done;
       else retry = setTimeout(draw, RETRY_MS);
     };
     void draw();
     return () => {
-      isWanted = false;
+      isCurrent = false;
       clearTimeout(retry);
     };
   }, [name]);
   return drawn.value;
 }
 
-/** The node whose machines are shown. */
+/** Selects the node whose machines are shown. */
 function NodeChoice() {
   const { chosenNode, cluster, shownNode } = usePage();
   return (
@@ -147,7 +147,7 @@ function MachineList({ machines }: { machines: readonly Machine[] }) {
           <span class="machine-name">{machine.machine}</span>
           <span class="machine-since">{duration(machine.in_state_ms)}</span>
           <span class="machine-state">{machine.state}</span>
-          <span class="machine-detail">{detailOf(machine)}</span>
+          <span class="machine-detail">{formatContext(machine)}</span>
         </button>
       ))}
     </section>
@@ -173,7 +173,7 @@ function inReadingOrder(machines: readonly Machine[]): readonly Machine[] {
 }
 
 /** The fields of a context that are shown, and their titles. */
-const TELLING: Readonly<Record<string, string>> = {
+const CONTEXT_LABELS: Readonly<Record<string, string>> = {
   voted_for: "voted for",
   votes: "votes",
   transfer_to: "transfers to",
@@ -186,12 +186,13 @@ const TELLING: Readonly<Record<string, string>> = {
   start: "start",
 };
 
-function detailOf({ context }: Machine): string {
-  return Object.entries(TELLING)
+function formatContext({ context }: Machine): string {
+  return Object.entries(CONTEXT_LABELS)
     .flatMap(([field, title]) => {
       const value = context[field];
-      const isTold = typeof value === "number" || typeof value === "string" || Array.isArray(value);
-      return isTold && value !== 0 ? [`${title} ${String(value)}`.trim()] : [];
+      const isDisplayable =
+        typeof value === "number" || typeof value === "string" || Array.isArray(value);
+      return isDisplayable && value !== 0 ? [`${title} ${String(value)}`.trim()] : [];
     })
     .join(" · ");
 }

@@ -1,13 +1,13 @@
-/** A choice between a few options: radio buttons, so that arrow keys work. */
-interface ChoiceParts<Value extends string | number> {
+/** A segmented control. It uses radio buttons so that arrow keys work. */
+interface ChoiceProps<Value extends string | number> {
   readonly label: string;
   readonly options: readonly { readonly value: Value; readonly title: string }[];
   readonly chosen: Value;
   readonly onChoose: (value: Value) => void;
 }
 
-export function Choice<Value extends string | number>(parts: ChoiceParts<Value>) {
-  const { chosen, label, onChoose, options } = parts;
+export function Choice<Value extends string | number>(props: ChoiceProps<Value>) {
+  const { chosen, label, onChoose, options } = props;
   const name = `choice-${label.toLowerCase().replaceAll(/\W+/g, "-")}`;
   return (
     <fieldset class="choice">

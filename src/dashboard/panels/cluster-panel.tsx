@@ -1,4 +1,4 @@
-/** The nodes and the links between them, and what can be done with the chosen node. */
+/** Shows the nodes, the links between them, and actions for the selected node. */
 import { useSignal } from "@preact/signals";
 import { useRef } from "preact/hooks";
 import type { ClientError, SnapshotAnswer } from "../../client/index";
@@ -27,7 +27,7 @@ export function ClusterPanel() {
       {node !== null && (
         <>
           <p class="node-standing">
-            <b>Node {node.id}</b> {standing(node)}
+            <b>Node {node.id}</b> {describeNode(node)}
           </p>
           {rights === null || mayOperate(rights) ? (
             <NodeActions node={node} />
@@ -42,7 +42,7 @@ export function ClusterPanel() {
   );
 }
 
-const standing = ({ address, presence, role, state, term }: NodeView): string =>
+const describeNode = ({ address, presence, role, state, term }: NodeView): string =>
   [
     ...(presence === "lost" ? ["no answer"] : [roleTitle(role, state), `term ${term ?? "–"}`]),
     address ?? "address unknown",
@@ -56,18 +56,18 @@ interface Link {
   readonly fault: string | null;
 }
 
-/** Until it is measured. **Units**: CSS pixels. */
-const FIRST_SIZE = { width: 520, height: 340 };
+/** The size in CSS pixels that is used until the figure has been measured. */
+const INITIAL_SIZE = { width: 520, height: 340 };
 
 /** Draws the cluster: nodes on a ring, and the messages between them. */
 function ClusterFigure() {
   const { cluster, leader } = usePage();
   const box = useRef<HTMLDivElement>(null);
   const measured = useSize(box);
-  const size = measured.width > 0 ? measured : FIRST_SIZE;
+  const size = measured.width > 0 ? measured : INITIAL_SIZE;
   const nodes = cluster.nodes.value;
-  const places = ringOf(nodes.map(({ id }) => id));
-  const links = useLinks(places);
+  const positions = ringOf(nodes.map(({ id }) => id));
+  const links = useLinks(positions);
   return (
     <div class="cluster-figure" ref={box}>
       <svg viewBox={`0 0 ${size.width} ${size.height}`} aria-hidden="true">
@@ -80,9 +80,9 @@ function ClusterFigure() {
           />
         ))}
       </svg>
-      {places.map((place) => {
-        const node = nodes.find(({ id }) => id === place.id);
-        return node && <NodeCard key={place.id} node={node} place={place} />;
+      {positions.map((position) => {
+        const node = nodes.find(({ id }) => id === position.id);
+        return node && <NodeCard key={position.id} node={node} place={position} />;
       })}
       <ul class="unseen">
         {links.map(({ fault, flow, from, to }) => (
@@ -96,15 +96,15 @@ function ClusterFigure() {
 }
 
 /** The links in both directions between each two nodes, as the sender reports them. */
-function useLinks(places: readonly Place[]): readonly Link[] {
+function useLinks(positions: readonly Place[]): readonly Link[] {
   const { cluster } = usePage();
   const isUp = (id: number) =>
     cluster.nodes.value.some((node) => node.id === id && node.presence !== "lost");
-  return places.flatMap((from) => {
+  return positions.flatMap((from) => {
     const feed = cluster.feedOf(from.id);
     const isFresh = feed !== null && cluster.isFresh(feed);
     const peers = isFresh ? feed.live.value?.peers : undefined;
-    return places
+    return positions
       .filter(({ id }) => id !== from.id)
       .map((to) => {
         const peer = peers?.find(({ id }) => id === to.id);
@@ -130,7 +130,9 @@ function LinkLine({ bow, isMain, link }: { link: Link; bow: Bow; isMain: boolean
   return (
     <g class="link" data-kind={kind}>
       <path class="link-line" d={bow.path} />
-      {isFlowing && <path class="link-flow" data-pace={paceOf(flow.perSecond)} d={bow.path} />}
+      {isFlowing && (
+        <path class="link-flow" data-pace={animationSpeed(flow.perSecond)} d={bow.path} />
+      )}
       {isMain && isFlowing && (
         <text class="link-rate" x={bow.label.x} y={bow.label.y} text-anchor={bow.label.anchor}>
           {rate(flow.perSecond)}/s {KIND_TITLES[flow.kind]}
@@ -140,12 +142,12 @@ function LinkLine({ bow, isMain, link }: { link: Link; bow: Bow; isMain: boolean
   );
 }
 
-/** Maps a rate to one of three speeds, which can be told apart. */
-const paceOf = (perSecond: number): "slow" | "steady" | "busy" =>
+/** Maps a message rate to one of three animation speeds. */
+const animationSpeed = (perSecond: number): "slow" | "steady" | "busy" =>
   perSecond < 5 ? "slow" : perSecond < 200 ? "steady" : "busy";
 
-/** One node of the figure, with its role. A click chooses it. */
-function NodeCard({ node, place }: { node: NodeView; place: Place }) {
+/** A node in the figure, with its role. A click selects it. */
+function NodeCard({ node, place: position }: { node: NodeView; place: Place }) {
   const { chosenNode, leader, shownNode } = usePage();
   const isShown = shownNode.value?.id === node.id;
   const isLit = leader.value?.id === node.id;
@@ -160,7 +162,7 @@ function NodeCard({ node, place }: { node: NodeView; place: Place }) {
       data-presence={presence}
       data-lit={String(isLit)}
       aria-pressed={isShown}
-      style={{ left: `${place.x * 100}%`, top: `${place.y * 100}%` }}
+      style={{ left: `${position.x * 100}%`, top: `${position.y * 100}%` }}
       onClick={() => {
         chosenNode.value = node.id;
       }}
@@ -186,23 +188,23 @@ function NodeCard({ node, place }: { node: NodeView; place: Place }) {
 const SNAPSHOT_TIMEOUT_MS = 60_000;
 const TRANSFER_TIMEOUT_MS = 10_000;
 
-type Asking = "transfer" | "snapshot";
+type PendingAction = "transfer" | "snapshot";
 
-const SNAPSHOT_SAYS =
+const SNAPSHOT_DESCRIPTION =
   "The node writes its state to disk, then deletes the log entries that the previous snapshot " +
   "contains. Reads and writes continue.";
-const TRANSFER_SAYS =
+const TRANSFER_DESCRIPTION =
   "The leader pauses writes, sends the new leader what its log lacks, and tells it to start an " +
   "election. Writes wait for some milliseconds.";
 
 /** Buttons to take a snapshot and to transfer leadership. */
 function NodeActions({ node }: { node: NodeView }) {
   const { cluster, leader } = usePage();
-  const asking = useSignal<Asking | null>(null);
+  const pendingAction = useSignal<PendingAction | null>(null);
   const outcome = useSignal<string | ClientError | null>(null);
   const voters = cluster.nodes.value.filter(({ id, voter }) => voter && id !== leader.value?.id);
   const done = () => {
-    asking.value = null;
+    pendingAction.value = null;
   };
   const takeSnapshot = async () => {
     const client = cluster.feedOf(node.id)?.client(SNAPSHOT_TIMEOUT_MS);
@@ -224,7 +226,7 @@ function NodeActions({ node }: { node: NodeView }) {
         type="button"
         disabled={node.presence !== "live"}
         onClick={() => {
-          asking.value = "snapshot";
+          pendingAction.value = "snapshot";
         }}
       >
         Take snapshot
@@ -233,25 +235,25 @@ function NodeActions({ node }: { node: NodeView }) {
         type="button"
         disabled={leader.value === null || voters.length === 0}
         onClick={() => {
-          asking.value = "transfer";
+          pendingAction.value = "transfer";
         }}
       >
         Transfer leadership
       </button>
-      {asking.value === "snapshot" && (
+      {pendingAction.value === "snapshot" && (
         <Confirmation
           title={`Take a snapshot on node ${node.id}?`}
-          says={SNAPSHOT_SAYS}
-          deed="Take snapshot"
+          description={SNAPSHOT_DESCRIPTION}
+          confirmLabel="Take snapshot"
           onDone={done}
           onConfirm={takeSnapshot}
         />
       )}
-      {asking.value === "transfer" && (
+      {pendingAction.value === "transfer" && (
         <Confirmation
           title={`Transfer leadership from node ${leader.value?.id ?? "?"}?`}
-          says={TRANSFER_SAYS}
-          deed="Transfer"
+          description={TRANSFER_DESCRIPTION}
+          confirmLabel="Transfer"
           choices={successors(voters)}
           onDone={done}
           onConfirm={transfer}

@@ -2,13 +2,13 @@
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 
-interface ConfirmationParts {
+interface ConfirmationProps {
   readonly title: string;
-  /** What it will do. */
-  readonly says: string;
-  /** The text of the button that confirms. */
-  readonly deed: string;
-  readonly isGrave?: boolean;
+  /** Describes the effect of the action. */
+  readonly description: string;
+  /** The label of the confirm button. */
+  readonly confirmLabel: string;
+  readonly isDestructive?: boolean;
   readonly choices?: {
     readonly label: string;
     readonly options: readonly { readonly value: string; readonly title: string }[];
@@ -18,8 +18,16 @@ interface ConfirmationParts {
   readonly onDone: () => void;
 }
 
-export function Confirmation(parts: ConfirmationParts) {
-  const { choices, deed, isGrave = false, onConfirm, onDone, says, title } = parts;
+export function Confirmation(props: ConfirmationProps) {
+  const {
+    choices,
+    confirmLabel,
+    isDestructive = false,
+    onConfirm,
+    onDone,
+    description,
+    title,
+  } = props;
   const dialog = useRef<HTMLDialogElement>(null);
   const choice = useSignal("");
   const isBusy = useSignal(false);
@@ -32,7 +40,7 @@ export function Confirmation(parts: ConfirmationParts) {
   return (
     <dialog ref={dialog} aria-labelledby="confirmation-title" onClose={onDone}>
       <h3 id="confirmation-title">{title}</h3>
-      <p>{says}</p>
+      <p>{description}</p>
       {choices !== undefined && (
         <label class="field">
           <span class="field-name">{choices.label}</span>
@@ -51,11 +59,11 @@ export function Confirmation(parts: ConfirmationParts) {
         </button>
         <button
           type="button"
-          class={isGrave ? "grave" : "main"}
+          class={isDestructive ? "grave" : "main"}
           disabled={isBusy.value}
           onClick={confirm}
         >
-          {isBusy.value ? "Working…" : deed}
+          {isBusy.value ? "Working…" : confirmLabel}
         </button>
       </div>
     </dialog>

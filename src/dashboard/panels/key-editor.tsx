@@ -1,4 +1,4 @@
-/** One key: its value now, and the value to set. */
+/** The form that shows and edits one key. */
 import { type Signal, useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import type { ClientError, KeyValue } from "../../client/index";
@@ -19,29 +19,29 @@ const FORMS = [
   { value: "json", title: "JSON" },
 ] as const;
 
-interface KeyEditorParts {
-  /** Null for a new one. */
+interface KeyEditorProps {
+  /** The key being edited, or null for a new key. */
   readonly edited: string | null;
-  /** Goes on with another key; with a new one if it is empty. */
+  /** Opens another key, or a new one if `key` is empty. */
   readonly onOpen: (key: string) => void;
   readonly outcome: Signal<string | ClientError | null>;
 }
 
-export function KeyEditor({ edited, onOpen, outcome }: KeyEditorParts) {
+export function KeyEditor({ edited, onOpen, outcome }: KeyEditorProps) {
   const draft = useKeyDraft(edited, outcome);
   const isDeleting = useSignal(false);
-  const { held, name } = draft;
+  const { current, name } = draft;
   const save = async () => {
-    const said = await draft.save();
-    if (said === null) return;
+    const message = await draft.save();
+    if (message === null) return;
     if (edited === null) onOpen(name.value);
-    outcome.value = said;
+    outcome.value = message;
   };
   const remove = async () => {
-    const said = await draft.remove();
-    if (said === null) return;
+    const message = await draft.remove();
+    if (message === null) return;
     onOpen("");
-    outcome.value = said;
+    outcome.value = message;
   };
   return (
     <form
@@ -69,8 +69,8 @@ export function KeyEditor({ edited, onOpen, outcome }: KeyEditorParts) {
       {edited !== null && (
         <KeyHistory
           of={edited}
-          held={held}
-          onTake={(before) => {
+          current={current}
+          onRestore={(before) => {
             draft.value.value = editable(before) ?? draft.value.value;
           }}
         />
@@ -78,9 +78,9 @@ export function KeyEditor({ edited, onOpen, outcome }: KeyEditorParts) {
       {isDeleting.value && (
         <Confirmation
           title={`Delete ${shortened(visible(name.value), TITLE_LENGTH)}?`}
-          says="This deletes the key and its value from all nodes."
-          deed="Delete"
-          isGrave
+          description="This deletes the key and its value from all nodes."
+          confirmLabel="Delete"
+          isDestructive
           onConfirm={remove}
           onDone={() => {
             isDeleting.value = false;
@@ -117,18 +117,19 @@ function NameField({ isNew, name }: { name: Signal<string>; isNew: boolean }) {
   );
 }
 
-const isBytes = (held: KeyDraft["held"]): held is KeyValue => held?.value instanceof Uint8Array;
+const isBytes = (current: KeyDraft["current"]): current is KeyValue =>
+  current?.value instanceof Uint8Array;
 
-function ValueField({ draft: { held, value } }: { draft: KeyDraft }) {
+function ValueField({ draft: { current, value } }: { draft: KeyDraft }) {
   return (
     <label class="field key-value">
       <span class="field-name">Value</span>
       <textarea
         rows={8}
         spellcheck={false}
-        readOnly={isBytes(held)}
-        aria-invalid={faultOf(value.value) !== null}
-        value={isBytes(held) ? binaryText(held) : value.value.text}
+        readOnly={isBytes(current)}
+        aria-invalid={validate(value.value) !== null}
+        value={isBytes(current) ? binaryText(current) : value.value.text}
         onInput={({ currentTarget }) => {
           value.value = { ...value.value, text: currentTarget.value };
         }}
@@ -137,21 +138,21 @@ function ValueField({ draft: { held, value } }: { draft: KeyDraft }) {
   );
 }
 
-const binaryText = (held: KeyValue): string =>
-  `${previewOf(held, 0)}. Read it with "Accept: application/octet-stream".`;
+const binaryText = (current: KeyValue): string =>
+  `${previewOf(current, 0)}. Read it with "Accept: application/octet-stream".`;
 
-const faultOf = ({ form, text }: KeyDraft["value"]["value"]): string | null =>
+const validate = ({ form, text }: KeyDraft["value"]["value"]): string | null =>
   form === "json" ? faultInJson(text) : null;
 
-interface KeyButtonsParts {
+interface KeyButtonsProps {
   readonly draft: KeyDraft;
   readonly isNew: boolean;
   readonly onDelete: () => void;
 }
 
-function KeyButtons({ draft, isNew, onDelete }: KeyButtonsParts) {
-  const { held, isReady, refusal, value } = draft;
-  const fault = faultOf(value.value);
+function KeyButtons({ draft, isNew, onDelete }: KeyButtonsProps) {
+  const { current, isReady, refusal, value } = draft;
+  const syntaxError = validate(value.value);
   return (
     <div class="key-buttons">
       <Choice
@@ -163,39 +164,43 @@ function KeyButtons({ draft, isNew, onDelete }: KeyButtonsParts) {
         }}
       />
       {!isNew && (
-        <button type="button" disabled={refusal !== null || held === null} onClick={onDelete}>
+        <button type="button" disabled={refusal !== null || current === null} onClick={onDelete}>
           Delete
         </button>
       )}
-      <button type="submit" class="main" disabled={!isReady || fault !== null || isBytes(held)}>
+      <button
+        type="submit"
+        class="main"
+        disabled={!isReady || syntaxError !== null || isBytes(current)}
+      >
         Set
       </button>
-      {fault !== null && value.value.text !== "" && <p class="key-fault">{fault}</p>}
+      {syntaxError !== null && value.value.text !== "" && <p class="key-fault">{syntaxError}</p>}
     </div>
   );
 }
 
-/** Everything about the key besides its value. */
+/** Shows the key's metadata, read errors and edit conflicts. */
 function KeyState({ draft, isNew }: { draft: KeyDraft; isNew: boolean }) {
-  const { failure, held, isOverrun, name, refusal } = draft;
+  const { failure, current, hasConflict, name, refusal } = draft;
   return (
     <>
-      {!isNew && <ReadStatus subject="this key" reading={{ body: held, failure }} />}
+      {!isNew && <ReadStatus subject="this key" reading={{ body: current, failure }} />}
       {refusal !== null && failure === null && name.value !== "" && <p class="aside">{refusal}</p>}
-      {isOverrun && <Overrun draft={draft} />}
-      {held === null && !isOverrun && <p class="aside">This key does not exist.</p>}
-      {held && <KeyFacts held={held} />}
+      {hasConflict && <ConflictNotice draft={draft} />}
+      {current === null && !hasConflict && <p class="aside">This key does not exist.</p>}
+      {current && <KeyMetadata current={current} />}
     </>
   );
 }
 
-const Overrun = ({ draft: { held, keep, lease, take } }: { draft: KeyDraft }) => (
+const ConflictNotice = ({ draft: { current, keep, lease, take } }: { draft: KeyDraft }) => (
   <p class="notice">
-    {held
-      ? `This key has been changed since you opened it (revision ${count(held.mod_revision)}).`
+    {current
+      ? `This key has been changed since you opened it (revision ${count(current.mod_revision)}).`
       : "This key has been deleted since you opened it."}
     {lease !== undefined &&
-      held?.lease === undefined &&
+      current?.lease === undefined &&
       ` It no longer has lease ${lease}: if you set it again, it never expires.`}
     <button type="button" class="quiet" onClick={take}>
       Show theirs
@@ -206,10 +211,10 @@ const Overrun = ({ draft: { held, keep, lease, take } }: { draft: KeyDraft }) =>
   </p>
 );
 
-const KeyFacts = ({ held }: { held: KeyValue }) => (
+const KeyMetadata = ({ current }: { current: KeyValue }) => (
   <p class="aside">
-    Set {held.version === 1 ? "once" : `${count(held.version)} times`}, last at revision{" "}
-    {count(held.mod_revision)}; created at revision {count(held.create_revision)}.
-    {held.lease !== undefined && ` Expires with lease ${held.lease}, also after an edit.`}
+    Set {current.version === 1 ? "once" : `${count(current.version)} times`}, last at revision{" "}
+    {count(current.mod_revision)}; created at revision {count(current.create_revision)}.
+    {current.lease !== undefined && ` Expires with lease ${current.lease}, also after an edit.`}
   </p>
 );

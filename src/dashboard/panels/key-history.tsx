@@ -1,4 +1,4 @@
-/** What a key held before: its changes, newest first. */
+/** Lists the changes of a key, newest first. */
 import { useSignal } from "@preact/signals";
 import type { KeyChange, KeyValue } from "../../client/index";
 import { listChanges } from "../live/listings";
@@ -7,24 +7,24 @@ import { previewOf } from "../view/values";
 import { usePage } from "./page-context";
 import { useRead } from "./use-read";
 
-const CHANGES_A_PAGE = 20;
+const CHANGES_PER_PAGE = 20;
 const PREVIEW_LENGTH = 160;
 
-interface KeyHistoryParts {
+interface KeyHistoryProps {
   readonly of: string;
-  /** What the key holds; null for one that is absent, undefined before it is read. */
-  readonly held: KeyValue | null | undefined;
+  /** The stored value. Null if the key does not exist, undefined until it is loaded. */
+  readonly current: KeyValue | null | undefined;
   /** Puts an earlier value into the editor. */
-  readonly onTake: (before: KeyValue) => void;
+  readonly onRestore: (before: KeyValue) => void;
 }
 
-export function KeyHistory({ held, of: key, onTake }: KeyHistoryParts) {
+export function KeyHistory({ current, of: key, onRestore }: KeyHistoryProps) {
   const { cluster } = usePage();
   const pages = useSignal(1);
   // Read again only when the key has changed, because a page may have megabytes of values.
-  const query = held === undefined ? null : `${pages.value} ${held?.mod_revision}`;
+  const query = current === undefined ? null : `${pages.value} ${current?.mod_revision}`;
   const { body: listed } = useRead(query, 0, () =>
-    listChanges(cluster.client(), key, CHANGES_A_PAGE * pages.value),
+    listChanges(cluster.client(), key, CHANGES_PER_PAGE * pages.value),
   );
   if (listed === undefined || listed.items.length === 0) return null;
   return (
@@ -32,10 +32,10 @@ export function KeyHistory({ held, of: key, onTake }: KeyHistoryParts) {
       <h3 id="key-history-title">History</h3>
       <ol>
         {listed.items.map((change) => (
-          <ChangeLine key={change.mod_revision} change={change} onTake={onTake} />
+          <ChangeLine key={change.mod_revision} change={change} onRestore={onRestore} />
         ))}
       </ol>
-      {listed.isCut && (
+      {listed.isTruncated && (
         <button type="button" class="quiet" onClick={() => (pages.value += 1)}>
           Show more
         </button>
@@ -44,11 +44,11 @@ export function KeyHistory({ held, of: key, onTake }: KeyHistoryParts) {
   );
 }
 
-interface ChangeLineParts extends Pick<KeyHistoryParts, "onTake"> {
+interface ChangeLineProps extends Pick<KeyHistoryProps, "onRestore"> {
   readonly change: KeyChange;
 }
 
-const ChangeLine = ({ change, onTake }: ChangeLineParts) => (
+const ChangeLine = ({ change, onRestore }: ChangeLineProps) => (
   <li>
     <span class="key-change-at">{count(change.mod_revision)}</span>
     {change.type === "delete" ? (
@@ -61,7 +61,7 @@ const ChangeLine = ({ change, onTake }: ChangeLineParts) => (
         type="button"
         class="quiet"
         aria-label={`Edit the value of revision ${change.mod_revision}`}
-        onClick={() => onTake(change)}
+        onClick={() => onRestore(change)}
       >
         Edit
       </button>

@@ -1,4 +1,4 @@
-/** The keys as a tree of folders, or those that a search finds; each with its value. */
+/** Shows the keys as a folder tree or as search results, with a preview of each value. */
 
 import { useSignal } from "@preact/signals";
 import { useMemo, useRef } from "preact/hooks";
@@ -12,34 +12,34 @@ import { useIsSeen } from "./use-is-seen";
 import { readKey } from "./use-key-draft";
 import { useRead } from "./use-read";
 
-const ROWS_A_PAGE = 200;
-/** All folders of a store with at most so many keys are open at first. */
+const ROWS_PER_PAGE = 200;
+/** With at most this many keys, all folders start expanded. */
 const OPEN_KEYS_MAX = 30;
 const PREVIEW_LENGTH = 160;
 const DEPTH_SHOWN_MAX = 8;
 
-interface KeyListParts {
+interface KeyListProps {
   readonly names: readonly ListedKey[];
-  /** The store has other keys, too: the last folder may have more than are listed. */
-  readonly isCut: boolean;
+  /** The list is truncated, so the last folder may contain more keys. */
+  readonly isTruncated: boolean;
   readonly search: string;
   /** The key in the editor. */
   readonly edited: string | null;
-  /** Another key goes into the editor. */
+  /** Called when the user opens a key. */
   readonly onOpen: () => void;
 }
 
-export function KeyList({ edited, isCut, names, onOpen, search }: KeyListParts) {
+export function KeyList({ edited, isTruncated, names, onOpen, search }: KeyListProps) {
   const pages = useSignal(1);
-  const { current: isOpenAtFirst } = useRef(names.length <= OPEN_KEYS_MAX);
-  /** The folders that are not as `isOpenAtFirst` says. */
+  const { current: isInitiallyOpen } = useRef(names.length <= OPEN_KEYS_MAX);
+  /** The folders whose state differs from the initial one. */
   const toggled = useSignal<ReadonlySet<string>>(
-    new Set(isOpenAtFirst ? [] : foldersOf(edited ?? "")),
+    new Set(isInitiallyOpen ? [] : foldersOf(edited ?? "")),
   );
   const rows = useMemo(
     () =>
       search === ""
-        ? treeRows(names, (folder) => toggled.value.has(folder) !== isOpenAtFirst)
+        ? treeRows(names, (folder) => toggled.value.has(folder) !== isInitiallyOpen)
         : foundRows(names, search),
     [names, search, toggled.value],
   );
@@ -53,7 +53,7 @@ export function KeyList({ edited, isCut, names, onOpen, search }: KeyListParts) 
     <>
       <ul class="key-list" aria-label="Keys">
         {rows
-          .slice(0, ROWS_A_PAGE * pages.value)
+          .slice(0, ROWS_PER_PAGE * pages.value)
           .map((row) =>
             "item" in row ? (
               <KeyLine
@@ -66,13 +66,15 @@ export function KeyList({ edited, isCut, names, onOpen, search }: KeyListParts) 
               <FolderLine
                 key={`${row.parent}${row.title} folder`}
                 row={row}
-                hasMore={isCut && names.at(-1)?.key.startsWith(row.parent + row.title) === true}
+                hasMore={
+                  isTruncated && names.at(-1)?.key.startsWith(row.parent + row.title) === true
+                }
                 onToggle={toggle}
               />
             ),
           )}
       </ul>
-      {rows.length > ROWS_A_PAGE * pages.value && (
+      {rows.length > ROWS_PER_PAGE * pages.value && (
         <button type="button" class="quiet" onClick={() => (pages.value += 1)}>
           Show more
         </button>
@@ -81,7 +83,7 @@ export function KeyList({ edited, isCut, names, onOpen, search }: KeyListParts) 
   );
 }
 
-const indentOf = (depth: number) => ({ "--depth": Math.min(depth, DEPTH_SHOWN_MAX) });
+const indentStyle = (depth: number) => ({ "--depth": Math.min(depth, DEPTH_SHOWN_MAX) });
 
 /** Shows the last part of a key; a screen reader reads the whole key. */
 const Title = ({ row: { parent, title } }: { row: FolderRow | KeyRow }) => (
@@ -91,14 +93,14 @@ const Title = ({ row: { parent, title } }: { row: FolderRow | KeyRow }) => (
   </span>
 );
 
-interface FolderLineParts {
+interface FolderLineProps {
   readonly row: FolderRow;
   readonly hasMore: boolean;
   readonly onToggle: (folder: string) => void;
 }
 
-const FolderLine = ({ hasMore, onToggle, row }: FolderLineParts) => (
-  <li style={indentOf(row.depth)}>
+const FolderLine = ({ hasMore, onToggle, row }: FolderLineProps) => (
+  <li style={indentStyle(row.depth)}>
     <button
       type="button"
       class="key-line key-folder"
@@ -115,18 +117,18 @@ const FolderLine = ({ hasMore, onToggle, row }: FolderLineParts) => (
   </li>
 );
 
-interface KeyLineParts extends Pick<KeyListParts, "onOpen"> {
+interface KeyLineProps extends Pick<KeyListProps, "onOpen"> {
   readonly row: KeyRow;
   readonly isEdited: boolean;
 }
 
-function KeyLine({ isEdited, onOpen, row }: KeyLineParts) {
-  const place = useRef<HTMLLIElement>(null);
-  const isSeen = useIsSeen(place);
+function KeyLine({ isEdited, onOpen, row }: KeyLineProps) {
+  const element = useRef<HTMLLIElement>(null);
+  const isSeen = useIsSeen(element);
   const { key, mod_revision: revision } = row.item;
   const preview = usePreview(isSeen ? key : null, revision);
   return (
-    <li ref={place} style={indentOf(row.depth)}>
+    <li ref={element} style={indentStyle(row.depth)}>
       <a
         class="key-line"
         href={keyHash(key)}
@@ -142,14 +144,14 @@ function KeyLine({ isEdited, onOpen, row }: KeyLineParts) {
 }
 
 /**
- * The start of a key's value as of `revision` or later. The read is stale because that needs no
- * majority: a screen of rows that wait for a leader would use up the browser's connections.
+ * Returns a preview of a key's value at `revision` or later. It uses a stale read, because rows
+ * that wait for a leader would use up the browser's connections.
  */
 function usePreview(key: string | null, revision: number): string | undefined {
   const { cluster } = usePage();
   return useRead<string>(key, revision, async () => {
-    const { held, revision: readAt } = await readKey(cluster.client(), key ?? "", "stale");
+    const { current, revision: readAt } = await readKey(cluster.client(), key ?? "", "stale");
     if (readAt < revision) return new Error("the node has not applied the change yet");
-    return held === null ? "" : previewOf(held, PREVIEW_LENGTH);
+    return current === null ? "" : previewOf(current, PREVIEW_LENGTH);
   }).body;
 }

@@ -1,4 +1,4 @@
-/** The keys of the store: found, read, set and deleted. */
+/** The view for searching, reading, setting and deleting keys. */
 import { useSignal } from "@preact/signals";
 import { useMemo, useRef } from "preact/hooks";
 import type { ClientError } from "../../client/index";
@@ -16,7 +16,7 @@ import { useKeyNames } from "./use-key-names";
 
 export function KeysPanel() {
   const { cluster, route } = usePage();
-  /** Outlives the editor of a new key, which becomes that of the key. */
+  /** Kept here, because the editor is remounted after a new key is saved. */
   const outcome = useSignal<string | ClientError | null>(null);
   const { key } = route.value;
   const dismiss = () => {
@@ -44,19 +44,19 @@ export function KeysPanel() {
   );
 }
 
-interface KeyBrowserParts {
+interface KeyBrowserProps {
   readonly edited: string | null;
   readonly onNew: () => void;
   readonly onOpen: () => void;
 }
 
 /** The list of keys. If it cannot hold all of them, a search lists a prefix instead. */
-function KeyBrowser({ edited, onNew, onOpen }: KeyBrowserParts) {
+function KeyBrowser({ edited, onNew, onOpen }: KeyBrowserProps) {
   const rights = usePage().cluster.rights.value;
   const search = useSignal("");
   const isLarge = useRef(false);
   const all = useKeyNames(isLarge.current && search.value !== "" ? null : "");
-  isLarge.current = all.body?.isCut ?? false;
+  isLarge.current = all.body?.isTruncated ?? false;
   const isByPrefix = isLarge.current && search.value !== "";
   const found = useKeyNames(isByPrefix ? search.value : null);
   const reading = isByPrefix ? found : all;
@@ -81,7 +81,7 @@ function KeyBrowser({ edited, onNew, onOpen }: KeyBrowserParts) {
       <ReadStatus subject="the keys" reading={reading} />
       {names !== undefined && (
         <KeyList
-          isCut={listed?.isCut ?? false}
+          isTruncated={listed?.isTruncated ?? false}
           names={names}
           search={search.value}
           edited={edited}
@@ -92,23 +92,23 @@ function KeyBrowser({ edited, onNew, onOpen }: KeyBrowserParts) {
         <p class="empty">There are no keys yet.</p>
       )}
       {limit !== null && <p class="aside">{limit}</p>}
-      <LeftOut
+      <OmittedKeys
         bytesCount={(listed?.items.length ?? 0) - (names?.length ?? 0)}
-        isCut={listed?.isCut ?? false}
+        isTruncated={listed?.isTruncated ?? false}
       />
     </div>
   );
 }
 
-/** Says which keys the list lacks: binary keys, and those of a large store. */
-const LeftOut = ({ bytesCount, isCut }: { bytesCount: number; isCut: boolean }) => (
+/** Notes which keys are not listed: binary keys, and those beyond the size limit. */
+const OmittedKeys = ({ bytesCount, isTruncated }: { bytesCount: number; isTruncated: boolean }) => (
   <>
     {bytesCount > 0 && (
       <p class="aside">
         {count(bytesCount)} binary {bytesCount === 1 ? "key is" : "keys are"} not shown.
       </p>
     )}
-    {isCut && (
+    {isTruncated && (
       <p class="aside">
         Only the first {count(LISTED_MAX)} keys are listed. Search for a prefix to see others.
       </p>

@@ -66,14 +66,14 @@ const Tile = ({ title, value }: { title: string; value: string }) => (
 
 interface Series<Row> {
   readonly title: string;
-  /** A custom property of the style sheet. */
+  /** The name of a CSS custom property. */
   readonly colour: string;
   readonly isFilled?: boolean;
   readonly isDashed?: boolean;
   readonly pick: (row: Row) => number | null;
 }
 
-interface PlotParts<Row> {
+interface PlotProps<Row> {
   readonly title: string;
   readonly unit: string;
   /** **Units**: s since the epoch. */
@@ -84,7 +84,7 @@ interface PlotParts<Row> {
 }
 
 const HEIGHT = 168;
-/** **Units**: s. What is shown grows with what is known, from one bound to the other. */
+/** The time axis grows from `min` to `max` as samples accumulate. */
 const SHOWN_SECONDS = { min: 60, max: 300 };
 const AXIS_WIDTH = 62;
 const AXIS_HEIGHT = 28;
@@ -93,23 +93,23 @@ const TOP_MIN = 1;
 const FILL_OPACITY = 0.12;
 
 /** A plot of the last minutes, drawn by uPlot in the colours of the theme. */
-function Plot<Row>(parts: PlotParts<Row>) {
-  const { rows, series, times, title, unit, toText } = parts;
+function Plot<Row>(props: PlotProps<Row>) {
+  const { rows, series, times, title, unit, toText } = props;
   const box = useRef<HTMLDivElement>(null);
   const probe = useRef<HTMLSpanElement>(null);
   const plot = useRef<uPlot | null>(null);
   const { width } = useSize(box);
   useEffect(() => {
     if (box.current === null || probe.current === null || width === 0) return;
-    const drawn = new uPlot(optionsOf(parts, width, probe.current), [[]], box.current);
+    const drawn = new uPlot(plotOptions(props, width, probe.current), [[]], box.current);
     plot.current = drawn;
     const redraw = () => drawn.redraw(false);
-    const lighting = new MutationObserver(redraw);
-    lighting.observe(document.documentElement, { attributeFilter: ["data-theme"] });
+    const themeObserver = new MutationObserver(redraw);
+    themeObserver.observe(document.documentElement, { attributeFilter: ["data-theme"] });
     const dark = matchMedia("(prefers-color-scheme: dark)");
     dark.addEventListener("change", redraw);
     return () => {
-      lighting.disconnect();
+      themeObserver.disconnect();
       dark.removeEventListener("change", redraw);
       drawn.destroy();
       plot.current = null;
@@ -145,21 +145,21 @@ function Plot<Row>(parts: PlotParts<Row>) {
 }
 
 /** The colour of a custom property in the current theme. */
-function colourOf(probe: HTMLElement, name: string): string {
+function resolveColour(probe: HTMLElement, name: string): string {
   probe.style.color = `var(${name})`;
   return getComputedStyle(probe).color;
 }
 
-function optionsOf<Row>(
-  { series, toText }: PlotParts<Row>,
+function plotOptions<Row>(
+  { series, toText }: PlotProps<Row>,
   width: number,
   probe: HTMLElement,
 ): uPlot.Options {
   const font = `11px ${getComputedStyle(document.body).fontFamily}`;
   const axis = {
     font,
-    stroke: () => colourOf(probe, "--muted"),
-    grid: { stroke: () => colourOf(probe, "--line"), width: 1 },
+    stroke: () => resolveColour(probe, "--muted"),
+    grid: { stroke: () => resolveColour(probe, "--line"), width: 1 },
     ticks: { show: false },
   };
   return {
@@ -180,17 +180,17 @@ function optionsOf<Row>(
       {},
       ...series.map(({ colour, isDashed, isFilled, title }) => ({
         label: title,
-        stroke: () => colourOf(probe, colour),
+        stroke: () => resolveColour(probe, colour),
         width: 1.5,
         points: { show: true, size: 4, filter: lonePoints },
         ...(isDashed && { dash: [3, 4] }),
-        ...(isFilled && { fill: () => withOpacity(colourOf(probe, colour)) }),
+        ...(isFilled && { fill: () => withOpacity(resolveColour(probe, colour)) }),
       })),
     ],
   };
 }
 
-/** The samples without a neighbour, which no line shows. */
+/** Selects isolated samples, which a line would not show. */
 const lonePoints: uPlot.Series.Points.Filter = (plot, series) => {
   const values = plot.data[series] ?? [];
   return [...values.keys()].filter(
@@ -203,6 +203,6 @@ const secondsShown = (first: number, last: number): number =>
 
 const timeOfDay = (seconds: number): string => clockTime(seconds * 1_000).slice(0, 8);
 
-/** Computed colours are written `rgb(…)`. */
+/** Adds transparency to a computed colour, which has the form `rgb(…)`. */
 const withOpacity = (colour: string): string =>
   colour.replace(/^rgb\((.*)\)$/, `rgba($1, ${FILL_OPACITY})`);

@@ -1,4 +1,4 @@
-/** Leases with the time they have left, and locks with their holders and waiters. */
+/** Shows leases with their remaining TTL, and locks with their holders and waiters. */
 import { useSignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 import type { Client, LeaseStatus, LockQueue } from "../../client/index";
@@ -27,9 +27,10 @@ export function LocksPanels() {
   const turn = Math.floor(nowMs.value / REFRESH_MS);
   const mayList = rights !== null && mayOperate(rights);
   const leases = useRead(mayList ? "leases" : null, turn, () => listLeases(cluster.client()));
-  // Leases are the cheaper way to find locks, but each names only its first keys.
+  // Listing leases is the cheaper way to find locks, but it returns only their first keys.
   const hasAllKeys = ({ key_count: total, keys }: LeaseStatus) => keys.length === total;
-  const areLeasesEnough = mayList && !leases.body?.isCut && leases.body?.items.every(hasAllKeys);
+  const areLeasesEnough =
+    mayList && !leases.body?.isTruncated && leases.body?.items.every(hasAllKeys);
   const needsKeys = areLeasesEnough === false;
   const keys = useKeyNames(needsKeys ? "" : null);
   const source = needsKeys ? keys : leases;
@@ -40,7 +41,7 @@ export function LocksPanels() {
       ...locksAmong(needsKeys ? (keys.body?.items ?? []) : []),
     ]);
     const items = [...found].filter((name) => mayRead(rights, `${name}/`)).toSorted();
-    return { items, isCut: source.body.isCut };
+    return { items, isTruncated: source.body.isTruncated };
   }, [leases.body, keys.body, needsKeys, rights]);
   const failure = (mayList ? leases.failure : null) ?? source.failure;
   return (
@@ -57,28 +58,29 @@ export function LocksPanels() {
   );
 }
 
-const shownOf = (shown: number, total: number): string | undefined =>
+const truncationNote = (shown: number, total: number): string | undefined =>
   total > shown ? `the first ${count(shown)} of ${count(total)}` : undefined;
 
 function LocksPanel({ names, turn }: { names: Reading<Listing<string>>; turn: number }) {
   const { cluster } = usePage();
   const search = useSignal("");
-  const { items = [], isCut = false } = names.body ?? {};
+  const { items = [], isTruncated = false } = names.body ?? {};
   const matches = items.filter((name) => name.includes(search.value));
-  // A lock that the incomplete list lacks can still be read by its exact name.
-  const wanted = isCut && search.value !== "" && matches.length === 0 ? [search.value] : matches;
+  // A lock that is missing from a truncated list can still be read by its exact name.
+  const wanted =
+    isTruncated && search.value !== "" && matches.length === 0 ? [search.value] : matches;
   const shown = wanted.slice(0, LOCKS_SHOWN);
   const query = names.body === undefined || names.failure !== null ? null : JSON.stringify(shown);
   const queues = useRead(query, turn, () => readQueues(cluster.client(), shown));
   const failure = names.failure ?? queues.failure;
   const rights = cluster.rights.value;
   const limit = rights && readLimitOf(rights);
-  const isComplete = !isCut && limit === null && search.value === "";
+  const isComplete = !isTruncated && limit === null && search.value === "";
   return (
     <Panel
       id="locks"
       title="Locks"
-      note={["and elections", shownOf(LOCKS_SHOWN, matches.length) ?? []].flat().join(", ")}
+      note={["and elections", truncationNote(LOCKS_SHOWN, matches.length) ?? []].flat().join(", ")}
       tools={<SearchField label="Lock name" placeholder="Search locks" text={search} />}
     >
       <ReadStatus subject="the locks" reading={{ body: queues.body, failure }} />
@@ -86,7 +88,7 @@ function LocksPanel({ names, turn }: { names: Reading<Listing<string>>; turn: nu
       {queues.body?.length === 0 && failure === null && (
         <p class="empty">{isComplete ? "Nobody holds a lock." : "No lock was found."}</p>
       )}
-      {isCut && (
+      {isTruncated && (
         <p class="aside">
           Only the first {count(LISTED_MAX)} keys and leases were searched. Type the full name of a
           lock that is missing.
@@ -97,7 +99,7 @@ function LocksPanel({ names, turn }: { names: Reading<Listing<string>>; turn: nu
   );
 }
 
-/** The queues of those locks that are held. */
+/** Returns the queues of the locks that are currently held. */
 async function readQueues(client: Client, names: readonly string[]): Promise<readonly LockQueue[]> {
   const queues: LockQueue[] = [];
   for (const name of names.filter(fitsInPath)) {
@@ -116,7 +118,7 @@ const Locks = ({ locks }: { locks: readonly LockQueue[] }) => (
         <th scope="col" class="number">
           Token
         </th>
-        <th scope="col">Waiting, in turn</th>
+        <th scope="col">Waiting</th>
       </tr>
     </thead>
     <tbody>
@@ -126,13 +128,13 @@ const Locks = ({ locks }: { locks: readonly LockQueue[] }) => (
             {shortened(visible(name), PREVIEW_LENGTH)}
           </td>
           <td class="mono" data-label="held by">
-            {holder && nameOf(holder)}
+            {holder && formatQueueEntry(holder)}
           </td>
           <td class="number" data-label="token">
             {count(holder?.token ?? null)}
           </td>
           <td class="mono entry-value" data-label="waiting">
-            {firstOf(waiting.map(nameOf))}
+            {firstOf(waiting.map(formatQueueEntry))}
           </td>
         </tr>
       ))}
@@ -140,9 +142,9 @@ const Locks = ({ locks }: { locks: readonly LockQueue[] }) => (
   </table>
 );
 
-/** The value of a holder or waiter; its lease if the value is empty. */
-const nameOf = (place: NonNullable<LockQueue["holder"]>): string =>
-  place.value === "" ? `lease ${place.lease}` : previewOf(place, PREVIEW_LENGTH);
+/** Labels a holder or waiter with its value, or with its lease if the value is empty. */
+const formatQueueEntry = (entry: NonNullable<LockQueue["holder"]>): string =>
+  entry.value === "" ? `lease ${entry.lease}` : previewOf(entry, PREVIEW_LENGTH);
 
 function LeasesPanel({ leases }: { leases: Reading<Listing<LeaseStatus>> }) {
   const search = useSignal("");
@@ -154,7 +156,7 @@ function LeasesPanel({ leases }: { leases: Reading<Listing<LeaseStatus>> }) {
     <Panel
       id="leases"
       title="Leases"
-      note={shownOf(LEASES_SHOWN, matches.length)}
+      note={truncationNote(LEASES_SHOWN, matches.length)}
       tools={<SearchField label="Lease or key" placeholder="Search leases" text={search} />}
     >
       <ReadStatus subject="the leases" reading={leases} />
@@ -162,7 +164,7 @@ function LeasesPanel({ leases }: { leases: Reading<Listing<LeaseStatus>> }) {
       {matches.length === 0 && leases.body !== undefined && leases.failure === null && (
         <p class="empty">{text === "" ? "There are no leases." : "No lease matches."}</p>
       )}
-      {leases.body?.isCut && (
+      {leases.body?.isTruncated && (
         <p class="aside">Only the first {count(LISTED_MAX)} leases were read.</p>
       )}
     </Panel>

@@ -14,7 +14,7 @@ import { usePage } from "./page-context";
 import { Panel } from "./panel";
 import { useIsSeen } from "./use-is-seen";
 
-const REACHES = [
+const RANGES = [
   { value: "all", title: "Whole log" },
   { value: 1_000, title: "Last 1,000" },
   { value: 100, title: "Last 100" },
@@ -22,15 +22,15 @@ const REACHES = [
 
 export function LogPanel() {
   const { cluster, leader, shownNode } = usePage();
-  const reach = useSignal<Reach>("all");
+  const range = useSignal<Reach>("all");
   const nodes = cluster.nodes.value;
   const scale = logScale(
     nodes.flatMap(({ log }) => log ?? []),
-    reach.value,
+    range.value,
   );
   const shown = shownNode.value;
   const lead = leader.value;
-  const leaderWord = lead === null ? null : (cluster.feedOf(lead.id)?.live.value ?? null);
+  const leaderFrame = lead === null ? null : (cluster.feedOf(lead.id)?.live.value ?? null);
   return (
     <Panel
       id="log"
@@ -39,10 +39,10 @@ export function LogPanel() {
       tools={
         <Choice
           label="Part of the log"
-          options={REACHES}
-          chosen={reach.value}
+          options={RANGES}
+          chosen={range.value}
           onChoose={(chosen) => {
-            reach.value = chosen;
+            range.value = chosen;
           }}
         />
       }
@@ -55,7 +55,7 @@ export function LogPanel() {
                 key={node.id}
                 node={node}
                 bar={node.log && logBar(node.log, scale)}
-                behind={entriesBehind(leaderWord, node.id)}
+                behind={entriesBehind(leaderFrame, node.id)}
               />
             ))}
           </div>
@@ -67,13 +67,13 @@ export function LogPanel() {
   );
 }
 
-interface BarParts {
+interface BarProps {
   readonly node: NodeView;
   readonly bar: LogBar | null;
   readonly behind: number | null;
 }
 
-function Bar({ bar, behind, node }: BarParts) {
+function Bar({ bar, behind, node }: BarProps) {
   const { id, log, presence } = node;
   return (
     <div class="log-row" data-presence={presence}>
@@ -136,7 +136,7 @@ function NodeEntries({ node: { id, presence } }: { node: NodeView }) {
 }
 
 const COMMAND_LENGTH = 120;
-const ENTRIES_A_PAGE = 50;
+const ENTRIES_PER_PAGE = 50;
 const VALUE_LENGTH = 60;
 /** How often the entries are read again. */
 const REFRESH_MS = 1_000;
@@ -144,15 +144,15 @@ const REFRESH_UNSEEN_MS = 5_000;
 
 /** The committed log entries of one node, page by page. */
 function LogEntries({ id }: { id: number }) {
-  const place = useRef<HTMLElement>(null);
-  const isSeen = useIsSeen(place);
-  /** Null follows the end of the log. */
+  const element = useRef<HTMLElement>(null);
+  const isSeen = useIsSeen(element);
+  /** The first index of the page, or null to follow the end of the log. */
   const from = useSignal<number | null>(null);
   const firstIndex = useFirstIndex(id);
   const items = useEntries({ id, from: from.value, firstIndex, isSeen }).toReversed();
   const first = items.at(-1)?.index ?? 1;
   return (
-    <section class="entries" ref={place} aria-label={`Entries of node ${id}`}>
+    <section class="entries" ref={element} aria-label={`Entries of node ${id}`}>
       <header class="entries-head">
         <h3>Entries of node {id}</h3>
         <span class="panel-tools">
@@ -160,7 +160,7 @@ function LogEntries({ id }: { id: number }) {
             type="button"
             disabled={first <= firstIndex}
             onClick={() => {
-              from.value = Math.max(firstIndex, first - ENTRIES_A_PAGE);
+              from.value = Math.max(firstIndex, first - ENTRIES_PER_PAGE);
             }}
           >
             Older
@@ -208,16 +208,16 @@ function LogEntries({ id }: { id: number }) {
 function Entry({ item }: { item: LogItem }) {
   const { command, index, key, term, took_effect } = item;
   const note = effectNote(item);
-  const isOurs = key === null;
+  const isInternal = key === null;
   return (
-    <tr class={isOurs || took_effect === false ? "entry-own" : undefined}>
+    <tr class={isInternal || took_effect === false ? "entry-own" : undefined}>
       <td class="number">{count(index)}</td>
       <td class="number">{term}</td>
       <td class="mono">
         {shortened(visible(command), COMMAND_LENGTH)}
         {note !== null && <span class="entry-note">{note}</span>}
       </td>
-      <td class="mono entry-value">{isOurs ? "" : previewOf(item, VALUE_LENGTH)}</td>
+      <td class="mono entry-value">{isInternal ? "" : previewOf(item, VALUE_LENGTH)}</td>
     </tr>
   );
 }
@@ -228,7 +228,7 @@ function useFirstIndex(id: number): number {
   return (cluster.feedOf(id)?.live.value?.log.base_index ?? 0) + 1;
 }
 
-interface Wanted {
+interface EntriesQuery {
   readonly id: number;
   /** The first index of the page; null for the last page. */
   readonly from: number | null;
@@ -237,25 +237,25 @@ interface Wanted {
 }
 
 /** A page of the log; the last page is read again when the log has grown. */
-function useEntries({ firstIndex, from, id, isSeen }: Wanted): readonly LogItem[] {
+function useEntries({ firstIndex, from, id, isSeen }: EntriesQuery): readonly LogItem[] {
   const { cluster } = usePage();
   const items = useSignal<readonly LogItem[]>([]);
   const node = cluster.nodes.value.find((one) => one.id === id);
   const commitIndex = node?.log?.commitIndex ?? 0;
   const feed = cluster.feedOf(id);
   const origin = feed?.origin ?? null;
-  const wanted = Math.max(firstIndex, from ?? commitIndex - ENTRIES_A_PAGE + 1);
+  const startIndex = Math.max(firstIndex, from ?? commitIndex - ENTRIES_PER_PAGE + 1);
   const everyMs = isSeen ? REFRESH_MS : REFRESH_UNSEEN_MS;
-  const turn = from === null ? Math.floor(nowMs.value / everyMs) : 0;
-  const asked = useRef("");
+  const tick = from === null ? Math.floor(nowMs.value / everyMs) : 0;
+  const lastQuery = useRef("");
   useEffect(() => {
-    const question = `${origin} ${wanted} ${commitIndex}`;
-    if (node?.presence !== "live" || feed === null || asked.current === question) return;
-    asked.current = question;
-    void attempt(feed.client().log({ from: wanted, limit: ENTRIES_A_PAGE })).then((page) => {
-      // Fails if the log has been compacted in the meantime; the next turn has the new start.
-      if (!(page instanceof Error) && asked.current === question) items.value = page.items;
+    const query = `${origin} ${startIndex} ${commitIndex}`;
+    if (node?.presence !== "live" || feed === null || lastQuery.current === query) return;
+    lastQuery.current = query;
+    void attempt(feed.client().log({ from: startIndex, limit: ENTRIES_PER_PAGE })).then((page) => {
+      // The read fails if the log was compacted meanwhile. The next refresh uses the new start.
+      if (!(page instanceof Error) && lastQuery.current === query) items.value = page.items;
     });
-  }, [origin, from, turn, node?.presence]);
+  }, [origin, from, tick, node?.presence]);
   return items.value;
 }

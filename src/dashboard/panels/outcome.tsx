@@ -1,4 +1,4 @@
-/** The result of an action, until the visitor dismisses it. */
+/** Shows the result of an action until the user dismisses it. */
 import type { Signal } from "@preact/signals";
 import type { ClientError } from "../../client/index";
 
@@ -13,12 +13,12 @@ const describe = ({ facts: { detail, outcome } }: ClientError): string =>
   `Error: ${detail}. ${OUTCOMES[outcome ?? ""] ?? ""}`;
 
 export function Outcome({ of: outcome }: { of: Signal<string | ClientError | null> }) {
-  const said = outcome.value;
-  if (said === null) return null;
-  const isProblem = typeof said !== "string";
+  const result = outcome.value;
+  if (result === null) return null;
+  const isProblem = typeof result !== "string";
   return (
     <p class="outcome" data-ok={String(!isProblem)} role={isProblem ? "alert" : "status"}>
-      <span>{isProblem ? describe(said) : said}</span>
+      <span>{isProblem ? describe(result) : result}</span>
       <button
         type="button"
         class="quiet"

@@ -10,6 +10,6 @@ export const PageProvider = PageContext.Provider;
 /** **Errors**: the component is not inside a `PageProvider`. */
 export function usePage(): PageModel {
   const page = useContext(PageContext);
-  if (page === null) throw new Error("a panel stands outside of its page");
+  if (page === null) throw new Error("usePage must be called inside a PageProvider");
   return page;
 }

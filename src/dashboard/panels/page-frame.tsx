@@ -1,4 +1,4 @@
-/** The page from top to bottom. */
+/** The top-level layout of the dashboard. */
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import { token } from "../live/session";
@@ -41,7 +41,7 @@ export function Page() {
         <Notices />
         {view === "cluster" && (
           <>
-            {mayInspect ? <WhyLine /> : <NoInspection />}
+            {mayInspect ? <Diagnosis /> : <NoInspection />}
             <div class="row cluster-row">
               <ClusterPanel />
               {mayInspect && <LoadPanel />}
@@ -78,21 +78,21 @@ const NoInspection = () => (
 
 const CLUSTER_ID_LENGTH = 9;
 
-/** The top of the page: its cluster, the views, and the theme. */
+/** The page header, with the cluster ID, the navigation and the theme selector. */
 function Masthead() {
   const { cluster, leader, route } = usePage();
   const status = cluster.status.value;
-  const head = leader.value;
+  const currentLeader = leader.value;
   const isKnown = status !== null && !cluster.isSignedOut.value && !cluster.isUnanswered.value;
   useEffect(() => {
-    const state = head === null ? "No leader" : `Node ${head.id} leads`;
+    const state = currentLeader === null ? "No leader" : `Node ${currentLeader.id} leads`;
     document.title = isKnown ? `${state} · Balsa` : "Balsa";
-  }, [head?.id, isKnown]);
+  }, [currentLeader?.id, isKnown]);
   return (
     <header class="masthead">
       <div class="masthead-in">
         <h1>
-          <Mark />
+          <Logo />
           Balsa
           {status !== null && (
             <span class="cluster-id" title={`Cluster ${status.cluster_id}`}>
@@ -112,14 +112,14 @@ function Masthead() {
             Sign out
           </button>
         )}
-        <Lighting />
+        <ThemeSelector />
       </div>
     </header>
   );
 }
 
-/** Three nodes, one of which leads. */
-function Mark() {
+/** The logo: three nodes, one of which is the leader. */
+function Logo() {
   return (
     <svg class="mark" viewBox="0 0 24 24" aria-hidden="true">
       <path d="M12 5 5 18.5M12 5l7 13.5M5 18.5h14" />
@@ -138,13 +138,13 @@ const themes = [
   { value: "dark", title: "Dark" },
 ] as const;
 
-const kept = (): Theme => {
+const storedTheme = (): Theme => {
   const theme = localStorage.getItem(THEME_KEY);
   return theme === "light" || theme === "dark" ? theme : "auto";
 };
 
-function Lighting() {
-  const theme = useSignal<Theme>(kept());
+function ThemeSelector() {
+  const theme = useSignal<Theme>(storedTheme());
   useEffect(() => {
     document.documentElement.dataset.theme = theme.value;
   }, [theme.value]);
@@ -155,27 +155,27 @@ function Lighting() {
   return <Choice label="Theme" options={themes} chosen={theme.value} onChoose={choose} />;
 }
 
-/** What the visitor must know about the page itself, such as the loss of its own node. */
+/** Warnings about the page's own connection, such as the loss of the node that served it. */
 function Notices() {
   const { cluster, route } = usePage();
   const { homeId, isUnanswered, gatewayId, newMembers } = cluster;
   const home = homeId.value;
-  const speaks = gatewayId.value;
+  const gateway = gatewayId.value;
   const isHomeUp = cluster.nodes.value.some(
-    ({ id, presence }) => id === home && presence === "told",
+    ({ id, presence }) => id === home && presence === "indirect",
   );
-  const isElsewhere = home !== null && speaks !== null && speaks !== home && !isHomeUp;
+  const hasFailedOver = home !== null && gateway !== null && gateway !== home && !isHomeUp;
   const joined = newMembers.value.map(({ id }) => id);
   const { condition, says } = headline(cluster.why.value, !isUnanswered.value);
   return (
     <div class="notices" role="status" aria-live="assertive">
-      {isElsewhere && !isUnanswered.value && (
+      {hasFailedOver && !isUnanswered.value && (
         <p class="notice" data-notice="elsewhere">
           <strong>Node {home}, which served this page, does not answer.</strong> The page now uses
-          node {speaks}.
+          node {gateway}.
         </p>
       )}
-      {/* The cluster's own view says it in its headline. */}
+      {/* The cluster view shows this in its headline. */}
       {condition === "down" && route.value.view !== "cluster" && (
         <p class="notice" data-notice="down">
           {withoutAges(says)}
@@ -193,8 +193,8 @@ function Notices() {
   );
 }
 
-/** The headline: how the cluster is, as the node says that is asked. */
-function WhyLine() {
+/** The headline with the cluster's health, as diagnosed by the gateway node. */
+function Diagnosis() {
   const { cluster } = usePage();
   const isOpen = useSignal(false);
   const why = cluster.why.value;

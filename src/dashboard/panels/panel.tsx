@@ -1,17 +1,17 @@
-/** One part of a view, with its heading. */
+/** A section of a view, with a heading. */
 import type { ComponentChildren } from "preact";
 
-interface PanelParts {
+interface PanelProps {
   readonly id: string;
   readonly title: string;
-  /** Beside the title: what the panel shows just now. */
+  /** A short status next to the title. */
   readonly note?: ComponentChildren;
-  /** At the right: what can be chosen. */
+  /** Controls on the right of the header. */
   readonly tools?: ComponentChildren;
   readonly children: ComponentChildren;
 }
 
-export function Panel({ children, id, note, title, tools }: PanelParts) {
+export function Panel({ children, id, note, title, tools }: PanelProps) {
   return (
     <section class={`panel panel-${id}`} aria-labelledby={`${id}-title`}>
       <header class="panel-head">

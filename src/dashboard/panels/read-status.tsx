@@ -1,14 +1,14 @@
-/** Says that a read is still running, or why it has failed. */
+/** Shows that a read is in progress, or why it failed. */
 import { visible } from "../view/formats";
 import type { Reading } from "./use-read";
 
-interface ReadStatusParts {
+interface ReadStatusProps {
   /** What is read, such as "the keys". */
   readonly subject: string;
   readonly reading: Reading<unknown>;
 }
 
-export function ReadStatus({ reading: { body, failure }, subject }: ReadStatusParts) {
+export function ReadStatus({ reading: { body, failure }, subject }: ReadStatusProps) {
   if (failure === null) return body === undefined ? <p class="empty">Reading {subject}…</p> : null;
   return (
     <p class="notice read-failure">

@@ -1,13 +1,13 @@
 /** A text field that narrows a list. */
 import type { Signal } from "@preact/signals";
 
-interface SearchFieldParts {
+interface SearchFieldProps {
   readonly label: string;
   readonly placeholder: string;
   readonly text: Signal<string>;
 }
 
-export const SearchField = ({ label, placeholder, text }: SearchFieldParts) => (
+export const SearchField = ({ label, placeholder, text }: SearchFieldProps) => (
   <label>
     <span class="unseen">{label}</span>
     <input

@@ -1,4 +1,4 @@
-/** Asks for a token where the cluster needs accounts. */
+/** The sign-in form, shown when authentication is enabled. */
 import { useSignal } from "@preact/signals";
 import { token } from "../live/session";
 import { usePage } from "./page-context";
@@ -30,7 +30,7 @@ export function SignIn() {
           Sign in
         </button>
       </form>
-      {token.value !== "" && <p role="alert">The cluster does not know this token or password.</p>}
+      {token.value !== "" && <p role="alert">The token or password is invalid.</p>}
     </Panel>
   );
 }

@@ -20,7 +20,7 @@ import { usePage } from "./page-context";
 import { Panel } from "./panel";
 import { useSize } from "./use-size";
 
-const REACHES = [
+const RANGES = [
   { value: 30_000, title: "30 s" },
   { value: 120_000, title: "2 min" },
   { value: 600_000, title: "10 min" },
@@ -28,71 +28,71 @@ const REACHES = [
 
 export function TimelinePanel() {
   const { cluster } = usePage();
-  const reachMs = useSignal<number>(120_000);
+  const rangeMs = useSignal<number>(120_000);
   const kind = useSignal<string | null>(null);
   const pointedAt = useSignal<Transition | null>(null);
   const all = cluster.transitions.value;
   const kinds = [...new Set(all.map(({ machine }) => kindOf(machine)))].sort();
-  const wanted = useMemo(() => ofMachine(all, kind.value), [all, kind.value]);
-  const shown = { fromMs: wallMs.value - reachMs.value, toMs: wallMs.value };
-  const lanes = useLanes(wanted, shown);
+  const filtered = useMemo(() => ofMachine(all, kind.value), [all, kind.value]);
+  const shown = { fromMs: wallMs.value - rangeMs.value, toMs: wallMs.value };
+  const lanes = useLanes(filtered, shown);
   const onPoint = useCallback((transition: Transition | null) => {
     pointedAt.value = transition;
   }, []);
-  // The lanes are drawn at every tick, the list only at a new transition.
-  const story = useMemo(
-    () => <TransitionList transitions={wanted} pointedAt={pointedAt.value} onPoint={onPoint} />,
-    [wanted, pointedAt.value],
+  // The lanes are redrawn on every tick, but the list only when it changes.
+  const list = useMemo(
+    () => <TransitionList transitions={filtered} pointedAt={pointedAt.value} onPoint={onPoint} />,
+    [filtered, pointedAt.value],
   );
   return (
     <Panel
       id="timeline"
       title="Timeline"
-      note={`${wanted.length} transitions`}
+      note={`${filtered.length} transitions`}
       tools={
         <>
           <MachineKinds kinds={kinds} chosen={kind.value} onChoose={(one) => (kind.value = one)} />
           <Choice
             label="Time range"
-            options={REACHES}
-            chosen={reachMs.value}
-            onChoose={(reach) => (reachMs.value = reach)}
+            options={RANGES}
+            chosen={rangeMs.value}
+            onChoose={(range) => (rangeMs.value = range)}
           />
         </>
       }
     >
       <TimelineFigure lanes={lanes} shown={shown} pointedAt={pointedAt.value} onPoint={onPoint} />
       <TimelineLegend />
-      {story}
+      {list}
     </Panel>
   );
 }
 
-function useLanes(wanted: readonly Transition[], shown: Interval): readonly Lane[] {
+function useLanes(filtered: readonly Transition[], shown: Interval): readonly Lane[] {
   const { cluster } = usePage();
   return cluster.nodes.value.map(({ id }) => {
     const feed = cluster.feedOf(id);
     return {
       id,
-      spans: roleSpans(feed?.transitions.value ?? [], feed?.silences.value ?? [], shown, {
+      spans: roleSpans(feed?.transitions.value ?? [], feed?.outages.value ?? [], shown, {
         others: cluster.transitions.value.filter(({ node }) => node !== id),
         state: feed?.live.value?.state ?? null,
       }),
       transitions: within(
-        wanted.filter(({ node }) => node === id),
+        filtered.filter(({ node }) => node === id),
         shown,
       ),
     };
   });
 }
 
-interface MachineKindsParts {
+interface MachineKindsProps {
   readonly kinds: readonly string[];
   readonly chosen: string | null;
   readonly onChoose: (kind: string | null) => void;
 }
 
-function MachineKinds({ chosen, kinds, onChoose }: MachineKindsParts) {
+function MachineKinds({ chosen, kinds, onChoose }: MachineKindsProps) {
   return (
     <label>
       <span class="unseen">Machines</span>
@@ -117,7 +117,7 @@ interface Lane {
   readonly transitions: readonly Transition[];
 }
 
-interface TimelineFigureParts {
+interface TimelineFigureProps {
   readonly lanes: readonly Lane[];
   readonly shown: Interval;
   readonly pointedAt: Transition | null;
@@ -133,17 +133,17 @@ const MARKS_TOP = 34;
 const labelWidth = (label: string): number => 16 + 6.5 * label.length;
 
 /** A lane for each node: its role as a band, every transition as a mark. */
-function TimelineFigure({ lanes, onPoint, pointedAt, shown }: TimelineFigureParts) {
+function TimelineFigure({ lanes, onPoint, pointedAt, shown }: TimelineFigureProps) {
   const box = useRef<HTMLDivElement>(null);
   const width = useSize(box).width || 800;
   const height = lanes.length * LANE_HEIGHT + AXIS_HEIGHT;
-  const xOf = (atMs: number) => LABEL_WIDTH + partOf(atMs, shown) * (width - LABEL_WIDTH);
+  const timeToX = (atMs: number) => LABEL_WIDTH + partOf(atMs, shown) * (width - LABEL_WIDTH);
   return (
     <div ref={box} class="timeline-box">
       <svg class="timeline" viewBox={`0 0 ${width} ${height}`} style={{ height }} role="img">
-        <title>{titleOf(lanes)}</title>
+        <title>{describeLanes(lanes)}</title>
         {ticksOf(shown).map((age) => (
-          <Tick key={age} x={xOf(shown.toMs - age)} height={height} age={age} />
+          <Tick key={age} x={timeToX(shown.toMs - age)} height={height} age={age} />
         ))}
         {lanes.map((lane, at) => (
           <g key={lane.id} transform={`translate(0 ${at * LANE_HEIGHT})`}>
@@ -151,12 +151,17 @@ function TimelineFigure({ lanes, onPoint, pointedAt, shown }: TimelineFigurePart
               Node {lane.id}
             </text>
             {lane.spans.map((span) => (
-              <Band key={span.fromMs} span={span} left={xOf(span.fromMs)} right={xOf(span.toMs)} />
+              <Band
+                key={span.fromMs}
+                span={span}
+                left={timeToX(span.fromMs)}
+                right={timeToX(span.toMs)}
+              />
             ))}
             {lane.transitions.map((one) => (
               <Mark
                 key={one.seq}
-                x={xOf(one.wall_ms)}
+                x={timeToX(one.wall_ms)}
                 transition={one}
                 isPointedAt={one.seq === pointedAt?.seq && one.node === pointedAt.node}
                 onPoint={onPoint}
@@ -169,7 +174,7 @@ function TimelineFigure({ lanes, onPoint, pointedAt, shown }: TimelineFigurePart
   );
 }
 
-const titleOf = (lanes: readonly Lane[]): string =>
+const describeLanes = (lanes: readonly Lane[]): string =>
   lanes
     .map(({ id, spans, transitions }) => {
       const now = spans.at(-1)?.role ?? "unknown";
@@ -194,20 +199,20 @@ function Tick({ age, height, x }: { x: number; height: number; age: number }) {
 function Band({ left, right, span }: { span: RoleSpan; left: number; right: number }) {
   const { role, term } = span;
   const width = Math.max(right - left, 1.5);
-  const word = role === "lost" ? "no answer" : role === "leader" ? `leader, term ${term}` : role;
+  const label = role === "lost" ? "no answer" : role === "leader" ? `leader, term ${term}` : role;
   return (
     <g class="band" data-role={role}>
       <rect x={left} y={BAND.top} width={width} height={BAND.height} rx={Math.min(4, width / 2)} />
-      {width >= labelWidth(word) && (
+      {width >= labelWidth(label) && (
         <text x={left + 8} y={BAND.top + 13}>
-          {word}
+          {label}
         </text>
       )}
     </g>
   );
 }
 
-interface MarkParts {
+interface MarkProps {
   readonly x: number;
   readonly transition: Transition;
   readonly isPointedAt: boolean;
@@ -225,7 +230,7 @@ const SHAPES: Readonly<Record<string, string>> = {
   recovery: "M-5-4H5L0 5Z",
 };
 
-function Mark({ isPointedAt, onPoint, transition, x }: MarkParts) {
+function Mark({ isPointedAt, onPoint, transition, x }: MarkProps) {
   const kind = kindOf(transition.machine);
   return (
     <path
@@ -256,22 +261,22 @@ function TimelineLegend() {
   );
 }
 
-/** More are in `/v1/inspect/transitions`. */
+/** Older transitions are available from `/v1/inspect/transitions`. */
 const ROWS_MAX = 120;
 
-interface TransitionListParts {
+interface TransitionListProps {
   readonly transitions: readonly Transition[];
   readonly pointedAt: Transition | null;
   readonly onPoint: (transition: Transition | null) => void;
 }
 
 /** A list of transitions, the newest first. */
-function TransitionList({ onPoint, pointedAt, transitions }: TransitionListParts) {
+function TransitionList({ onPoint, pointedAt, transitions }: TransitionListProps) {
   const newest = transitions.slice(-ROWS_MAX).reverse();
   const rows = pointedAt === null || newest.includes(pointedAt) ? newest : [pointedAt, ...newest];
   if (rows.length === 0) return <p class="empty">There are no transitions yet.</p>;
   return (
-    // biome-ignore lint/a11y/noNoninteractiveTabindex: Justification: what scrolls needs the focus.
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: Justification: it scrolls.
     <section class="scroll story" tabIndex={0} aria-label="Transitions, the newest first">
       <ol>
         {rows.map((one) => (

@@ -3,17 +3,17 @@ import { useSignal } from "@preact/signals";
 import type { RefObject } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
-export function useIsSeen(place: RefObject<Element | null>): boolean {
+export function useIsSeen(ref: RefObject<Element | null>): boolean {
   const [isSeen, setIsSeen] = useState(false);
   useEffect(() => {
-    const element = place.current;
+    const element = ref.current;
     if (element === null) return;
     const observer = new IntersectionObserver((entries) => {
       setIsSeen(entries.at(-1)?.isIntersecting ?? false);
     });
     observer.observe(element);
     return () => observer.disconnect();
-  }, [place]);
+  }, [ref]);
   return isSeen;
 }
 

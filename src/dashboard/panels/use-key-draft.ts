@@ -1,4 +1,4 @@
-/** A key as it is being edited: what it was read as, what is typed, and how it is sent. */
+/** The editing state of a key: the stored value, the unsaved edits, and how to save them. */
 import { type Signal, signal } from "@preact/signals";
 import { useEffect, useMemo, useRef } from "preact/hooks";
 import type { Client, ClientError, KeyValue } from "../../client/index";
@@ -11,35 +11,35 @@ import { bodyOf, type EditableValue, editable } from "../view/values";
 import { usePage } from "./page-context";
 import { type Reading, useRead } from "./use-read";
 
-/** A draft, and what can be done with it. */
+/** A draft and its actions. */
 export interface KeyDraft extends Omit<KeptDraft, "base"> {
-  /** What the key holds now; null for one that is absent, undefined before it is read. */
-  readonly held: KeyValue | null | undefined;
+  /** The stored value. Null if the key does not exist, undefined until it is loaded. */
+  readonly current: KeyValue | null | undefined;
   /** Why the key cannot be read; null if it can. */
   readonly failure: string | null;
   /** The lease that the key had when it was read, and that a save keeps. */
   readonly lease: string | undefined;
   /** Why the key cannot be set or deleted here; null if it can. */
   readonly refusal: string | null;
-  /** Somebody else has deleted it, or set it to something else, since it was read. */
-  readonly isOverrun: boolean;
-  /** Can be sent. */
+  /** Another client has changed or deleted the key since it was loaded. */
+  readonly hasConflict: boolean;
+  /** Whether the draft can be saved. */
   readonly isReady: boolean;
-  /** Takes what the key holds now, and forgets what was typed. */
+  /** Discards the edits and loads the stored value. */
   readonly take: () => void;
-  /** Goes on with what was typed, over what the key holds now. */
+  /** Keeps the edits, so that the next save overwrites the stored value. */
   readonly keep: () => void;
-  /** Sets or deletes it; answers what became of that, null where it was refused or is unknown. */
+  /** `save` and `remove` resolve to a success message, or to null after an error. */
   readonly save: () => Promise<string | null>;
   readonly remove: () => Promise<string | null>;
 }
 
-const NOTHING: EditableValue = { form: "text", text: "" };
+const EMPTY_VALUE: EditableValue = { form: "text", text: "" };
 
 const same = (one: EditableValue, other: EditableValue | null): boolean =>
   one.text === other?.text && one.form === other.form;
 
-function refusalOf(rights: Rights | null, key: string): string | null {
+function checkEditable(rights: Rights | null, key: string): string | null {
   if (!fitsInPath(key)) return "A browser cannot change this key, because it cannot be in a URL.";
   const isAllowed = rights === null || mayChange(rights, key);
   return isAllowed ? null : "This account is not allowed to change this key.";
@@ -51,12 +51,12 @@ export function useKeyDraft(
   outcome: Signal<string | ClientError | null>,
 ): KeyDraft {
   const { cluster, drafts } = usePage();
-  const kept = useMemo(() => keptDraft(drafts, key ?? ""), [key]);
+  const kept = useMemo(() => getOrCreateDraft(drafts, key ?? ""), [key]);
   const { base, name, value } = kept;
-  const { body: held, failure } = useKey(key);
-  const { isOverrun, savedAt, take } = useFollowing(kept, held);
+  const { body: current, failure } = useKey(key);
+  const { hasConflict, savedAt, take } = useDraftSync(kept, current);
   const rights = cluster.rights.value;
-  const refusal = refusalOf(rights, name.value);
+  const refusal = checkEditable(rights, name.value);
   const showError = (error: ClientError) => {
     outcome.value = error;
     return null;
@@ -64,16 +64,17 @@ export function useKeyDraft(
   return {
     name,
     value,
-    held,
+    current,
     failure,
     lease: base.value?.lease,
     refusal,
-    isOverrun,
+    hasConflict,
     isReady:
-      refusal === null && (key === null ? name.value !== "" : base.value !== null || held === null),
+      refusal === null &&
+      (key === null ? name.value !== "" : base.value !== null || current === null),
     take,
     keep: () => {
-      base.value = held ?? null;
+      base.value = current ?? null;
     },
     save: async () => {
       // A new key must be absent. A set without the lease would detach the key from it.
@@ -94,24 +95,24 @@ export function useKeyDraft(
   };
 }
 
-/** Lets a draft follow the stored value for as long as that discards nothing that was typed. */
-function useFollowing({ base, value }: KeptDraft, held: KeyValue | null | undefined) {
-  const stored = useMemo(() => (held ? editable(held) : null), [held]);
+/** Updates a draft from the stored value, unless that would discard edits. */
+function useDraftSync({ base, value }: KeptDraft, current: KeyValue | null | undefined) {
+  const stored = useMemo(() => (current ? editable(current) : null), [current]);
   const savedRevision = useRef(0);
   const take = () => {
-    base.value = held ?? null;
-    value.value = stored ?? NOTHING;
+    base.value = current ?? null;
+    value.value = stored ?? EMPTY_VALUE;
   };
   useEffect(() => {
     // A read from before the last save may arrive after it.
-    if (!held || held.mod_revision < savedRevision.current) return;
-    const before = base.value && (editable(base.value) ?? NOTHING);
+    if (!current || current.mod_revision < savedRevision.current) return;
+    const before = base.value && (editable(base.value) ?? EMPTY_VALUE);
     if (before === null || same(value.value, before) || same(value.value, stored)) take();
-  }, [held, base.value === null]);
-  const isChanged = base.value !== null && held?.mod_revision !== base.value.mod_revision;
+  }, [current, base.value === null]);
+  const isChanged = base.value !== null && current?.mod_revision !== base.value.mod_revision;
   return {
     take,
-    isOverrun: held !== undefined && isChanged && !same(value.value, stored),
+    hasConflict: current !== undefined && isChanged && !same(value.value, stored),
     savedAt: (revision: number) => {
       savedRevision.current = revision;
       base.value = null;
@@ -119,13 +120,17 @@ function useFollowing({ base, value }: KeptDraft, held: KeyValue | null | undefi
   };
 }
 
-function keptDraft(drafts: Map<string, KeptDraft>, key: string): KeptDraft {
-  const kept = drafts.get(key) ?? { name: signal(key), value: signal(NOTHING), base: signal(null) };
+function getOrCreateDraft(drafts: Map<string, KeptDraft>, key: string): KeptDraft {
+  const kept = drafts.get(key) ?? {
+    name: signal(key),
+    value: signal(EMPTY_VALUE),
+    base: signal(null),
+  };
   drafts.set(key, kept);
   return kept;
 }
 
-/** What the key holds, null if it is absent; read again whenever the store changes. */
+/** Reads a key, and again whenever the store changes. The result is null for a missing key. */
 function useKey(key: string | null): Reading<KeyValue | null> {
   const { cluster } = usePage();
   const rights = cluster.rights.value;
@@ -133,9 +138,9 @@ function useKey(key: string | null): Reading<KeyValue | null> {
   const query = rights === null || isRefused ? null : key;
   const last = useRef<KeyValue | null>(null);
   const reading = useRead<KeyValue | null>(query, cluster.storeVersion.value, async () => {
-    const { held } = await readKey(cluster.client(), key ?? "", "linearizable");
+    const { current } = await readKey(cluster.client(), key ?? "", "linearizable");
     // An unchanged key stays the same object, so that nothing is derived from it again.
-    if (held?.mod_revision !== last.current?.mod_revision) last.current = held;
+    if (current?.mod_revision !== last.current?.mod_revision) last.current = current;
     return last.current;
   });
   return isRefused
@@ -148,9 +153,9 @@ export async function readKey(
   client: Client,
   key: string,
   consistency: "linearizable" | "stale",
-): Promise<{ readonly held: KeyValue | null; readonly revision: number }> {
+): Promise<{ readonly current: KeyValue | null; readonly revision: number }> {
   const { items, revision } = await client.page({ prefix: key, limit: 1, consistency });
   const [found] = items;
   const isFound = found?.key === key && found.key_encoding === undefined;
-  return { held: isFound ? found : null, revision };
+  return { current: isFound ? found : null, revision };
 }

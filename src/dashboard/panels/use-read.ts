@@ -6,9 +6,9 @@ import { attempt, isUnanswered } from "../live/clients";
 import { useIsTabShown } from "./use-is-seen";
 
 const RETRY_MS = 1_000;
-/** After a read, the next one waits this many times as long as it took, up to `REST_MS_MAX`. */
-const REST_FACTOR = 5;
-const REST_MS_MAX = 5_000;
+/** The next read waits this many times the duration of the last, up to `DELAY_MS_MAX`. */
+const DELAY_FACTOR = 5;
+const DELAY_MS_MAX = 5_000;
 
 export interface Reading<Body> {
   /** The result of the last successful read; undefined before the first. */
@@ -18,9 +18,9 @@ export interface Reading<Body> {
 }
 
 /**
- * Calls `read` at once when `query` changes, and after a rest when `version` changes or the read
- * has failed. A null `query` pauses it. Only one read runs at a time: without a leader each takes
- * seconds, and a browser opens only six connections to a node.
+ * Calls `read` immediately when `query` changes, and after a delay when `version` changes or the
+ * read failed. A null `query` pauses it. Only one read runs at a time, because reads take seconds
+ * without a leader and a browser opens only six connections per node.
  */
 export function useRead<Body>(
   query: string | null,
@@ -39,9 +39,9 @@ export function useRead<Body>(
       Object.assign(last, { query, version, isRunning: true });
       const startMs = performance.now();
       const result = await attempt(read());
-      const restMs = Math.min(REST_MS_MAX, REST_FACTOR * (performance.now() - startMs));
+      const delayMs = Math.min(DELAY_MS_MAX, DELAY_FACTOR * (performance.now() - startMs));
       last.isRunning = false;
-      last.dueMs = performance.now() + (result instanceof Error ? RETRY_MS : restMs);
+      last.dueMs = performance.now() + (result instanceof Error ? RETRY_MS : delayMs);
       if (!(result instanceof Error)) reading.value = { body: result, failure: null };
       else {
         last.version = Number.NaN;

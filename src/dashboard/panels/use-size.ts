@@ -7,7 +7,7 @@ export interface Size {
   readonly height: number;
 }
 
-/** The size of what `box` holds, followed; nothing at first. **Units**: CSS pixels. */
+/** Tracks the size of an element in CSS pixels. It is zero until the first measurement. */
 export function useSize(box: RefObject<Element | null>): Size {
   const [size, setSize] = useState<Size>({ width: 0, height: 0 });
   useLayoutEffect(() => {

@@ -1,4 +1,4 @@
-/** A machine's chart: the graph to lay out, the shapes to draw, and what is active in it. */
+/** Converts a statechart to a layout graph and to shapes, and finds its active parts. */
 import type { ElkExtendedEdge, ElkNode, ElkPoint } from "elkjs/lib/elk-api";
 import type { ChartAnswer, Transition } from "../../client/index";
 
@@ -11,17 +11,17 @@ export interface Arrow {
   readonly from: string;
   readonly to: string;
   readonly transitions: readonly ChartTransition[];
-  /** What stands beside it. */
+  /** The lines of its label. */
   readonly lines: readonly ArrowLine[];
 }
 
 export interface ArrowLine {
   readonly text: string;
-  /** Time passing, told by its look: "after" on every second arrow would only take room. */
+  /** Timers get a distinct style, which saves the space of the "after" prefix. */
   readonly isTimer: boolean;
 }
 
-/** More events on one arrow are counted. */
+/** Further events on an arrow are summarized as "and N more". */
 const LINES_MAX = 3;
 const CHARACTER_WIDTH = 6.5;
 export const LINE_HEIGHT = 15;
@@ -41,14 +41,14 @@ const SPACING = {
   "elk.layered.spacing.nodeNodeBetweenLayers": "18",
   "elk.layered.spacing.edgeNodeBetweenLayers": "10",
   "elk.layered.spacing.edgeEdgeBetweenLayers": "7",
-  // The chart's own order is that of the paper: what leads back is what is turned round.
+  // States are declared in the order of the Raft paper, so only backward edges are reversed.
   "elk.layered.cycleBreaking.strategy": "MODEL_ORDER",
   "elk.layered.considerModelOrder.strategy": "NODES_AND_EDGES",
   "elk.json.shapeCoords": "ROOT",
   "elk.json.edgeCoords": "ROOT",
 } as const;
 
-/** The arrows of a chart, in its own order. */
+/** Groups the transitions of a chart into arrows, in declaration order. */
 export function arrowsOf({ transitions }: ChartAnswer): readonly Arrow[] {
   const between = new Map<string, ChartTransition[]>();
   for (const transition of transitions) {
@@ -61,11 +61,11 @@ export function arrowsOf({ transitions }: ChartAnswer): readonly Arrow[] {
     from: taken[0]?.from ?? "",
     to: taken[0]?.to ?? "",
     transitions: taken,
-    lines: linesOf(taken),
+    lines: labelLines(taken),
   }));
 }
 
-function linesOf(transitions: readonly ChartTransition[]): readonly ArrowLine[] {
+function labelLines(transitions: readonly ChartTransition[]): readonly ArrowLine[] {
   const titles = [...new Set(transitions.map(eventTitle))];
   const lines = titles.map((title) => ({
     text: title.replace(TIMER, ""),
@@ -78,11 +78,11 @@ function linesOf(transitions: readonly ChartTransition[]): readonly ArrowLine[] 
 
 const TIMER = /^after /;
 
-/** One without an event is taken as soon as its guard holds, which then is what tells. */
+/** An eventless transition is labelled with its guard. */
 export const eventTitle = ({ event, guard }: ChartTransition): string =>
   event === "" ? `[${guard ?? "at once"}]` : event;
 
-/** The whole chart for the layout: boxes within boxes, arrows between any two. */
+/** Builds the ELK input graph, with nested nodes for nested states. */
 export function layoutInput(chart: ChartAnswer, arrows: readonly Arrow[]): ElkNode {
   const root = chart.states.find(({ parent }) => parent === null);
   return {
@@ -129,7 +129,7 @@ export interface StateShape {
   readonly height: number;
   readonly isCompound: boolean;
   readonly isFinal: boolean;
-  /** Its parent begins in it. */
+  /** Whether it is the initial state of its parent. */
   readonly isInitial: boolean;
 }
 
@@ -142,21 +142,21 @@ export interface ArrowShape {
 export interface ChartShapes {
   readonly width: number;
   readonly height: number;
-  /** A state comes before those within it. */
+  /** Parents come before their children. */
   readonly states: readonly StateShape[];
   readonly arrows: readonly ArrowShape[];
 }
 
 const CORNER_RADIUS = 6;
 
-/** Joins the places that the layout found with what stands there. */
+/** Combines the positions from the layout with the chart's states and arrows. */
 export function chartShapes(
   chart: ChartAnswer,
   arrows: readonly Arrow[],
-  laid: ElkNode,
+  layout: ElkNode,
 ): ChartShapes {
   const initial = new Set(chart.states.map((state) => state.initial));
-  const states = placed(laid).flatMap((node) => {
+  const states = descendants(layout).flatMap((node) => {
     const state = chart.states.find(({ id }) => id === node.id);
     if (state === undefined) return [];
     const { height = 0, width = 0, x = 0, y = 0 } = node;
@@ -169,22 +169,22 @@ export function chartShapes(
       isInitial: initial.has(state.id),
     };
   });
-  const shapes = (laid.edges ?? []).flatMap((edge) => {
+  const shapes = (layout.edges ?? []).flatMap((edge) => {
     const arrow = arrows.find(({ id }) => id === edge.id);
     const [section] = edge.sections ?? [];
     if (arrow === undefined || section === undefined) return [];
     const points = [section.startPoint, ...(section.bendPoints ?? []), section.endPoint];
     const [label] = edge.labels ?? [];
-    const place = label && { x: label.x ?? 0, y: label.y ?? 0 };
-    return { arrow, path: roundedPath(points), label: place ?? null };
+    const position = label && { x: label.x ?? 0, y: label.y ?? 0 };
+    return { arrow, path: roundedPath(points), label: position ?? null };
   });
-  return { width: laid.width ?? 0, height: laid.height ?? 0, states, arrows: shapes };
+  return { width: layout.width ?? 0, height: layout.height ?? 0, states, arrows: shapes };
 }
 
-const placed = (node: ElkNode): readonly ElkNode[] =>
-  (node.children ?? []).flatMap((child) => [child, ...placed(child)]);
+const descendants = (node: ElkNode): readonly ElkNode[] =>
+  (node.children ?? []).flatMap((child) => [child, ...descendants(child)]);
 
-/** A way along the points whose corners are round, as far as the legs are long enough. */
+/** Returns an SVG path through the points, with rounded corners. */
 export function roundedPath(points: readonly ElkPoint[]): string {
   const text = ({ x, y }: ElkPoint) => `${Math.round(x * 10) / 10} ${Math.round(y * 10) / 10}`;
   return points
@@ -198,7 +198,7 @@ export function roundedPath(points: readonly ElkPoint[]): string {
     .join("");
 }
 
-/** The point on the way from `corner` to `other` where the rounding ends. */
+/** Returns the point between `corner` and `other` at which the rounding ends. */
 function towards(corner: ElkPoint, other: ElkPoint): ElkPoint {
   const length = Math.hypot(other.x - corner.x, other.y - corner.y) || 1;
   const part = Math.min(CORNER_RADIUS, length / 2) / length;
@@ -208,15 +208,15 @@ function towards(corner: ElkPoint, other: ElkPoint): ElkPoint {
   };
 }
 
-/** A state and its parents: `leader.serving` is in `leader`. */
+/** Returns a state and its ancestors, such as `leader.serving` and `leader`. */
 export function litStates(path: string | null): ReadonlySet<string> {
   const parts = path?.split(".") ?? [];
   return new Set(parts.map((_, at) => parts.slice(0, at + 1).join(".")));
 }
 
 /**
- * The arrow of a transition: from its old state or a parent to its new state or a parent, if
- * possible with its event. Null for the start or end of a machine, and if there is no such arrow.
+ * Finds the arrow from a transition's source to its target, or between their ancestors, and prefers
+ * one with the same event. Returns null if there is none, as when a machine starts or stops.
  */
 export function arrowTaken(
   arrows: readonly Arrow[],

@@ -2,17 +2,17 @@
 
 const grouped = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 
-/** `12,345`; a dash where nothing is known. */
+/** Formats a count as `12,345`, and null as a dash. */
 export const count = (value: number | null): string =>
   value === null ? "–" : grouped.format(value);
 
-/** Two digits that matter: `0.8`, `12`, `1,200`. */
+/** Formats a rate as `0.8`, `12` or `1,200`. */
 export function rate(value: number | null): string {
   if (value === null) return "–";
   return value > 0 && value < 9.95 ? value.toFixed(1) : grouped.format(value);
 }
 
-/** `0.42 ms`, `12 ms`, `1.2 s`, `4 min`, `3 h`, `2 d`; a dash where nothing is known. */
+/** Formats a duration as `0.42 ms`, `12 ms`, `1.2 s`, `4 min` and so on, and null as a dash. */
 export function duration(ms: number | null): string {
   if (ms === null) return "–";
   if (ms < 9.95) return `${ms < 0.995 ? ms.toFixed(2) : ms.toFixed(1)} ms`;
@@ -45,14 +45,14 @@ const timeFormat = (timeZone?: string) =>
     fractionalSecondDigits: 3,
     ...(timeZone !== undefined && { timeZone }),
   });
-/** Kept, because creating a format is slow. */
+/** Cached, because creating a formatter is slow. */
 const localTime = timeFormat();
 
-/** `14:03:27.512`, of the visitor's zone or the one given. */
+/** Formats a time as `14:03:27.512`, by default in the local time zone. */
 export const clockTime = (wallMs: number, timeZone?: string): string =>
   (timeZone === undefined ? localTime : timeFormat(timeZone)).format(wallMs);
 
-/** At most `length` characters, an ellipsis included. */
+/** Truncates text to `length` characters, including the ellipsis. */
 export const shortened = (text: string, length: number): string =>
   text.length <= length ? text : `${text.slice(0, length - 1)}…`;
 
@@ -60,7 +60,7 @@ export const shortened = (text: string, length: number): string =>
 const INVISIBLE = /[\p{Cc}\p{Zl}\p{Zp}\u200b\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]/gu;
 const ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 
-/** Escapes the characters that a browser would hide or obey, as JSON does. */
+/** Escapes invisible and control characters in JSON style. */
 export const visible = (text: string): string =>
   text.replaceAll(
     INVISIBLE,
@@ -73,7 +73,7 @@ export const keyTitle = (item: { readonly key: string; readonly key_encoding?: "
 
 const NAMES_SHOWN = 3;
 
-/** `a, b, c and 12 more`, of `total` names. */
+/** Formats the first names of a list as `a, b, c and 12 more`. */
 export function firstOf(names: readonly string[], total = names.length): string {
   const shown = names.slice(0, NAMES_SHOWN);
   const more = total - shown.length;

@@ -8,8 +8,9 @@ interface Candidate {
 }
 
 /**
- * The origin to send requests to: the page's own node while it is fresh, else the current gateway
- * while it is, else the first fresh node. If none is fresh and `current` has failed, the next one.
+ * Chooses the origin for requests. Among the nodes with a recent frame, it prefers the page's own,
+ * then the current gateway, then the first. If there is none and `current` has failed, it tries the
+ * next candidate.
  */
 export function chooseGateway(
   candidates: readonly Candidate[],
@@ -32,17 +33,17 @@ export function chooseGateway(
 const LOOPBACK = new Set(["localhost", "127.0.0.1", "[::1]"]);
 
 /**
- * The host to load the page from instead of `loaded`; null to stay. The other nodes accept requests
- * from pages at the address that a node announces, so `localhost` must become `127.0.0.1`.
+ * Returns the host to reload the page from, or null to stay. Other nodes accept cross-origin
+ * requests only from advertised addresses, so `localhost` must become `127.0.0.1`.
  */
 export function betterHost(loaded: string, announced: string | null): string | null {
   if (announced === null || announced === loaded) return null;
-  const [from, to] = [partsOf(loaded), partsOf(announced)];
+  const [from, to] = [splitHost(loaded), splitHost(announced)];
   const isSameMachine = LOOPBACK.has(from.name) && LOOPBACK.has(to.name);
   return isSameMachine && from.port === to.port ? announced : null;
 }
 
-function partsOf(host: string) {
+function splitHost(host: string) {
   const colon = host.lastIndexOf(":");
   return { name: host.slice(0, colon), port: host.slice(colon) };
 }

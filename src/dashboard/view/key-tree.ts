@@ -1,18 +1,18 @@
 /** Keys as a tree: each `/` in a key begins a level. */
 import type { ListedKey } from "../../client/index";
 
-interface RowPlace {
-  /** What stands before `title` in the whole key. */
+interface RowBase {
+  /** The part of the key before `title`. */
   readonly parent: string;
   readonly title: string;
   readonly depth: number;
 }
-export interface FolderRow extends RowPlace {
+export interface FolderRow extends RowBase {
   /** How many keys are in it, at any depth. */
   readonly count: number;
   readonly isOpen: boolean;
 }
-export interface KeyRow extends RowPlace {
+export interface KeyRow extends RowBase {
   readonly item: ListedKey;
 }
 
@@ -38,8 +38,8 @@ export function treeRows(
     let end = at + 1;
     while (keys[end]?.key.startsWith(folder)) end += 1;
     const inside = keys.slice(at, end);
-    const place = { parent, title: folder.slice(parent.length), depth };
-    rows.push({ ...place, count: inside.length, isOpen: isOpen(folder) });
+    const base = { parent, title: folder.slice(parent.length), depth };
+    rows.push({ ...base, count: inside.length, isOpen: isOpen(folder) });
     if (isOpen(folder)) rows.push(...treeRows(inside, isOpen, folder, depth + 1));
     at = end;
   }

@@ -3,7 +3,7 @@ import type { LeaseStatus, ListedKey } from "../../client/index";
 
 type LeasedKey = Pick<ListedKey, "key" | "key_encoding" | "lease">;
 
-/** The names of the locks that have a holder or a waiter, each once. */
+/** Returns the distinct names of the locks that have a holder or a waiter. */
 export function locksAmong(keys: readonly LeasedKey[]): readonly string[] {
   const names = keys.flatMap(({ key, key_encoding: encoding, lease }) => {
     if (lease === undefined || encoding !== undefined) return [];
@@ -13,6 +13,6 @@ export function locksAmong(keys: readonly LeasedKey[]): readonly string[] {
   return [...new Set(names)].toSorted();
 }
 
-/** The same, from the keys that a list of leases names. */
+/** Returns the names of the locks among the keys attached to `leases`. */
 export const locksIn = (leases: readonly LeaseStatus[]): readonly string[] =>
   locksAmong(leases.flatMap(({ keys, lease }) => keys.map((key) => ({ ...key, lease }))));

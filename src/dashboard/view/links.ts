@@ -1,4 +1,4 @@
-/** Where nodes and the links between them are drawn, and what flows over the links. */
+/** Computes the positions of nodes and links, and the message rates on the links. */
 import type { LiveAnswer } from "../../client/index";
 
 type LivePeer = LiveAnswer["peers"][number];
@@ -10,7 +10,7 @@ export interface Place {
   readonly y: number;
 }
 
-/** How far from the middle the places are, as a part of the whole. */
+/** The radii of the ring, as fractions of the figure's size. */
 const RADIUS_X = 0.33;
 const RADIUS_Y = 0.34;
 
@@ -19,24 +19,24 @@ export function ringOf(ids: readonly number[]): readonly Place[] {
   const ordered = ids.toSorted((one, other) => one - other);
   if (ordered.length === 1) return ordered.map((id) => ({ id, x: 0.5, y: 0.5 }));
   const start = ordered.length === 2 ? Math.PI : -Math.PI / 2;
-  const places = ordered.map((id, at) => {
+  const positions = ordered.map((id, at) => {
     const angle = start + (2 * Math.PI * at) / ordered.length;
     return { id, x: 0.5 + RADIUS_X * Math.cos(angle), y: 0.5 + RADIUS_Y * Math.sin(angle) };
   });
-  return centred(places);
+  return centred(positions);
 }
 
 /** Centres the places vertically: a ring of three reaches further up than down. */
-function centred(places: readonly Place[]): readonly Place[] {
-  const ys = places.map(({ y }) => y);
+function centred(positions: readonly Place[]): readonly Place[] {
+  const ys = positions.map(({ y }) => y);
   const shift = 0.5 - (Math.min(...ys) + Math.max(...ys)) / 2;
-  return places.map((place) => ({ ...place, y: place.y + shift }));
+  return positions.map((position) => ({ ...position, y: position.y + shift }));
 }
 
 /** A curve between two places, beside the curve of the opposite direction. */
 export interface Bow {
   readonly path: string;
-  /** The place of its text, on the side away from the opposite curve. */
+  /** The label position, on the side facing away from the opposite curve. */
   readonly label: { readonly x: number; readonly y: number; readonly anchor: string };
 }
 
@@ -45,12 +45,12 @@ export function bowBetween(one: Place, other: Place, size: { width: number; heig
   const [x1, y1] = [one.x * size.width, one.y * size.height];
   const [x2, y2] = [other.x * size.width, other.y * size.height];
   const length = Math.hypot(x2 - x1, y2 - y1) || 1;
-  const aside = Math.min(14, length / 12);
-  const [bendX, bendY] = [(-(y2 - y1) / length) * aside, ((x2 - x1) / length) * aside];
+  const offset = Math.min(14, length / 12);
+  const [bendX, bendY] = [(-(y2 - y1) / length) * offset, ((x2 - x1) / length) * offset];
   const [middleX, middleY] = [(x1 + x2) / 2 + bendX, (y1 + y2) / 2 + bendY];
   const point = (x: number, y: number) => `${Math.round(x * 10) / 10} ${Math.round(y * 10) / 10}`;
   const control = point(middleX + bendX, middleY + bendY);
-  const isLevel = Math.abs(bendX) < aside / 3;
+  const isLevel = Math.abs(bendX) < offset / 3;
   const anchor = isLevel ? "middle" : bendX > 0 ? "start" : "end";
   return {
     path: `M${point(x1, y1)}Q${control} ${point(x2, y2)}`,
@@ -84,15 +84,15 @@ export function flowsBetween(before: LiveAnswer, after: LiveAnswer): readonly Fl
   if (seconds <= 0) return [];
   return after.peers.map((peer) => {
     const earlier = before.peers.find(({ id }) => id === peer.id);
-    const grew = (names: readonly string[]) =>
+    const rate = (names: readonly string[]) =>
       names.reduce((sum, name) => sum + growth(peer, earlier, name), 0) / seconds;
-    const [votes, appends, snapshots] = [grew(VOTES), grew(APPENDS), grew(SNAPSHOTS)];
+    const [votes, appends, snapshots] = [rate(VOTES), rate(APPENDS), rate(SNAPSHOTS)];
     return {
       from: after.node,
       to: peer.id,
-      kind: kindOf(votes, snapshots, appends),
-      perSecond: votes + appends + snapshots + grew(OTHERS),
-      bytesPerSecond: grew(["bytes"]),
+      kind: dominantKind(votes, snapshots, appends),
+      perSecond: votes + appends + snapshots + rate(OTHERS),
+      bytesPerSecond: rate(["bytes"]),
     };
   });
 }
@@ -103,7 +103,7 @@ function growth(peer: LivePeer, earlier: LivePeer | undefined, name: string): nu
   return now >= then ? now - then : now;
 }
 
-function kindOf(votes: number, snapshots: number, appends: number): FlowKind {
+function dominantKind(votes: number, snapshots: number, appends: number): FlowKind {
   if (votes > 0) return "votes";
   if (snapshots > 0) return "snapshot";
   return appends > 0 ? "append" : "quiet";

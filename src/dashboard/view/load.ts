@@ -5,56 +5,59 @@ import type { LiveAnswer } from "../../client/index";
 export interface Load {
   readonly writesPerSecond: number | null;
   readonly readsPerSecond: number | null;
-  /** Of the slowest node: percentiles of several nodes cannot be joined. **Units**: ms. */
+  /** Latencies are those of the slowest node, because percentiles cannot be merged. */
   readonly writeP50Ms: number | null;
   readonly writeP99Ms: number | null;
   readonly readP50Ms: number | null;
   readonly readP99Ms: number | null;
   readonly syncsPerSecond: number | null;
   readonly underWay: number;
-  /** Since the nodes were started. */
+  /** Failed requests since the nodes started. */
   readonly failed: number;
 }
 
 /** Adds up the rates, and takes the highest latencies. */
-export function loadOf(lives: readonly LiveAnswer[]): Load {
+export function loadOf(frames: readonly LiveAnswer[]): Load {
   return {
-    writesPerSecond: sumOf(lives.map(({ writes }) => writes.per_second)),
-    readsPerSecond: sumOf(lives.map(({ reads }) => reads.per_second)),
-    writeP50Ms: slowestOf(lives.map(({ writes }) => writes.p50_ms)),
-    writeP99Ms: slowestOf(lives.map(({ writes }) => writes.p99_ms)),
-    readP50Ms: slowestOf(lives.map(({ reads }) => reads.p50_ms)),
-    readP99Ms: slowestOf(lives.map(({ reads }) => reads.p99_ms)),
-    syncsPerSecond: sumOf(lives.map((live) => live.syncs_per_second)),
-    underWay: lives.reduce((sum, { reads, writes }) => sum + writes.under_way + reads.under_way, 0),
-    failed: lives.reduce((sum, { reads, writes }) => sum + writes.failed + reads.failed, 0),
+    writesPerSecond: sumKnown(frames.map(({ writes }) => writes.per_second)),
+    readsPerSecond: sumKnown(frames.map(({ reads }) => reads.per_second)),
+    writeP50Ms: maxKnown(frames.map(({ writes }) => writes.p50_ms)),
+    writeP99Ms: maxKnown(frames.map(({ writes }) => writes.p99_ms)),
+    readP50Ms: maxKnown(frames.map(({ reads }) => reads.p50_ms)),
+    readP99Ms: maxKnown(frames.map(({ reads }) => reads.p99_ms)),
+    syncsPerSecond: sumKnown(frames.map((live) => live.syncs_per_second)),
+    underWay: frames.reduce(
+      (sum, { reads, writes }) => sum + writes.under_way + reads.under_way,
+      0,
+    ),
+    failed: frames.reduce((sum, { reads, writes }) => sum + writes.failed + reads.failed, 0),
   };
 }
 
-const knownOf = (values: readonly (number | null)[]): readonly number[] =>
+const withoutNulls = (values: readonly (number | null)[]): readonly number[] =>
   values.filter((value) => value !== null);
 
-function sumOf(values: readonly (number | null)[]): number | null {
-  const known = knownOf(values);
+function sumKnown(values: readonly (number | null)[]): number | null {
+  const known = withoutNulls(values);
   return known.length === 0 ? null : known.reduce((sum, value) => sum + value, 0);
 }
 
-function slowestOf(values: readonly (number | null)[]): number | null {
-  const known = knownOf(values);
+function maxKnown(values: readonly (number | null)[]): number | null {
+  const known = withoutNulls(values);
   return known.length === 0 ? null : Math.max(...known);
 }
 
-/** Five minutes, two a second. */
+/** Five minutes at two samples per second. */
 export const SAMPLES_MAX = 600;
 
-/** Columns as a plot takes them: the times, and each series beside them. */
+/** Samples in the columnar form that the plots need. */
 export interface LoadColumns {
   /** **Units**: s since the epoch. */
   readonly times: readonly number[];
   readonly loads: readonly Load[];
 }
 
-/** `columns` and one more, without the oldest where there are too many. */
+/** Appends a sample, and drops the oldest beyond `SAMPLES_MAX`. */
 export function withLoad(columns: LoadColumns, atMs: number, load: Load): LoadColumns {
   return {
     times: [...columns.times.slice(1 - SAMPLES_MAX), atMs / 1_000],

@@ -1,4 +1,4 @@
-/** The logs of all nodes on one scale, and what their entries did. */
+/** Scales the logs of all nodes for display, and describes the effects of entries. */
 import type { LiveAnswer, LogItem } from "../../client/index";
 import type { LogMarks } from "./node-view";
 
@@ -6,7 +6,7 @@ import type { LogMarks } from "./node-view";
 export type Reach = "all" | 1_000 | 100;
 
 export interface LogBar {
-  /** Each from 0 to 1 along the bar; each contains those before. */
+  /** Positions from 0 to 1 along the bar, in ascending order. */
   readonly snapshot: number;
   readonly applied: number;
   readonly committed: number;
@@ -18,14 +18,14 @@ interface LogScale {
   readonly lastIndex: number;
 }
 
-/** One scale for all: its end is the longest log's. */
-export function logScale(logs: readonly LogMarks[], reach: Reach): LogScale {
+/** Returns a common scale that ends at the last index of the longest log. */
+export function logScale(logs: readonly LogMarks[], range: Reach): LogScale {
   const lastIndex = Math.max(1, ...logs.map((marks) => marks.lastIndex));
-  const firstIndex = reach === "all" ? 0 : Math.max(0, lastIndex - reach);
+  const firstIndex = range === "all" ? 0 : Math.max(0, lastIndex - range);
   return { firstIndex, lastIndex };
 }
 
-/** A log on the scale. */
+/** Maps the indexes of a log onto the scale. */
 export function logBar(marks: LogMarks, { firstIndex, lastIndex }: LogScale): LogBar {
   const part = (index: number) =>
     Math.min(1, Math.max(0, (index - firstIndex) / (lastIndex - firstIndex)));
@@ -38,9 +38,9 @@ export function logBar(marks: LogMarks, { firstIndex, lastIndex }: LogScale): Lo
 }
 
 /**
- * How many entries a follower lacks, as the leader reports it; null without a leader, and until a
- * new leader has compared the logs. Reports of two nodes are from different moments, so their
- * difference would be wrong under load.
+ * Returns a follower's lag in entries, as reported by the leader. It is null without a leader, and
+ * until a new leader has found the match index. Comparing the reports of two nodes would be wrong
+ * under load, because they are taken at different times.
  */
 export function entriesBehind(leader: LiveAnswer | null, id: number): number | null {
   const peer = leader?.peers.find((one) => one.id === id);
@@ -58,7 +58,7 @@ const REASONS: Readonly<Record<NonNullable<LogItem["reason"]>, string>> = {
   idempotency_mismatch: "idempotency key used before",
 };
 
-/** null for an entry that took effect, which is the usual case. */
+/** Explains why an entry had no effect. Returns null if it took effect. */
 export function effectNote({ reason, took_effect }: Pick<LogItem, "reason" | "took_effect">) {
   if (took_effect === true) return null;
   return reason ? REASONS[reason] : "effect unknown";

@@ -1,11 +1,13 @@
-/** A node as the page shows it: from its own stream if that is fresh, else from the status. */
+/** Builds the view of a node from its own stream if that is recent, or else from the status. */
 import type { LiveAnswer, NodeStatus } from "../../client/index";
 
 /**
- * `live`: its own stream is fresh; `told`: the page has no stream from it, but the gateway reaches
- * it; `lost`: its stream has ended or fallen silent, or nobody reaches it.
+ * How the page gets a node's state:
+ * - `live`: its own stream is delivering frames.
+ * - `indirect`: the page has no stream from it, but the gateway reaches it.
+ * - `lost`: its stream has closed or stalled, or the gateway cannot reach it either.
  */
-type Presence = "live" | "told" | "lost";
+type Presence = "live" | "indirect" | "lost";
 
 export interface LogMarks {
   readonly snapshotIndex: number;
@@ -35,47 +37,47 @@ interface OwnReport {
   /** Its last frame is recent. */
   readonly isFresh: boolean;
   /** A frame has arrived since the page was opened. */
-  readonly wasHeard: boolean;
+  readonly hasReceivedFrame: boolean;
 }
 
 /** Combines the status with the node's own report. */
-export function nodeView(told: NodeStatus, own: OwnReport): NodeView {
-  const presence = presenceOf(told, own);
+export function nodeView(status: NodeStatus, own: OwnReport): NodeView {
+  const presence = determinePresence(status, own);
   const live = own.live;
-  const isOwn = live !== null && presence !== "told";
+  const isOwn = live !== null && presence !== "indirect";
   return {
-    id: told.id,
-    address: told.address,
+    id: status.id,
+    address: status.address,
     presence,
-    role: isOwn ? roleOf(live.state) : roleTold(told),
+    role: isOwn ? roleOf(live.state) : roleFromStatus(status),
     state: isOwn ? live.state : null,
-    term: isOwn ? live.term : told.term,
-    voter: told.voter,
-    isHealthy: told.healthy,
-    log: isOwn ? marksOf(live) : marksTold(told),
+    term: isOwn ? live.term : status.term,
+    voter: status.voter,
+    isHealthy: status.healthy,
+    log: isOwn ? indexesFromFrame(live) : indexesFromStatus(status),
   };
 }
 
-function presenceOf(told: NodeStatus, { isFresh, wasHeard }: OwnReport): Presence {
+function determinePresence(status: NodeStatus, { isFresh, hasReceivedFrame }: OwnReport): Presence {
   if (isFresh) return "live";
-  return told.healthy && !wasHeard ? "told" : "lost";
+  return status.healthy && !hasReceivedFrame ? "indirect" : "lost";
 }
 
-const roleTold = ({ role }: NodeStatus): Role =>
+const roleFromStatus = ({ role }: NodeStatus): Role =>
   role === null ? "unknown" : roleOf(role.toLowerCase());
 
-const marksOf = ({ log }: LiveAnswer): LogMarks => ({
+const indexesFromFrame = ({ log }: LiveAnswer): LogMarks => ({
   snapshotIndex: log.snapshot_index ?? 0,
   appliedIndex: log.applied_index,
   commitIndex: log.commit_index,
   lastIndex: log.last_index,
 });
 
-function marksTold(told: NodeStatus): LogMarks | null {
-  const { applied_index: applied, commit_index: commit, last_log_index: last } = told;
+function indexesFromStatus(status: NodeStatus): LogMarks | null {
+  const { applied_index: applied, commit_index: commit, last_log_index: last } = status;
   if (applied === null || commit === null || last === null) return null;
   return {
-    snapshotIndex: told.snapshot_index ?? 0,
+    snapshotIndex: status.snapshot_index ?? 0,
     appliedIndex: applied,
     commitIndex: commit,
     lastIndex: last,
@@ -88,10 +90,10 @@ export function leaderOf(nodes: readonly NodeView[]): NodeView | null {
   return leaders.toSorted((one, other) => (other.term ?? 0) - (one.term ?? 0))[0] ?? null;
 }
 
-/** The roles of the Raft paper, and two more. */
+/** The roles of the Raft paper, plus `joining` and `unknown`. */
 export type Role = "leader" | "candidate" | "follower" | "joining" | "unknown";
 
-/** The role of a dotted path: `leader.serving` is a leader, a pre-candidate asks for votes, too. */
+/** Maps a state path such as `leader.serving` to a role. A pre-candidate is a candidate. */
 export function roleOf(path: string | null): Role {
   switch (path?.split(".", 1)[0]) {
     case "leader":

@@ -4,7 +4,7 @@ import { visible } from "./formats";
 
 export type Rights = Pick<NonNullable<OwnAccess["account"]>, "cluster" | "read" | "write">;
 
-/** The rights of every visitor while authentication is off. */
+/** The permissions of every user while authentication is off. */
 export const ALL_RIGHTS: Rights = { cluster: "administer", read: [""], write: [""] };
 
 export function rightsOf({ account, enabled }: OwnAccess): Rights {

@@ -1,4 +1,4 @@
-/** The page's views, and the part of the address that names them. */
+/** The dashboard's views and their URL fragments. */
 
 export const VIEWS = [
   { id: "cluster", title: "Cluster" },
@@ -13,11 +13,11 @@ export interface Route {
   readonly key: string | null;
 }
 
-/** The address of a key in the editor; that of the list where `key` is null. */
+/** Returns the URL fragment that opens `key` in the editor, or the key list if it is null. */
 export const keyHash = (key: string | null): string =>
   key === null ? "#keys" : `#keys/${encodeURIComponent(key)}`;
 
-/** What `hash` names; null where it names no view, such as the target of a skip link. */
+/** Parses a URL fragment. Returns null if it is not a view, such as the target of a skip link. */
 export function routeOf(hash: string): Route | null {
   const [, name, key] = /^#([a-z]+)(?:\/(.*))?$/.exec(hash) ?? [];
   const view = VIEWS.find(({ id }) => id === name)?.id;
@@ -29,7 +29,7 @@ function decoded(text: string): string | null {
   try {
     return decodeURIComponent(text);
   } catch {
-    // Typed by hand, with an escape that is none.
+    // The fragment contains an invalid percent escape.
     return null;
   }
 }

@@ -5,8 +5,9 @@ import { leaderOf, type NodeView } from "./node-view";
 const NO_ANSWER = "No node answers. The page shows the last known state.";
 
 /**
- * The state of the cluster: a `degraded` one reads and writes, a `down` one does not. An election
- * is often over before the next diagnosis, so `nodes` tell of it.
+ * Summarizes the cluster's health. A `degraded` cluster still serves reads and writes, and a `down`
+ * one does not. Elections are detected from `nodes`, because they often end before the next
+ * diagnosis.
  */
 export function headline(
   why: WhyAnswer | null,
@@ -15,7 +16,7 @@ export function headline(
 ) {
   if (!isAnswered) return { condition: "down", says: NO_ANSWER };
   if (why === null) return { condition: "unknown", says: "Connecting…" };
-  const election = why.leader.ok ? electionAmong(nodes, why.leader.id) : null;
+  const election = why.leader.ok ? describeElection(nodes, why.leader.id) : null;
   if (election !== null) return election;
   const says = sentence(why.summary, why.node);
   if (why.ok) return { condition: "well", says };
@@ -24,8 +25,8 @@ export function headline(
     : { condition: "down", says };
 }
 
-/** What becomes of a cluster whose leader, `lastLeader`, is lost; null while one leads. */
-function electionAmong(nodes: readonly NodeView[], lastLeader: number | null) {
+/** Describes an election or the loss of `lastLeader`. Returns null while there is a leader. */
+function describeElection(nodes: readonly NodeView[], lastLeader: number | null) {
   const leader = leaderOf(nodes);
   const candidate = nodes.find(
     ({ presence, role, term }) =>
@@ -35,17 +36,17 @@ function electionAmong(nodes: readonly NodeView[], lastLeader: number | null) {
   );
   if (candidate !== undefined) {
     const { id, state, term } = candidate;
-    const asks =
+    const activity =
       state === "preCandidate"
-        ? "hears no leader, and asks the others whether they would elect it"
-        : `asks the others for their votes in term ${term}`;
-    return { condition: "down", says: `Election: node ${id} ${asks}.` };
+        ? "has no leader and is requesting pre-votes"
+        : `is requesting votes in term ${term}`;
+    return { condition: "down", says: `Election: node ${id} ${activity}.` };
   }
   const isLost = nodes.some(({ id, presence }) => id === lastLeader && presence === "lost");
   if (leader !== null || !isLost) return null;
-  // The others may still hear a leader that this page does not.
+  // The other nodes may still reach a leader that this page cannot.
   const says = `Node ${lastLeader}, the leader, does not answer. `;
-  const next = "If the others do not hear it either, they elect a new one.";
+  const next = "If the other nodes cannot reach it either, they will elect a new leader.";
   return { condition: "degraded", says: says + next };
 }
 
@@ -62,7 +63,7 @@ export function sentence(says: string, node: number | null): string {
   return whole.charAt(0).toUpperCase() + whole.slice(1);
 }
 
-/** Removes ages, so that a screen reader announces other changes only. A time limit stays. */
+/** Removes elapsed times, so that screen readers announce only real changes. Timeouts stay. */
 export const withoutAges = (says: string): string =>
   says.replaceAll(
     /(?<!\bwithin),? (?:last heard |for |until )?[\d.]+\s(?:ms|s|min|h|d)\b(?: ago)?/g,

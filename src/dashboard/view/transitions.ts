@@ -26,10 +26,10 @@ export function mergeTransitions(nodes: readonly (readonly Transition[])[]): rea
   return timed.slice(-MERGED_MAX).map(({ transition }) => transition);
 }
 
-/** `replicator/2` is one of the replicators. */
+/** Returns the kind of a machine, such as `replicator` for `replicator/2`. */
 export const kindOf = (machine: string): string => machine.split("/", 1)[0] ?? machine;
 
-/** Those of one machine, of a kind, or all. */
+/** Filters transitions by machine name or kind. Null keeps all of them. */
 export const ofMachine = (
   transitions: readonly Transition[],
   machine: string | null,
@@ -38,17 +38,17 @@ export const ofMachine = (
     ? transitions
     : transitions.filter((one) => one.machine === machine || kindOf(one.machine) === machine);
 
-/** `follower.awaiting → preCandidate`; a machine that starts or ends has one state only. */
+/** Formats a transition as `follower.awaiting → preCandidate`. */
 export const stepOf = ({ from, to }: Transition): string =>
   from === null ? `start → ${to}` : to === null ? `${from} → end` : `${from} → ${to}`;
 
-/** **Units**: wall time in ms, both ends included. */
+/** An inclusive range of wall clock time. */
 export interface Interval {
   readonly fromMs: number;
   readonly toMs: number;
 }
 
-/** A time in which a node did not answer; the end is null while it lasts. */
+/** A period in which a node did not respond. `toMs` is null while it continues. */
 export interface Silence {
   readonly fromMs: number;
   readonly toMs: number | null;
@@ -56,15 +56,15 @@ export interface Silence {
 
 export interface RoleSpan extends Interval {
   /**
-   * `lost` while the node was down or did not answer; `deposed` while it had not yet heard of its
-   * successor; `unknown` before a restart if nothing shows when the node died.
+   * `lost` means that the node was down or unresponsive, and `deposed` that it still acted as
+   * leader after another was elected. `unknown` precedes a restart if the crash time is unknown.
    */
   readonly role: Role | "lost" | "deposed";
-  /** As of its beginning. */
+  /** The term at the start of the span. */
   readonly term: number;
 }
 
-/** What is known of a node besides its own transitions. */
+/** Information about a node from sources other than its own transitions. */
 export interface Evidence {
   /** The transitions of the other nodes, the oldest first. */
   readonly others?: readonly Transition[];
@@ -73,26 +73,27 @@ export interface Evidence {
 }
 
 /**
- * The roles of one node within `shown`. A killed node records no end of its last role, and a frozen
- * leader hears of its successor late. Such a role ends when this page or another node noticed.
+ * Returns the roles of one node within `shown`. A killed node does not record the end of its last
+ * role, and a paused leader records it late. Such a role ends when this page or another node
+ * detected the failure.
  */
 export function roleSpans(
   transitions: readonly Transition[],
-  silences: readonly Silence[],
+  outages: readonly Silence[],
   shown: Interval,
   { others = [], state = null }: Evidence = {},
 ): readonly RoleSpan[] {
-  const turns = turnsOf(transitions, state);
-  const spans = turns.flatMap((turn, at): RoleSpan[] => {
-    const next = turns[at + 1];
+  const changes = findRoleChanges(transitions, state);
+  const spans = changes.flatMap((change, at): RoleSpan[] => {
+    const next = changes[at + 1];
     const toMs = next?.wall_ms ?? shown.toMs;
-    if (turn.machine !== "raft" || turn.to === null) return [];
-    const span = { fromMs: turn.wall_ms, toMs, role: roleOf(turn.to), term: turn.term };
+    if (change.machine !== "raft" || change.to === null) return [];
+    const span = { fromMs: change.wall_ms, toMs, role: roleOf(change.to), term: change.term };
     const hasCrashed = next?.machine === "recovery" && next.from === null;
-    const maySilenceEnd = next === undefined || hasCrashed || span.role === "leader";
+    const mayEndInOutage = next === undefined || hasCrashed || span.role === "leader";
     const lastAlive = hasCrashed ? transitions[transitions.indexOf(next) - 1] : undefined;
     const lostMs = Math.min(
-      maySilenceEnd ? silenceStartMs(span, silences) : toMs,
+      mayEndInOutage ? outageStartMs(span, outages) : toMs,
       lastAlive === undefined ? toMs : linkLossMs(lastAlive, toMs, others),
     );
     const deposedMs = span.role === "leader" ? successionMs(span, others) : toMs;
@@ -100,22 +101,25 @@ export function roleSpans(
     if (endMs < toMs) return split(span, endMs, lostMs < toMs || hasCrashed ? "lost" : "deposed");
     return lastAlive === undefined ? [span] : split(span, lastAlive.wall_ms, "unknown");
   });
-  return joined(spans).flatMap((span) => clip(span, shown));
+  return mergeAdjacent(spans).flatMap((span) => clip(span, shown));
 }
 
 /**
- * The transitions that begin or end a role. Retries of a broken link can push the last of them out
- * of what the page keeps, so the role at the oldest kept transition is inferred.
+ * Returns the transitions that begin or end a role. Link retries can push all of them out of the
+ * retained history, so the role at the oldest retained transition is inferred.
  */
-function turnsOf(transitions: readonly Transition[], state: string | null): readonly Transition[] {
-  const turns = transitions.filter(
+function findRoleChanges(
+  transitions: readonly Transition[],
+  state: string | null,
+): readonly Transition[] {
+  const changes = transitions.filter(
     ({ from, machine, to }) =>
       machine === "raft" || (machine === "recovery" && (from === null || to === null)),
   );
   const [oldest] = transitions;
-  const [first] = turns;
-  if (oldest === undefined || oldest === first || first?.machine === "recovery") return turns;
-  return [{ ...oldest, machine: "raft", to: first === undefined ? state : first.from }, ...turns];
+  const [first] = changes;
+  if (oldest === undefined || oldest === first || first?.machine === "recovery") return changes;
+  return [{ ...oldest, machine: "raft", to: first === undefined ? state : first.from }, ...changes];
 }
 
 const split = (span: RoleSpan, atMs: number, role: RoleSpan["role"]): RoleSpan[] => [
@@ -123,14 +127,14 @@ const split = (span: RoleSpan, atMs: number, role: RoleSpan["role"]): RoleSpan[]
   { ...span, fromMs: atMs, role },
 ];
 
-/** When the silence began that lasted to the end of `span`; that end if there is none. */
-const silenceStartMs = (span: Interval, silences: readonly Silence[]): number =>
-  silences.findLast(
+/** Returns the start of the outage that lasted until the end of `span`, or else that end. */
+const outageStartMs = (span: Interval, outages: readonly Silence[]): number =>
+  outages.findLast(
     ({ fromMs, toMs }) =>
       fromMs >= span.fromMs && fromMs < span.toMs && (toMs === null || toMs >= span.toMs),
   )?.fromMs ?? span.toMs;
 
-/** When a peer first lost its link to a node after that node's last transition; else `toMs`. */
+/** Returns when a peer first lost its link to the node after `last`, or else `toMs`. */
 const linkLossMs = (last: Transition, toMs: number, others: readonly Transition[]): number =>
   within(others, { fromMs: last.wall_ms, toMs }).find(
     ({ from, machine, to }) => machine === `link/${last.node}` && isOpen(from) && !isOpen(to),
@@ -138,7 +142,7 @@ const linkLossMs = (last: Transition, toMs: number, others: readonly Transition[
 
 const isOpen = (state: string | null): boolean => state?.split(".", 1)[0] === "open";
 
-/** When another node first was, or followed, the leader of a later term; else the span's end. */
+/** Returns when another node first saw a leader of a later term, or else the span's end. */
 function successionMs({ fromMs, term, toMs }: RoleSpan, others: readonly Transition[]): number {
   const first = others.find(
     (one) =>
@@ -150,16 +154,16 @@ function successionMs({ fromMs, term, toMs }: RoleSpan, others: readonly Transit
 }
 
 /** Joins adjacent spans of the same role and term. */
-function joined(spans: readonly RoleSpan[]): readonly RoleSpan[] {
-  const whole: RoleSpan[] = [];
+function mergeAdjacent(spans: readonly RoleSpan[]): readonly RoleSpan[] {
+  const merged: RoleSpan[] = [];
   for (const span of spans) {
-    const before = whole.at(-1);
-    const goesOn =
+    const before = merged.at(-1);
+    const continues =
       before?.role === span.role && before.term === span.term && before.toMs === span.fromMs;
-    if (goesOn) whole[whole.length - 1] = { ...before, toMs: span.toMs };
-    else whole.push(span);
+    if (continues) merged[merged.length - 1] = { ...before, toMs: span.toMs };
+    else merged.push(span);
   }
-  return whole;
+  return merged;
 }
 
 function clip<Span extends Interval>(span: Span, shown: Interval): readonly Span[] {
@@ -168,20 +172,20 @@ function clip<Span extends Interval>(span: Span, shown: Interval): readonly Span
   return toMs > fromMs ? [{ ...span, fromMs, toMs }] : [];
 }
 
-/** Those that moved within `shown`. */
+/** Returns the transitions within an interval. */
 export const within = (
   transitions: readonly Transition[],
   { fromMs, toMs }: Interval,
 ): readonly Transition[] => transitions.filter(({ wall_ms: at }) => at >= fromMs && at <= toMs);
 
-/** Where a time stands, from 0 to 1. */
+/** Returns the position of a time within an interval, from 0 to 1. */
 export const partOf = (atMs: number, { fromMs, toMs }: Interval): number =>
   (atMs - fromMs) / (toMs - fromMs);
 
 const TICKS_WANTED = 6;
 const STEPS_MS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600].map((seconds) => seconds * 1_000);
 
-/** Round ages between now and the beginning of `shown`, the oldest first. **Units**: ms. */
+/** Returns the axis ticks as round ages in milliseconds, oldest first. */
 export function ticksOf({ fromMs, toMs }: Interval): readonly number[] {
   const length = toMs - fromMs;
   const step = STEPS_MS.find((candidate) => length / candidate <= TICKS_WANTED) ?? length;

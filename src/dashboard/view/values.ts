@@ -10,12 +10,12 @@ export interface EditableValue {
   readonly text: string;
 }
 
-const jsonOf = (value: unknown): string =>
+const toJson = (value: unknown): string =>
   value instanceof JsonText ? value.text : JSON.stringify(value);
 
 const TOKENS = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{},:]|[^\s"[\]{},:]+/g;
 
-/** JSON on several lines, each token as it is. */
+/** Pretty-prints JSON without changing its tokens. */
 function indented(json: string): string {
   let text = "";
   let depth = 0;
@@ -45,7 +45,7 @@ export function editable({ value }: { readonly value: unknown }) {
   const shown: EditableValue =
     typeof value === "string" && isPlainText(value)
       ? { form: "text", text: value }
-      : { form: "json", text: indented(visible(jsonOf(value).replaceAll(/[\n\r\t]/g, " "))) };
+      : { form: "json", text: indented(visible(toJson(value).replaceAll(/[\n\r\t]/g, " "))) };
   return shown;
 }
 
@@ -53,11 +53,11 @@ export function editable({ value }: { readonly value: unknown }) {
 export const previewOf = ({ value }: { readonly value: unknown }, length: number): string =>
   value instanceof Uint8Array
     ? `${bytes(value.length)} of binary data`
-    : shortened(visible(startOf(value, length)), length);
+    : shortened(visible(jsonPrefix(value, length)), length);
 
-/** The start of a value as JSON: longer than `length` if the whole is. */
-const startOf = (value: unknown, length: number): string =>
-  jsonOf(typeof value === "string" ? value.slice(0, length) : value).slice(0, length + 1);
+/** Returns the start of a value's JSON, with one extra character to signal truncation. */
+const jsonPrefix = (value: unknown, length: number): string =>
+  toJson(typeof value === "string" ? value.slice(0, length) : value).slice(0, length + 1);
 
 /** The syntax error in a JSON text; null if it is valid. */
 export function faultInJson(text: string): string | null {

@@ -10,13 +10,13 @@ export interface Evidence {
   readonly state: string;
   readonly inStateMs: number;
   readonly lastElection: Election | null;
-  readonly clockTrouble: ClockTrouble | null;
+  readonly clockAnomaly: ClockTrouble | null;
   /** The certificates that the node presents. */
   readonly certificates: readonly CertificateTerm[];
   /** A warning about unprotected client ports, or null if there are none. */
   readonly exposure: string | null;
   /** Returns how long the index has not advanced although entries are pending. */
-  standstillMs(what: Progress): number;
+  stalledForMs(what: Progress): number;
 }
 
 /** One finding, as a sentence and as numbers. */

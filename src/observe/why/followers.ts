@@ -100,12 +100,12 @@ const findProgress = ({ situation }: Evidence, id: NodeId) =>
 
 const snapshotProblems: Readonly<Record<string, string>> = {
   "snapshot.silent": "; it does not answer",
-  "snapshot.setBack": "; it lost what it had received, and begins again",
+  "snapshot.setBack": "; it lost the received part, so the transfer restarts",
 };
 
 /** Describes whether a follower in normal replication is making progress. */
 function describeProgress(evidence: Evidence, id: NodeId, behind: number): Diagnosis {
-  const stalledMs = evidence.standstillMs(`match/${id}`);
+  const stalledMs = evidence.stalledForMs(`match/${id}`);
   if (stalledMs < STANDSTILL_MS_MIN) {
     if (behind < BEHIND_ENTRIES_MIN) return ["in_step", `node ${id} is up to date`];
     return ["behind", `node ${id} is ${behind} entries behind and is catching up`];
@@ -122,7 +122,7 @@ function describeProgress(evidence: Evidence, id: NodeId, behind: number): Diagn
   }
   return [
     "slow_disk",
-    `node ${id} answers, but its disk has finished no write for ${duration(stalledMs)}; ` +
+    `node ${id} answers, but its disk has not completed a write for ${duration(stalledMs)}; ` +
       `${lag} behind`,
   ];
 }

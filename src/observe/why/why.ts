@@ -93,7 +93,7 @@ function explainState({ situation }: Evidence): Fact {
   const { comparison } = situation;
   const says =
     comparison === null
-      ? "the state of this node has not been compared with another's yet"
+      ? "the state of this node has not been compared with other nodes yet"
       : describeComparison(comparison);
   const numbers = { index: comparison?.index ?? null, states: comparison?.groups.length ?? null };
   return { about: "state", ok: (comparison?.groups.length ?? 1) === 1, says, numbers };
@@ -103,20 +103,20 @@ function explainDisk(evidence: Evidence): Fact {
   const { disk } = evidence.situation;
   const leadershipNote = explainRetainedLeadership(evidence);
   const numbers = { last_log_index: disk.lastIndex, durable_index: disk.durableIndex };
-  const stalledMs = evidence.standstillMs("durable");
+  const stalledMs = evidence.stalledForMs("durable");
   const says = disk.isFull
     ? `${DISK_FULL}${leadershipNote}`
     : !disk.hasRoom
       ? `${DISK_ON_RESERVE}${leadershipNote}`
       : stalledMs >= STANDSTILL_MS_MIN
-        ? `the disk of this node has finished no write for ${duration(stalledMs)}`
+        ? `the disk of this node has not completed a write for ${duration(stalledMs)}`
         : disk.slowSyncMs !== null
           ? slowDiskSentence(disk.slowSyncMs)
           : null;
   return {
     about: "disk",
     ok: says === null,
-    says: says ?? "the disk has free space and keeps up",
+    says: says ?? "the disk has free space and is responsive",
     numbers,
   };
 }
@@ -129,26 +129,26 @@ function explainRetainedLeadership({ situation, state }: Evidence): string {
     : "; it remains the leader because no voter with free space could replace it";
 }
 
-function explainClock({ clockTrouble, situation }: Evidence): Fact {
-  const agoMs = clockTrouble === null ? null : situation.nowMs - clockTrouble.atMs;
+function explainClock({ clockAnomaly, situation }: Evidence): Fact {
+  const agoMs = clockAnomaly === null ? null : situation.nowMs - clockAnomaly.atMs;
   const isRecent = agoMs !== null && agoMs <= CLOCK_TROUBLE_TOLD_MS;
   return {
     about: "clock",
     ok: !isRecent,
     says:
-      isRecent && clockTrouble !== null
-        ? describeClock(clockTrouble, agoMs)
+      isRecent && clockAnomaly !== null
+        ? describeClock(clockAnomaly, agoMs)
         : "the clock is normal",
-    numbers: { by_ms: isRecent ? Math.round(clockTrouble?.byMs ?? 0) : 0 },
+    numbers: { by_ms: isRecent ? Math.round(clockAnomaly?.byMs ?? 0) : 0 },
   };
 }
 
 const describeClock = ({ byMs, kind }: ClockTrouble, agoMs: number): string =>
-  kind === "stood still"
+  kind === "paused"
     ? `this node did not run for ${duration(byMs)}, until ${duration(agoMs)} ago: its process ` +
       "was paused, or its machine was too busy"
     : `the wall clock of this node was set ${byMs < 0 ? "back" : "forward"} by ` +
-      `${duration(Math.abs(byMs))}, ${duration(agoMs)} ago; only timestamps and the ends of ` +
+      `${duration(Math.abs(byMs))}, ${duration(agoMs)} ago; only timestamps and the expiry of ` +
       "tokens and certificates depend on it";
 
 /** Reports peer connectivity on a non-leader. A leader reports its followers instead. */
@@ -176,7 +176,7 @@ function explainMembership({ situation }: Evidence): readonly Fact[] {
   const { context } = situation;
   if (!isConfigurationPending(context)) return [];
   const index = context.configurations.at(-1)?.index ?? 0;
-  const says = `a change of members (entry ${index}) waits to be committed`;
+  const says = `a membership change (entry ${index}) is not committed yet`;
   return [{ about: "membership", ok: true, says, numbers: { index } }];
 }
 
@@ -189,7 +189,7 @@ const explainCertificates = ({ certificates, situation }: Evidence): readonly Fa
       says:
         term.flaw === null
           ? end
-          : `${end}; its files hold another one by now, which cannot be used: ${term.flaw}`,
+          : `${end}; its files contain a new certificate, which cannot be used: ${term.flaw}`,
       numbers: { expiry_ms: term.expiryMs },
     };
   });
@@ -231,7 +231,7 @@ function describeOwnLeadership({ inStateMs, situation }: Evidence): Diagnosis {
   if (quorum.reachable < quorum.needed) {
     return {
       ok: false,
-      says: `${leads}, but not for long: ${missingQuorumSentence(peers, quorum, uptimeMs)}`,
+      says: `${leads}, but is about to step down: ${missingQuorumSentence(peers, quorum, uptimeMs)}`,
     };
   }
   const reachable = `${quorum.reachable} of ${quorum.voters} voters reachable`;
@@ -249,5 +249,5 @@ function describeMissingLeader({ situation, state }: Evidence): string {
   const silent = peers.filter(({ healthy, id, voter }) => voter && healthy && !granted.has(id));
   if (silent.length === 0) return says;
   const voters = formatNodes(silent.map(({ id }) => id));
-  return `${says}; no vote from ${voters}, which may hear a leader or have a newer log`;
+  return `${says}; no vote from ${voters}, which may still follow a leader or have a newer log`;
 }

@@ -73,7 +73,7 @@ function describeRejection({ situation, state }: Evidence): Diagnosis {
     return ["disk_full", `${FEW_HAVE_ROOM}: sets are rejected, deletes still work`];
   }
   if (writes.underWay >= writes.max) {
-    return ["queue_full", `this node already handles ${writes.max} writes: more have to wait`];
+    return ["queue_full", `this node already handles ${writes.max} writes: further writes wait`];
   }
   return null;
 }
@@ -107,16 +107,16 @@ function describeUnavailableLeader({ inStateMs, situation, state }: Evidence): D
 }
 
 /** Conditions under which the leader has appended writes that are not being committed. */
-function describeStall({ situation, standstillMs }: Evidence): Diagnosis {
+function describeStall({ situation, stalledForMs }: Evidence): Diagnosis {
   const { context, disk, id, leaderId } = situation;
   if (leaderId !== id) return null;
   const uncommitted = disk.lastIndex - context.commitIndex;
-  const waitMs = standstillMs("commit");
+  const waitMs = stalledForMs("commit");
   if (waitMs < STANDSTILL_MS_MIN) return null;
   const entries = formatCount(uncommitted, "entry has", "entries have");
   const waiting = `${entries} waited for ${duration(waitMs)}`;
-  return standstillMs("durable") >= STANDSTILL_MS_MIN
-    ? ["not_durable", `${waiting}: the disk of this node finishes no write`]
+  return stalledForMs("durable") >= STANDSTILL_MS_MIN
+    ? ["not_durable", `${waiting}: the disk of this node is stalled`]
     : ["not_committed", `${waiting}, not yet acknowledged by a majority`];
 }
 

@@ -44,7 +44,7 @@ function reason({ after, cause, from, to }: CompactionChange): string {
     case "truncating":
       return `the snapshot up to index ${last.index} is complete`;
     case "resting":
-      return "the disk has no room for a snapshot";
+      return "the disk has no space for a snapshot";
     default:
       return whyIdle(from, cause, last.index);
   }
@@ -52,8 +52,10 @@ function reason({ after, cause, from, to }: CompactionChange): string {
 
 function whyDue(cause: CompactionChange["cause"]): string {
   if (cause === "a timer") return "the snapshot interval has passed";
-  if (cause === "the start") return "the log is long";
-  return cause.type === "snapshot.requested" ? "a snapshot was requested" : "the log is long";
+  if (cause === "the start") return "the log has reached its size threshold";
+  return cause.type === "snapshot.requested"
+    ? "a snapshot was requested"
+    : "the log has reached its size threshold";
 }
 
 function whyIdle(from: string | null, cause: CompactionChange["cause"], index: number): string {

@@ -33,7 +33,7 @@ function triggerName<Event extends { readonly type: string }>({
 
 /** Describes the outbound link, on which this node sends to `peer`. */
 export const connectionWords = (peer: NodeId): Words<ConnectionContext, ConnectionEvent> => ({
-  told: hideOpenSubstates,
+  displayPath: hideOpenSubstates,
   event: (change) => {
     // The failed retry between the two recorded states was not recorded itself.
     const isFailedRetry = change.from === "backoff" && change.cause === "a timer";
@@ -48,7 +48,7 @@ export const connectionWords = (peer: NodeId): Words<ConnectionContext, Connecti
     refusal: refusal?.code ?? null,
   }),
   // An unreachable peer is redialed every second, so record only a change in the failure.
-  isNews: ({ after, from, to }, recorded) => {
+  shouldRecord: ({ after, from, to }, recorded) => {
     if (to === "connecting" || to === "handshaking") return after.reason === null;
     return from !== to || after.reason !== recorded.reason;
   },
@@ -59,7 +59,7 @@ function connectionReason({ after, cause, to }: ConnectionChange, peer: string):
     case "connecting":
       return `connects to ${peer}`;
     case "handshaking":
-      return `introduces itself to ${peer}`;
+      return `sends its handshake to ${peer}`;
     case "open":
       return `connected to ${peer}`;
     case "refused": {
@@ -77,14 +77,14 @@ function connectionReason({ after, cause, to }: ConnectionChange, peer: string):
 
 /** Describes the inbound link, on which this node receives from `peer`. */
 export const acceptanceWords = (peer: NodeId): Words<AcceptanceContext, AcceptanceEvent> => ({
-  told: hideOpenSubstates,
+  displayPath: hideOpenSubstates,
   event: triggerName,
   reason: (change) => acceptanceReason(change, `node ${peer}`),
   index: () => null,
   facts: ({ reason }) => ({ peer, reason }),
 });
 
-const acceptanceReason = ({ after, heldMs, to }: AcceptanceChange, peer: string): string =>
+const acceptanceReason = ({ after, timeInStateMs, to }: AcceptanceChange, peer: string): string =>
   to === "open"
     ? `${peer} has connected to this node`
-    : `the connection from ${peer} ended after ${duration(heldMs)}: ${after.reason ?? "closing"}`;
+    : `the connection from ${peer} ended after ${duration(timeInStateMs)}: ${after.reason ?? "closing"}`;

@@ -64,7 +64,7 @@ function reason(change: RaftChange): string {
 }
 
 /** Returns the voters that granted their vote, including the one that completed the quorum. */
-function grantedVoters(before: RaftContext, cause: Cause<RaftEvent>): readonly NodeId[] {
+function grantedBy(before: RaftContext, cause: Cause<RaftEvent>): readonly NodeId[] {
   const granted = new Set(before.election?.granted);
   if (typeof cause !== "string") {
     if (cause.type === "received") granted.add(cause.from);
@@ -75,13 +75,13 @@ function grantedVoters(before: RaftContext, cause: Cause<RaftEvent>): readonly N
     .filter((id) => granted.has(id));
 }
 
-const formatVoteCount = (some: readonly NodeId[], context: RaftContext, what: string): string =>
+const formatTally = (some: readonly NodeId[], context: RaftContext, what: string): string =>
   `${some.length} of ${votersOf(context).length} ${what} (${formatNodes(some)})`;
 
 const quorumSize = (context: RaftContext): number => majority(votersOf(context).length);
 
 const whyElected = ({ after, cause }: RaftChange, before: RaftContext): string =>
-  `won term ${after.currentTerm} with ${formatVoteCount(grantedVoters(before, cause), after, "votes")}`;
+  `won term ${after.currentTerm} with ${formatTally(grantedBy(before, cause), after, "votes")}`;
 
 function whyStillLeader({ after, cause, to }: RaftChange, before: RaftContext): string {
   switch (to) {
@@ -105,25 +105,25 @@ function whyCandidate({ cause }: RaftChange, before: RaftContext): string {
   if (typeof cause !== "string" && cause.type === "received") {
     if (cause.message.type === "TimeoutNow")
       return `node ${cause.from} transfers leadership to this node`;
-    return `${formatVoteCount(grantedVoters(before, cause), before, "voters")} would elect this node`;
+    return `${formatTally(grantedBy(before, cause), before, "voters")} would elect this node`;
   }
   return before.leadership === null
-    ? "there is no other voter to ask"
+    ? "this node is the only voter"
     : `${whyTransferAborted(before)}: this node starts an election itself`;
 }
 
-function whyPreCandidate({ from, heldMs }: RaftChange, before: RaftContext): string {
+function whyPreCandidate({ from, timeInStateMs }: RaftChange, before: RaftContext): string {
   if (from === "candidate") {
     const granted = [...(before.election?.granted ?? [])];
     return (
       `the election of term ${before.currentTerm} had no winner: ` +
-      `${formatVoteCount(granted, before, "votes")}, ${quorumSize(before)} needed`
+      `${formatTally(granted, before, "votes")}, ${quorumSize(before)} needed`
     );
   }
-  if (isLoneVoter(before)) return "there is no other voter that could lead";
-  // After a leader lease, `heldMs` covers only the remainder of the election timeout.
+  if (isLoneVoter(before)) return "this node is the only voter";
+  // After a leader lease, `timeInStateMs` covers only the remainder of the election timeout.
   const leaseMs = before.leaderId === null ? 0 : before.timing.electionTimeoutMs;
-  return `heard no leader for ${duration(heldMs + leaseMs)}`;
+  return `heard no leader for ${duration(timeInStateMs + leaseMs)}`;
 }
 
 function whyFollowing(after: RaftContext, before: RaftContext): string {
@@ -169,9 +169,9 @@ function whySteppedDown(before: RaftContext): string {
   const heard = votersOf(before)
     .map((voter) => voter.id)
     .filter((voter) => voter === id || leadership?.heard.has(voter));
-  const disk = isOwnDiskStuck(before) ? ", and its own disk finishes no write" : "";
+  const disk = isOwnDiskStuck(before) ? ", and its own disk is stalled" : "";
   return (
-    `heard from ${formatVoteCount(heard, before, "voters")} within ${duration(timing.electionTimeoutMs)}, ` +
+    `heard from ${formatTally(heard, before, "voters")} within ${duration(timing.electionTimeoutMs)}, ` +
     `${quorumSize(before)} needed${disk}`
   );
 }
@@ -232,7 +232,7 @@ function membershipReason({ after, before, to }: RaftChange): string {
   const index = latestIndex(after);
   if (before === null) {
     return index === 0
-      ? `${formatMembers(after)} (as founded)`
+      ? `${formatMembers(after)} (initial configuration)`
       : `${formatMembers(after)} (entry ${index})`;
   }
   if (index < latestIndex(before))

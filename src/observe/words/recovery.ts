@@ -26,7 +26,7 @@ export function startOf(
     entries: entries.length,
     /** The node may have acknowledged entries up to this index, beyond the end of its log. */
     forgottenUpTo,
-    lifeBefore: describeExit(earlier.at(-1)),
+    previousExit: describeExit(earlier.at(-1)),
   };
 }
 
@@ -55,8 +55,8 @@ export const recoveryWords: Words<RecoveryContext, RaftEvent> = {
 };
 
 function describeRecovery(found: RecoveryContext): string {
-  const { entries, forgottenUpTo, incarnation, lifeBefore, snapshotIndex, term } = found;
-  const exit = lifeBefore === null ? "" : `, after ${lifeBefore}`;
+  const { entries, forgottenUpTo, incarnation, previousExit, snapshotIndex, term } = found;
+  const exit = previousExit === null ? "" : `, after ${previousExit}`;
   const snapshot = snapshotIndex === 0 ? "" : `a snapshot up to index ${snapshotIndex} and `;
   const log = `${formatCount(entries, "log entry", "log entries")}, term ${term}`;
   const gap =

@@ -57,7 +57,7 @@ function reason(change: ReplicatorChange): string {
 
 function whyProbe({ after, before, from }: ReplicatorChange, peer: string): string {
   if (from === null) return `looks for the last entry at which the log of ${peer} matches`;
-  if (from === "snapshot.silent") return `${peer} no longer answers about the snapshot`;
+  if (from === "snapshot.silent") return `${peer} stopped responding during the snapshot transfer`;
   if (from === "probe.idle") return `asks ${peer} about index ${after.nextIndex - 1}`;
   return after.nextIndex < (before?.nextIndex ?? 0) && from !== "probe.waiting"
     ? `the log of ${peer} does not match before index ${before?.nextIndex}`
@@ -69,7 +69,7 @@ function whySnapshot({ after, to }: ReplicatorChange, peer: string): string {
     case "snapshot.streaming":
       return `${peer} receives the snapshot`;
     case "snapshot.silent":
-      return `${peer} does not answer while it is sent the snapshot`;
+      return `${peer} does not acknowledge snapshot chunks`;
     case "snapshot.setBack":
       return `${peer} lost the part of the snapshot that it had received`;
     default:

@@ -17,7 +17,7 @@ const chartOf = async (machine: string) =>
 const raft = await chartOf("raft");
 const arrows = arrowsOf(raft);
 
-test("an arrow stands for all transitions between two states; one that stays has none", () => {
+test("groups transitions between two states into one arrow, and omits targetless ones", () => {
   const election = arrows.find(({ id }) => id === "follower.awaiting>preCandidate");
   expect(election?.transitions.length).toBeGreaterThan(1);
   expect(election?.lines).toContainEqual({ text: "electionTimeout", isTimer: true });
@@ -26,7 +26,7 @@ test("an arrow stands for all transitions between two states; one that stays has
   expect(arrows.flatMap(({ transitions }) => transitions).length).toBe(moving);
 });
 
-test("beside an arrow stand three lines at most, and how many more there are", () => {
+test("an arrow label has at most three lines and counts the remaining events", () => {
   const transitions = ["a", "b", "c", "d"].map((event) => ({
     from: "x",
     to: "y",
@@ -38,7 +38,7 @@ test("beside an arrow stand three lines at most, and how many more there are", (
   expect(arrow?.lines.map(({ text }) => text)).toEqual(["a", "b", "and 2 more"]);
 });
 
-test("every state of every chart has a box, every arrow two ends", async () => {
+test("the layout graph of every chart has a box per state and two ends per arrow", async () => {
   for (const name of raft.charts) {
     const chart = await chartOf(name);
     const input = layoutInput(chart, arrowsOf(chart));
@@ -52,12 +52,12 @@ test("every state of every chart has a box, every arrow two ends", async () => {
   }
 });
 
-test("a state is active, and so is all that it is in", () => {
+test("an active state also activates its ancestors", () => {
   expect([...litStates("leader.serving")]).toEqual(["leader", "leader.serving"]);
   expect([...litStates(null)]).toEqual([]);
 });
 
-test("a transition went along the arrow of its event, at whichever level that begins", () => {
+test("finds the arrow of a transition by its event, at any nesting level", () => {
   const taken = (from: string, event: string, to: string) =>
     arrowTaken(arrows, moved(1, 1, { from, event, to }))?.id ?? null;
   expect(taken("follower.awaiting", "after electionTimeout", "preCandidate")).toBe(
@@ -72,7 +72,7 @@ test("a transition went along the arrow of its event, at whichever level that be
   expect(arrowTaken(arrows, moved(1, 1, { from: null }))).toBeNull();
 });
 
-test("the layout's places become shapes, what is inside drawn after what is around it", () => {
+test("converts the layout to shapes, with parents before their children", () => {
   const [arrow] = arrows;
   const shapes = chartShapes(raft, arrows, {
     id: "chart",
@@ -103,7 +103,7 @@ test("the layout's places become shapes, what is inside drawn after what is arou
   expect(shapes.arrows[0]).toMatchObject({ path: "M0 0L9 0", label: { x: 3, y: 4 } });
 });
 
-test("corners are round, as far as the legs are long enough", () => {
+test("rounds the corners of a path, limited by the length of its segments", () => {
   const corner = [
     { x: 0, y: 0 },
     { x: 20, y: 0 },

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { effectNote } from "../../../src/dashboard/view/log";
 
-test("only entries that took effect stand without a note", () => {
+test("adds a note to every log entry that had no effect", () => {
   expect(effectNote({ took_effect: true, reason: null })).toBeNull();
   expect(effectNote({ took_effect: false, reason: "precondition_failed" })).toBe(
     "condition failed",

@@ -10,7 +10,7 @@ import {
   visible,
 } from "../../../src/dashboard/view/formats";
 
-test("durations keep two digits that matter, and change unit before they are long", () => {
+test("formats durations with about two significant digits in a suitable unit", () => {
   const cases: readonly (readonly [ms: number | null, text: string])[] = [
     [null, "–"],
     [0, "0.00 ms"],
@@ -29,7 +29,7 @@ test("durations keep two digits that matter, and change unit before they are lon
   for (const [ms, text] of cases) expect(duration(ms)).toBe(text);
 });
 
-test("counts are grouped, rates small enough have a digit more, and nothing is a dash", () => {
+test("groups digits, gives small rates a decimal, and shows null as a dash", () => {
   expect([count(12_345), count(0), count(null)]).toEqual(["12,345", "0", "–"]);
   expect([rate(0), rate(0.84), rate(9.96), rate(1_234.5), rate(null)]).toEqual([
     "0",
@@ -40,17 +40,17 @@ test("counts are grouped, rates small enough have a digit more, and nothing is a
   ]);
 });
 
-test("bytes have the largest unit that leaves one before the point", () => {
+test("formats byte sizes in the largest unit that fits", () => {
   const cases = [0, 1_023, 1_024, 1_536, 120 * 1_024, 3 * 1_024 ** 3];
   expect(cases.map(bytes)).toEqual(["0 B", "1023 B", "1.0 KiB", "1.5 KiB", "120 KiB", "3.0 GiB"]);
 });
 
-test("a time of day has milliseconds, in the zone asked for", () => {
+test("formats a time with milliseconds in the given time zone", () => {
   expect(clockTime(1_700_000_000_123, "UTC")).toBe("22:13:20.123");
   expect(clockTime(1_700_000_000_123, "Asia/Tokyo")).toBe("07:13:20.123");
 });
 
-test("a text is cut so that it has the length asked for", () => {
+test("truncates text to the given length", () => {
   expect([shortened("balsa", 5), shortened("balsam", 5)]).toEqual(["balsa", "bals…"]);
 });
 
@@ -59,7 +59,7 @@ test("control characters and direction marks are escaped, and other text is not"
   expect(visible("größe/日本 👩‍💻")).toBe("größe/日本 👩‍💻");
 });
 
-test("a long list of names is cut and counted", () => {
+test("truncates a long list of names and counts the rest", () => {
   expect(firstOf(["a", "b"])).toBe("a, b");
   expect(firstOf(["a", "b", "c", "d"], 5_000)).toBe("a, b, c and 4,997 more");
   expect(firstOf([], 2)).toBe("2 not shown");

@@ -16,12 +16,12 @@ test("chooses the page's own node while it is fresh", () => {
   expect(chooseGateway(heard(OWN, SECOND), SECOND, false)).toBe(OWN);
 });
 
-test("chooses another node if the own one is lost, and stays with it while it is fresh", () => {
+test("fails over to another gateway and keeps it while it responds", () => {
   expect(chooseGateway(heard(SECOND, THIRD), OWN, false)).toBe(SECOND);
   expect(chooseGateway(heard(SECOND, THIRD), THIRD, false)).toBe(THIRD);
 });
 
-test("passes over a node that has just not answered, though it is fresh", () => {
+test("skips a gateway whose last request failed, even if its stream is recent", () => {
   expect(chooseGateway(heard(OWN, SECOND), OWN, true)).toBe(SECOND);
 });
 

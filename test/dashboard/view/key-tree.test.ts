@@ -11,7 +11,7 @@ const drawn = (keys: readonly string[], isOpen: (folder: string) => boolean) =>
     return "item" in row ? indent + row.title : `${indent}${row.title} (${row.count})`;
   });
 
-test("keys are a tree whose levels begin at each slash", () => {
+test("builds a key tree with one level per slash", () => {
   const keys = ["config/mail/from", "config/mail/to", "config/port", "motd"];
   expect(drawn(keys, () => false)).toEqual(["config/ (3)", "motd"]);
   expect(drawn(keys, (folder) => folder === "config/")).toEqual([
@@ -39,7 +39,7 @@ test("a search finds text anywhere in a key, in either case", () => {
   ]);
 });
 
-test("the folders of a key are those to open for it", () => {
+test("lists the ancestor folders of a key", () => {
   expect(foldersOf("config/prod/mail")).toEqual(["config/", "config/prod/"]);
   expect(foldersOf("motd")).toEqual([]);
 });

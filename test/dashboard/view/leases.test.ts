@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { locksAmong, locksIn } from "../../../src/dashboard/view/leases";
 
-test("locks are found by the keys of their leases, each once, and other keys are none", () => {
+test("finds each lock once among the keys of leases, and ignores other keys", () => {
   const lease = (id: string, ...keys: readonly { key: string; key_encoding?: "base64" }[]) => ({
     ...{ lease: id, ttl_ms: 5_000, expires_in_ms: 4_000, key_count: keys.length },
     keys: [...keys],

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { type LoadColumns, loadOf, SAMPLES_MAX, withLoad } from "../../../src/dashboard/view/load";
 import { liveOf, requests } from "../samples";
 
-test("rates add up; of latencies the slowest node's is told", () => {
+test("sums the rates of all nodes and reports the latencies of the slowest", () => {
   const writes = [
     requests({ per_second: 10, p50_ms: 1, p99_ms: 9, under_way: 2, failed: 1 }),
     requests({ per_second: 5, p50_ms: 3, p99_ms: 4 }),
@@ -19,11 +19,11 @@ test("rates add up; of latencies the slowest node's is told", () => {
   });
 });
 
-test("where nobody says anything, nothing is known", () => {
+test("the load is null if no node reports a value", () => {
   expect(loadOf([])).toMatchObject({ writesPerSecond: null, writeP50Ms: null, underWay: 0 });
 });
 
-test("the plots hold the newest samples, times and values in step", () => {
+test("keeps the newest load samples, with times and values aligned", () => {
   let columns: LoadColumns = { times: [], loads: [] };
   for (let at = 0; at < SAMPLES_MAX + 3; at++) columns = withLoad(columns, at * 1_000, loadOf([]));
   expect([columns.times.length, columns.loads.length]).toEqual([SAMPLES_MAX, SAMPLES_MAX]);

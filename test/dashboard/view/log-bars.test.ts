@@ -24,7 +24,7 @@ test("all logs share one scale, which ends with the longest", () => {
   ]);
 });
 
-test("the last entries can be looked at closely; what lies before them is cut off", () => {
+test("zooms in on the last log entries and clips earlier ones", () => {
   const log = marks(9_000, 9_950, 9_950, 10_000);
   expect(logBar(log, logScale([log], 100))).toEqual({
     snapshot: 0,
@@ -39,14 +39,14 @@ test("an empty cluster has a scale", () => {
   expect(logScale([], "all")).toEqual({ firstIndex: 0, lastIndex: 1 });
 });
 
-test("how far a follower is behind is the leader's word alone", () => {
+test("takes a follower's lag only from the leader's report", () => {
   const log = { ...liveOf(1).log, last_index: 100 };
   const leader = liveOf(1, { log, peers: [{ ...peerOf(2, {}), match_index: 93 }, peerOf(3, {})] });
   expect([2, 3, 1].map((id) => entriesBehind(leader, id))).toEqual([7, null, null]);
   expect(entriesBehind(null, 2)).toBeNull();
 });
 
-test("a new leader does not know how far a node is behind until it has compared the logs", () => {
+test("a follower's lag is unknown until a new leader has found its match index", () => {
   const log = { ...liveOf(1).log, last_index: 100 };
   const behindIn = (replicator: string) =>
     entriesBehind(liveOf(1, { log, peers: [{ ...peerOf(2, {}), match_index: 0, replicator }] }), 2);

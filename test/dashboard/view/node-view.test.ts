@@ -3,9 +3,9 @@ import { leaderOf, nodeView, roleOf, roleTitle } from "../../../src/dashboard/vi
 import { liveOf, toldOf } from "../samples";
 
 const fresh = (state: string, term = 3) =>
-  ({ live: liveOf(1, { state, term }), isFresh: true, wasHeard: true }) as const;
+  ({ live: liveOf(1, { state, term }), isFresh: true, hasReceivedFrame: true }) as const;
 
-test("a node's own fresh word outdoes what another tells of it", () => {
+test("prefers a node's own recent frame to the cluster status", () => {
   expect(nodeView(toldOf(1), fresh("leader.serving"))).toMatchObject({
     presence: "live",
     role: "leader",
@@ -15,10 +15,10 @@ test("a node's own fresh word outdoes what another tells of it", () => {
   });
 });
 
-test("one that was never heard from here is shown as another tells it", () => {
-  const silent = { live: null, isFresh: false, wasHeard: false };
+test("uses the cluster status for a node that the page has never reached", () => {
+  const silent = { live: null, isFresh: false, hasReceivedFrame: false };
   expect(nodeView(toldOf(2, { role: "Leader" }), silent)).toMatchObject({
-    presence: "told",
+    presence: "indirect",
     role: "leader",
     state: null,
     term: 2,
@@ -31,7 +31,7 @@ test("one that was never heard from here is shown as another tells it", () => {
   expect(nodeView(toldOf(2, { commit_index: null }), silent).log).toBeNull();
 });
 
-test("one whose stream has ended is lost at once, whatever the others still think", () => {
+test("marks a node as lost when its stream ends, even if the status says it is healthy", () => {
   const lost = { ...fresh("leader.serving"), isFresh: false };
   expect(nodeView(toldOf(1, { healthy: true }), lost)).toMatchObject({
     presence: "lost",
@@ -40,7 +40,7 @@ test("one whose stream has ended is lost at once, whatever the others still thin
   });
 });
 
-test("the leader is the one of the highest term that is not lost", () => {
+test("picks the reachable leader with the highest term", () => {
   const old = nodeView(toldOf(1), fresh("leader.serving", 3));
   const young = nodeView(toldOf(2), fresh("leader.transferring", 4));
   const gone = nodeView(toldOf(3), { ...fresh("leader.serving", 5), isFresh: false });
@@ -48,7 +48,7 @@ test("the leader is the one of the highest term that is not lost", () => {
   expect(leaderOf([gone, nodeView(toldOf(2), fresh("candidate"))])).toBeNull();
 });
 
-test("roles are those of the paper", () => {
+test("maps state paths to the roles of the Raft paper", () => {
   const paths = ["leader.leaving", "follower.leased", "preCandidate", "candidate", "joining", null];
   expect(paths.map(roleOf)).toEqual([
     "leader",

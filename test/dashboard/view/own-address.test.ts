@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import { betterHost } from "../../../src/dashboard/view/gateway";
 
-test("a page goes from one name of its machine to the one that the others know", () => {
+test("redirects from a loopback alias to the advertised address", () => {
   expect(betterHost("localhost:8081", "127.0.0.1:8081")).toBe("127.0.0.1:8081");
   expect(betterHost("[::1]:8081", "localhost:8081")).toBe("localhost:8081");
 });
 
-test("it stays where it is at home, where nothing is announced, and where it is elsewhere", () => {
+test("does not redirect if the advertised address is the same, missing or elsewhere", () => {
   const cases: readonly (readonly [loaded: string, announced: string | null])[] = [
     ["127.0.0.1:8081", "127.0.0.1:8081"],
     ["localhost:8081", null],

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import { bowBetween, ringOf } from "../../../src/dashboard/view/links";
 
-test("nodes stand in the order of their ids, whatever order they are told in", () => {
+test("positions nodes by ID, regardless of input order", () => {
   expect(ringOf([3, 1, 2]).map(({ id }) => id)).toEqual([1, 2, 3]);
   expect(ringOf([3, 1, 2])).toEqual(ringOf([1, 2, 3]));
 });
 
-test("one stands in the middle, two beside each other, three with the first on top", () => {
+test("centres one node, puts two side by side, and puts the first of three on top", () => {
   expect(ringOf([7])).toEqual([{ id: 7, x: 0.5, y: 0.5 }]);
   const [left, right] = ringOf([1, 2]);
   expect(left?.x).toBeLessThan(0.5);
@@ -16,7 +16,7 @@ test("one stands in the middle, two beside each other, three with the first on t
   for (const other of others) expect(other.y).toBeGreaterThan(top?.y ?? 1);
 });
 
-test("every ring is within the figure, and its middle is the figure's", () => {
+test("every ring fits in the figure and is centred", () => {
   for (let size = 1; size <= 9; size++) {
     const ys = ringOf(Array.from({ length: size }, (_, at) => at + 1)).map(({ y }) => y);
     expect(Math.min(...ys)).toBeGreaterThan(0.1);
@@ -25,7 +25,7 @@ test("every ring is within the figure, and its middle is the figure's", () => {
   }
 });
 
-test("the way back is another than the way there", () => {
+test("the two directions of a link have different curves", () => {
   const [one, other] = [
     { id: 1, x: 0, y: 0 },
     { id: 2, x: 1, y: 0 },

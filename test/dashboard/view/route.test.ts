@@ -1,17 +1,17 @@
 import { expect, test } from "bun:test";
 import { keyHash, routeOf } from "../../../src/dashboard/view/route";
 
-test("an address names a view, and a key of any text", () => {
+test("a URL fragment encodes a view and any key", () => {
   expect(routeOf("#statecharts")).toEqual({ view: "statecharts", key: null });
   for (const key of ["config/prod/mail", "50 %", "#1", "日本/🎈", "", null]) {
     expect(routeOf(keyHash(key))).toEqual({ view: "keys", key });
   }
 });
 
-test("an address with a broken escape names no key", () => {
+test("ignores a key with an invalid percent escape", () => {
   expect(routeOf("#keys/50%")).toEqual({ view: "keys", key: null });
 });
 
-test("an address that names no view changes none", () => {
+test("ignores a URL fragment that is not a view", () => {
   for (const hash of ["", "#", "#main", "#keysmith", "#cluster?"]) expect(routeOf(hash)).toBeNull();
 });

@@ -4,18 +4,18 @@ import { type NodeView, nodeView } from "../../../src/dashboard/view/node-view";
 import { headline, sentence, withoutAges } from "../../../src/dashboard/view/sentences";
 import { liveOf, toldOf } from "../samples";
 
-test("a sentence names its node and begins like one", () => {
+test("capitalizes a sentence and replaces 'this node' with the node's ID", () => {
   expect(sentence("this node leads term 2; nodes 1 and 3 follow this node", 2)).toBe(
     "Node 2 leads term 2; nodes 1 and 3 follow node 2",
   );
   expect(sentence("asking the cluster", null)).toBe("Asking the cluster");
 });
 
-test("a number stays with its unit", () => {
+test("joins a number and its unit with a no-break space", () => {
   expect(sentence("silent for 14 s, 3 of 3 days", null)).toBe("Silent for 14\u00a0s, 3 of 3 days");
 });
 
-test("what is read aloud is the same while only ages change", () => {
+test("removes elapsed times from the text for screen readers", () => {
   const at = (ms: number) =>
     withoutAges(`all is well: node 2 leads term 4, last heard ${ms} ms ago; 3 of 3 voters`);
   expect(at(5)).toBe("all is well: node 2 leads term 4; 3 of 3 voters");
@@ -33,7 +33,7 @@ const why = (summary: string, hasLeader: boolean, leader = 1): WhyAnswer => ({
   last_election: null,
 });
 
-test("the headline tells a cluster that works without a node from one that is down", () => {
+test("the headline distinguishes a degraded cluster from one that is down", () => {
   expect(headline(why("node 3 unreachable", true), true)).toEqual({
     condition: "degraded",
     says: "Reads and writes work. Node 3 unreachable",
@@ -44,20 +44,20 @@ test("the headline tells a cluster that works without a node from one that is do
   expect(headline(null, true).condition).toBe("unknown");
 });
 
-test("the headline tells of an election before the next diagnosis does", () => {
+test("the headline reports an election before the next diagnosis does", () => {
   const told = { ...why("all is well: node 2 is the leader of term 1", true, 2), ok: true };
   const nodeIn = (id: number, state: string, term: number, isFresh = true) =>
-    nodeView(toldOf(id), { live: liveOf(id, { state, term }), isFresh, wasHeard: true });
+    nodeView(toldOf(id), { live: liveOf(id, { state, term }), isFresh, hasReceivedFrame: true });
   const saysOf = (...nodes: readonly NodeView[]) => headline(told, true, nodes).says;
   const dead = nodeIn(2, "leader.serving", 1, false);
   const follower = nodeIn(1, "follower.leased", 1);
   expect(saysOf(dead, follower)).toStartWith("Node 2, the leader, does not answer.");
   expect(saysOf(dead, follower, nodeIn(3, "preCandidate", 1))).toStartWith(
-    "Election: node 3 hears no leader",
+    "Election: node 3 has no leader",
   );
   const frozen = nodeIn(2, "leader.serving", 1);
   expect(saysOf(frozen, follower, nodeIn(3, "candidate", 2))).toBe(
-    "Election: node 3 asks the others for their votes in term 2.",
+    "Election: node 3 is requesting votes in term 2.",
   );
   expect(saysOf(frozen, follower, nodeIn(3, "preCandidate", 1))).toBe(
     "All is well: node 2 is the leader of term 1",

@@ -22,7 +22,7 @@ test("each role lasts until the next, and the last one until now", () => {
   ]);
 });
 
-test("what moves within a role and a term does not break its band; a new term does", () => {
+test("a role band continues across substates and splits at a new term", () => {
   const turns = [
     to(110, "follower.leased", 1),
     to(120, "follower.awaiting", 1),
@@ -31,7 +31,7 @@ test("what moves within a role and a term does not break its band; a new term do
   expect(brief(roleSpans(turns, [], shown))).toEqual(["follower 110-140", "follower 140-200"]);
 });
 
-test("a killed node's role ends when it fell silent, and it is lost until its next start", () => {
+test("shows a killed node as lost from its last frame until its restart", () => {
   const turns = [to(50, "leader.serving", 1), started(180), to(181, "follower.awaiting", 1)];
   const silences = [{ fromMs: 150, toMs: 185 }];
   expect(brief(roleSpans(turns, silences, shown))).toEqual([
@@ -45,7 +45,7 @@ test("a killed node's role ends when it fell silent, and it is lost until its ne
   ]);
 });
 
-test("a frozen leader leads until it fell silent, not until it hears of its successor", () => {
+test("ends a paused leader's band at its last frame", () => {
   const turns = [to(50, "leader.serving", 1), to(180, "follower.leased", 2)];
   expect(brief(roleSpans(turns, [{ fromMs: 150, toMs: 185 }], shown))).toEqual([
     "leader 100-150",
@@ -54,17 +54,17 @@ test("a frozen leader leads until it fell silent, not until it hears of its succ
   ]);
 });
 
-test("a silence that the same life outlasted took nothing from its role", () => {
+test("an outage that the node survived does not interrupt its role", () => {
   const turns = [to(50, "leader.serving", 1)];
   expect(brief(roleSpans(turns, [{ fromMs: 120, toMs: 130 }], shown))).toEqual(["leader 100-200"]);
 });
 
-test("only what is in view is marked, at its place", () => {
+test("selects and positions the transitions within the visible interval", () => {
   const marks = within([moved(1, 99), moved(1, 100), moved(1, 150), moved(1, 201)], shown);
   expect(marks.map(({ wall_ms: at }) => partOf(at, shown))).toEqual([0, 0.5]);
 });
 
-test("ticks are round ages, few enough to be read", () => {
+test("the time axis has a few ticks at round ages", () => {
   const ages = (seconds: number) => ticksOf({ fromMs: 0, toMs: seconds * 1_000 });
   expect(ages(30)).toEqual([25_000, 20_000, 15_000, 10_000, 5_000, 0]);
   expect(ages(120)).toEqual([90_000, 60_000, 30_000, 0]);
@@ -97,7 +97,7 @@ test("a link that broke while the node still ran does not mark its death", () =>
   ]);
 });
 
-test("without a witness, the role is unknown between the last transition and the restart", () => {
+test("the role is unknown before a restart if no peer observed the crash", () => {
   const turns = [
     to(110, "leader.serving", 1),
     moved(1, 120, { machine: "compaction" }),
@@ -106,7 +106,7 @@ test("without a witness, the role is unknown between the last transition and the
   expect(brief(roleSpans(turns, [], shown))).toEqual(["leader 110-120", "unknown 120-180"]);
 });
 
-test("a leader that has not heard of its successor is not drawn as leading beside it", () => {
+test("shows a leader as deposed once its successor is elected", () => {
   const turns = [to(50, "leader.serving", 1), to(180, "follower.leased", 2)];
   const followed = moved(3, 160, { to: "follower.leased", term: 2 });
   for (const witness of [successor, followed]) {

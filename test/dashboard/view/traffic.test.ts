@@ -5,7 +5,7 @@ import { liveOf, peerOf } from "../samples";
 const look = (ms: number, sent: Readonly<Record<string, number>>) =>
   liveOf(1, { monotonic_ms: ms, peers: [peerOf(2, sent)] });
 
-test("a flow is what the counters grew by, a second", () => {
+test("computes message rates from the growth of the counters", () => {
   const before = look(1_000, { AppendEntries: 10, answer: 1, bytes: 100 });
   const after = look(1_500, { AppendEntries: 15, answer: 3, bytes: 300 });
   expect(flowsBetween(before, after)).toEqual([
@@ -13,13 +13,13 @@ test("a flow is what the counters grew by, a second", () => {
   ]);
 });
 
-test("a single vote tells more than the heartbeats around it", () => {
+test("shows a link as carrying votes even if heartbeats outnumber them", () => {
   const before = look(0, { AppendEntries: 1 });
   const after = look(1_000, { AppendEntries: 100, RequestVoteReply: 1 });
   expect(flowsBetween(before, after)[0]?.kind).toBe("votes");
 });
 
-test("a peer that is new counts from nothing, and so does a node that began anew", () => {
+test("counts from zero for a new peer and after a restart", () => {
   expect(
     flowsBetween(liveOf(1, { monotonic_ms: 0 }), look(1_000, { PreVote: 2 }))[0],
   ).toMatchObject({
@@ -30,11 +30,11 @@ test("a peer that is new counts from nothing, and so does a node that began anew
   expect(anew[0]?.perSecond).toBe(3);
 });
 
-test("without time between two looks there is no pace", () => {
+test("computes no rates from two frames with the same timestamp", () => {
   expect(flowsBetween(look(5, {}), look(5, { PreVote: 1 }))).toEqual([]);
 });
 
-test("a link on which nothing passes is quiet", () => {
+test("a link without messages is quiet", () => {
   expect(flowsBetween(look(0, {}), look(500, {}))[0]).toMatchObject({
     kind: "quiet",
     perSecond: 0,
