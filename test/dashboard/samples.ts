@@ -1,7 +1,7 @@
-/** Answers of the API as the page's view models take them. */
+/** Sample API responses for the view tests. */
 import type { LiveAnswer, NodeStatus, Transition } from "../../src/client";
 
-/** A follower's own word; `change` says what is not as usual. */
+/** A follower's live frame. `change` overrides the defaults. */
 export const liveOf = (node: number, change: Partial<LiveAnswer> = {}): LiveAnswer => ({
   node,
   monotonic_ms: 1_000,
@@ -64,7 +64,7 @@ export const peerOf = (
   received: {},
 });
 
-/** A node as another tells of it. */
+/** A node's entry in the cluster status. */
 export const toldOf = (id: number, change: Partial<NodeStatus> = {}): NodeStatus => ({
   id,
   address: `127.0.0.1:808${id}`,
@@ -82,7 +82,7 @@ export const toldOf = (id: number, change: Partial<NodeStatus> = {}): NodeStatus
   ...change,
 });
 
-/** A transition of the Raft chart; numbers follow the time where none is given. */
+/** A Raft transition. Its sequence number is derived from the time unless one is given. */
 export const moved = (
   node: number,
   wallMs: number,

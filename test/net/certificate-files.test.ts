@@ -14,7 +14,7 @@ afterEach(() => {
   for (const folder of folders.splice(0)) rmSync(folder, { recursive: true });
 });
 
-/** A node's files, which hold `first` when it starts, and what its log says. */
+/** Sets up certificate files that initially contain `first`, and captures the log. */
 function station(first: Credentials) {
   const folder = mkdtempSync(join(tmpdir(), "balsa-tls-files-"));
   folders.push(folder);

@@ -1,4 +1,4 @@
-/** A process with the end of a node, in which an assertion fails at the place that it is told. */
+/** A child process in which an assertion fails in the callback named by its argument. */
 
 import type { StreamHandlers } from "../../src/actors/links/stream";
 import { assert } from "../../src/base/assert";

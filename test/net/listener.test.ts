@@ -101,7 +101,7 @@ describe("client certificates", () => {
     expect((await fetch(`http://${HOST}:${listener.server.port}`)).status).toBe(403);
   });
 
-  test("an identity is dropped when its connection closes, because the port can be reused", async () => {
+  test("an identity is dropped on close, because the port can be reused", async () => {
     let source = null;
     await using server = Bun.serve({
       hostname: HOST,

@@ -10,7 +10,7 @@ import { bunClock } from "../../src/platform/clock";
 import { helloOf } from "../codec/greeting-fixture";
 import { EVENT_MS_MAX } from "../patience";
 
-/** A machine that has other work is no reason to give a peer up. */
+/** Generous timeouts, so that a busy machine does not drop links. */
 const limits: LinkLimits = {
   ...defaultLinkLimits,
   connection: {
@@ -32,7 +32,7 @@ afterEach(async () => {
   for (const close of closers.splice(0)) await close();
 });
 
-/** Resolves when `condition` holds, asked again each time something was noted. */
+/** Resolves when `condition` holds. It is checked after each recorded event. */
 class Diary {
   readonly lines: string[] = [];
   private readonly waiting = new Set<() => void>();
@@ -194,7 +194,7 @@ describe("two transports over TCP", () => {
   });
 });
 
-/** A raw stream, and what became of it. */
+/** Opens a raw stream and reports how it ended. */
 function rawStream(address: string, script: (stream: ByteStream) => void) {
   const closed = Promise.withResolvers<string>();
   const handlers: StreamHandlers = {

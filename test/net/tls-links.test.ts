@@ -1,4 +1,4 @@
-/** Nodes that show each other certificates, on real sockets: who is admitted, and who is not. */
+/** Tests which peer certificates are accepted, on real sockets. */
 import { afterEach, describe, expect, test } from "bun:test";
 import { PeerLinks } from "../../src/actors/links/peer-links";
 import type { Credentials } from "../../src/base/certificates";
@@ -13,7 +13,7 @@ afterEach(async () => {
   for (const close of closers.splice(0)) await close();
 });
 
-/** A node that tells what happens to its links. */
+/** A node that records the events of its links. */
 async function startNode(id: number, credentials: Credentials | null, acceptsPlain = false) {
   const events: string[] = [];
   const waiting = new Set<() => void>();
@@ -99,7 +99,7 @@ describe("a node with certificates", () => {
     const two = await startNode(2, credentialsOf({ name: "node-2", authority: theirs }));
     two.dial(1, one);
     await one.until("not trusted");
-    // Each try of its own ends sooner or later, while the other side is told nothing.
+    // Each of its attempts fails eventually, but the other side reports no further rejection.
     for (let tries = 0; tries < 3; tries++) {
       two.links.setPeers([]);
       two.dial(1, one);
@@ -135,7 +135,7 @@ describe("a node with certificates", () => {
     expect(two.events.filter((line) => line.startsWith("heard"))).toEqual([]);
   });
 
-  // The names of both are not those of the address either, which must not hide the worse fault.
+  // The names also differ from the address, which must not hide the more serious error.
   const strangers: readonly (readonly [who: string, shown: Credentials, reason: string])[] = [
     ["of another authority", credentialsOf({ name: "node-2", authority: theirs }), "not trusted"],
     ["that has expired", credentialsOf({ name: "node-2", notAfter: PAST }), "has expired"],

@@ -1,4 +1,4 @@
-/** Situations that are made up, to be explained. */
+/** Builds synthetic evidence for `why`. */
 import type { Situation } from "../../src/actors/status/situation";
 import type { Progress } from "../../src/machines/raft/progress";
 import type { RaftContext } from "../../src/machines/raft/types";
@@ -6,7 +6,7 @@ import { logIndex, type NodeId, nodeId } from "../../src/model/types";
 import type { Evidence } from "../../src/observe/why/evidence";
 import { stillContext, stillSituation } from "./still-situation";
 
-/** A follower to whom all is well, but for what is said here. */
+/** Evidence for a healthy follower, with overrides. */
 export const evidence = (
   situation: Partial<Situation>,
   change: Partial<Evidence> = {},
@@ -21,7 +21,7 @@ export const evidence = (
   ...change,
 });
 
-/** Node 1 as the leader, to whom nodes 2 and 3 have acknowledged so much. */
+/** Node 1 as the leader, with the given match indexes for nodes 2 and 3. */
 export function leading(matches: readonly [number, number], change: Partial<RaftContext> = {}) {
   const leadership = {
     firstIndex: logIndex(5),

@@ -1,4 +1,4 @@
-/** What is said of a full disk: of the leader's own, and of a follower's. */
+/** Tests how a full disk is explained on a leader and on a follower. */
 import { describe, expect, test } from "bun:test";
 import { incarnation, logIndex, nodeId, term } from "../../src/model/types";
 import { explain } from "../../src/observe/why/why";
@@ -17,7 +17,7 @@ describe("a leader whose own disk is full", () => {
     peerAddress: null,
   };
   const others = [nodeId(2), nodeId(3)];
-  /** Both others are in touch; these disks are full. */
+  /** Both peers are reachable, and the given nodes have full disks. */
   const whileLeading = (state: string, ...full: readonly number[]) => {
     const { leadership } = leading([5, 5]).context;
     const leader = leading([5, 5], {

@@ -1,4 +1,4 @@
-/** The sentences one by one, from situations that are made up. */
+/** Tests each sentence of `why` with synthetic evidence. */
 import { describe, expect, test } from "bun:test";
 import type { Reach } from "../../src/actors/members/peer-reach";
 import type { Situation } from "../../src/actors/status/situation";
@@ -17,7 +17,7 @@ const standstill = (ms: Partial<Record<Progress, number>>) => ({
   stalledForMs: (what: Progress) => ms[what] ?? 0,
 });
 
-/** A leader that knows so much of node 2's log. */
+/** A leader with the given replication progress for node 2. */
 const knowing = (
   leader: ReturnType<typeof leading>,
   state: ProgressState,

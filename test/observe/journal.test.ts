@@ -1,4 +1,4 @@
-/** The diary of a node: it outlives restarts, is bounded, and never in anybody's way. */
+/** The journal survives restarts, is bounded in size, and never stops the node. */
 import { describe, expect, test } from "bun:test";
 import { nodeId, term } from "../../src/model/types";
 import {
@@ -29,7 +29,7 @@ const at = (seq: number, change: Partial<Transition> = {}): Transition => ({
 const range = (first: number, last: number) =>
   Array.from({ length: last - first + 1 }, (_, place) => at(first + place));
 
-/** A disk on which journals are kept, one after the other. */
+/** A disk on which successive journals are opened. */
 function diary(segmentBytesMax = 1_000) {
   const disk = new SimulatedDisk();
   const clock = new StillClock();

@@ -1,4 +1,4 @@
-/** What is told of the links: how they begin and end, not their pings and retries. */
+/** Tests that links record when they open and close, but not their pings and retries. */
 import { expect, test } from "bun:test";
 import { PeerLinks } from "../../src/actors/links/peer-links";
 import type { Refusal } from "../../src/model/messages";
@@ -8,7 +8,7 @@ import { RecentTransitions } from "../../src/observe/transitions";
 import { addressOf, Node, world } from "../actors/links/world";
 import { helloOf } from "../codec/greeting-fixture";
 
-/** Node 1, watched, which dials node 2; node 2 is there when it is started. */
+/** An observed node 1 that dials node 2, which the test can start. */
 async function watched() {
   const shared = world();
   const { clock } = shared;
@@ -32,7 +32,7 @@ async function watched() {
   });
   links.setPeers([{ id: nodeId(2), address: addressOf(2) }]);
   let told = 1;
-  /** What was told since the last question. */
+  /** Returns the transitions recorded since the last call. */
   const news = () => {
     const { items } = recent.read({ from: told + 1, machine: null }, 100);
     told = recent.lastSeq;

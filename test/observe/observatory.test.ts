@@ -11,6 +11,6 @@ test("logs every transition with its reason at debug level", () => {
   ]);
   observatory.end("failed", "the disk is gone");
   observatory.end("stopped", "in good order");
-  // How a node ends is told once: the first reason is the true one.
+  // Only the first reason for stopping is recorded.
   expect(lines.slice(1)).toEqual(["debug recovery: recovered → gone: the disk is gone"]);
 });

@@ -4,7 +4,7 @@ import { PULSE_MS, Pulse } from "../../src/observe/pulse";
 import { StillClock } from "../still-clock";
 import { stillSituation } from "./still-situation";
 
-/** A pulse on a node whose disk and clocks do as they are told. */
+/** A stall detector on a node whose disk and clocks the test controls. */
 function beating() {
   const clock = new StillClock();
   const node = { durable: 5, wallOffsetMs: 0, jumpMs: 0 };

@@ -1,4 +1,4 @@
-/** What a node tells of its starts and ends, and whether it speaks the charts' language. */
+/** Tests the startup and shutdown transitions, and that event names match the statecharts. */
 import { describe, expect, test } from "bun:test";
 import { charts } from "../../src/machines/chart/charts";
 import { defineChart } from "../../src/machines/chart/definition";
@@ -80,7 +80,7 @@ test("recorded events have the same names as in the statecharts", () => {
     sim.run(1000);
     sim.cluster.boot();
   }
-  // The store's completion of an append may be what a step of a leader came from.
+  // A leader's step can also be triggered by the completion of an append.
   const ours = new Set(["started", "stopped"]);
   for (const chart of ["raft", "replicator", "compaction"]) {
     const { transitions } = defineChart(charts[chart] ?? expect.unreachable());

@@ -1,4 +1,4 @@
-/** What the log says of a node's condition is what the diagnosis and errors say of it. */
+/** The log, `why` and errors describe a node's condition with the same sentences. */
 import { expect, test } from "bun:test";
 import type { NodeId } from "../../src/model/types";
 import { WatchedCluster } from "./watched-cluster";

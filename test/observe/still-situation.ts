@@ -1,4 +1,4 @@
-/** A node of three that stands still, and an observatory on it: for those who change one thing. */
+/** Static diagnostics of one node in a cluster of three, and an observatory on them. */
 import type { Situation } from "../../src/actors/status/situation";
 import { initialContext } from "../../src/machines/raft/context";
 import { defaultWindow } from "../../src/machines/raft/progress";
@@ -37,7 +37,7 @@ export const stillContext: RaftContext = initialContext({
   },
 });
 
-/** A follower to whom all is well; `change` says what is not. */
+/** A healthy follower. `change` overrides the defaults. */
 export const stillSituation = (change: Partial<Situation> = {}): Situation => ({
   id: nodeId(1),
   nowMs: 60_000,
@@ -98,7 +98,7 @@ const recovered: Recovered = {
   discarded: null,
 };
 
-/** An observatory that has seen nothing but the start, on a clock of its own. */
+/** An observatory with its own clock that has recorded only the startup. */
 export function stillObservatory(options: Partial<ObservatoryOptions> = {}) {
   const clock = new StillClock();
   const lines: string[] = [];

@@ -1,4 +1,4 @@
-/** What the machines tell of a cluster's life, read as one reads the paper. */
+/** Tests the sequences of transitions that a simulated cluster records. */
 import { expect, test } from "bun:test";
 import { WatchedCluster } from "./watched-cluster";
 
@@ -122,7 +122,7 @@ test("records each step of a follower's catch-up from a snapshot", () => {
   const [away = leader] = sim.others(leader);
   sim.run(200);
   sim.kill(away);
-  // A leader keeps its log for one that answered lately.
+  // A leader retains its log for a follower that responded recently.
   sim.run(2000);
   for (let count = 0; count < 160; count++) sim.set(`key ${count}`, "value").wait();
   sim.boot(away);
@@ -173,7 +173,7 @@ test("a healthy cluster records no transitions", () => {
   sim.run(500);
   const before = counts();
   for (let count = 0; count < 20; count++) sim.set("key", `${count}`).wait();
-  // Its links ask for signs of life meanwhile.
+  // The links exchange pings during this time.
   sim.run(2500);
   expect(counts()).toEqual(before);
 });

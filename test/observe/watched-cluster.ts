@@ -1,4 +1,4 @@
-/** A simulated cluster that is looked at as in production, through an observatory on each node. */
+/** A simulated cluster with an observatory on each node, as in production. */
 import { assert } from "../../src/base/assert";
 import type { NodeId } from "../../src/model/types";
 import { Observatory } from "../../src/observe/observatory";
@@ -13,7 +13,7 @@ import {
 
 export class WatchedCluster {
   readonly sim: Simulation;
-  /** Of the present life of each node. */
+  /** The observatory of each node's current run. */
   readonly #observatories = new Map<NodeId, Observatory>();
   readonly #story: Transition[] = [];
   readonly #heard = new Map<NodeId, number>();
@@ -52,13 +52,13 @@ export class WatchedCluster {
     return this.observatory(ref).why().why;
   }
 
-  /** What a node's machines did, of one kind or all; earlier lives too. */
+  /** Returns a node's transitions, including earlier runs, optionally for one kind of machine. */
   transitions(ref: NodeRef, machine: string | null = null): readonly Transition[] {
     return this.observatory(ref).transitions({ machine, from: null }, Number.POSITIVE_INFINITY)
       .items;
   }
 
-  /** The same of the whole cluster, one line each, as it happened. */
+  /** Returns the transitions of all nodes in chronological order, one line each. */
   story(machine: string): readonly string[] {
     return this.#story.filter((told) => told.machine === machine).map(lineOf);
   }

@@ -1,4 +1,4 @@
-/** Places among the transitions, and those who hold them. */
+/** Tests transition cursors and their watchers. */
 import { describe, expect, test } from "bun:test";
 import { nodeId, term } from "../../src/model/types";
 import {

@@ -1,9 +1,9 @@
-/** Each state of trouble gets its true reason, from every side. */
+/** Tests that `why` reports the real cause of each failure, on every node. */
 import { expect, test } from "bun:test";
 import type { NodeRef } from "../../src/simulation";
 import { WatchedCluster } from "./watched-cluster";
 
-/** Three nodes on real links, of which one leads, and some time in which all was well. */
+/** Three connected nodes with a leader, after a healthy period. */
 function settled(options: { readonly snapshotEntries?: number } = {}) {
   const cluster = new WatchedCluster({ seed: 1, nodes: 3, streams: true, ...options });
   const { sim } = cluster;
@@ -55,7 +55,7 @@ test("why names the unreachable voters and their link state if there is no quoru
     ready: { ok: false, says: `not ready: no leader: ${says}` },
     writes: { code: "no_leader", says: "there is no leader: writes wait for an election" },
   });
-  // The same words as in the answer to a client.
+  // The error returned to a client uses the same sentence.
   const write = sim.set("key", "value", { on: one, timeoutMs: 500 });
   sim.run(600);
   expect(write.error).toMatchObject({

@@ -1,4 +1,4 @@
-/** The real file system: a real directory, real processes. */
+/** Tests the file system on real directories, with real processes. */
 import { afterEach, describe, expect, test } from "bun:test";
 import {
   chmodSync,
@@ -33,7 +33,7 @@ afterEach(() => {
   for (const path of directories.splice(0)) rmSync(path, { recursive: true });
 });
 
-/** Does `work` without the rights of root, for whom no folder is closed. */
+/** Runs `work` without root privileges, because root ignores file permissions. */
 function asPlainUser(work: () => void): void {
   const user = process.geteuid?.() ?? 0;
   if (user === 0) process.seteuid?.(65_534);

@@ -7,7 +7,7 @@ import { runProgram } from "../run-program";
 
 const source = (name: string) => JSON.stringify(join(import.meta.dir, "../../src", name));
 
-/** Uses them up, and then does what a node does. */
+/** Exhausts the file descriptors, then opens files as a node does. */
 const script = (folder: string) => `
 import { openSync } from "node:fs";
 import { DataDirectory } from ${source("platform/files")};

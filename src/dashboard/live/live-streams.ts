@@ -1,4 +1,4 @@
-/** The streams from the nodes: one for each topic, however many tabs subscribe to it. */
+/** The streams from the nodes. Tabs that subscribe to the same topic share one stream. */
 import type { LiveAnswer, WatchedRevision } from "../../client/index";
 import { attempt, clientOf } from "./clients";
 
@@ -47,7 +47,7 @@ export class LiveStreams {
       for (const listener of [...stream.listeners]) listener(event);
     };
     const forward = async () => {
-      for await (const event of eventsOf(topic, token, stream.aborter)) emit(event);
+      for await (const event of openEvents(topic, token, stream.aborter)) emit(event);
     };
     void attempt(forward()).finally(() => {
       this.close(name, stream);
@@ -63,8 +63,8 @@ export class LiveStreams {
   }
 }
 
-/** Ends when the connection is lost: the tabs decide when to try again, and on which node. */
-function eventsOf(topic: Topic, token: string, aborter: AbortController): AsyncIterable<unknown> {
+/** Ends when the connection is lost, because the tabs decide when and where to reconnect. */
+function openEvents(topic: Topic, token: string, aborter: AbortController): AsyncIterable<unknown> {
   // A `JsonText` would lose its class on the way from the worker to a tab.
   const client = clientOf([topic.origin], { token, readJson: JSON.parse });
   const options = { signal: aborter.signal, onLost: () => aborter.abort() };
@@ -93,13 +93,15 @@ export interface Delivery {
 }
 
 /**
- * The streams of the worker that all tabs share: a browser allows six connections to a host. Where
- * there are no shared workers, as on some phones, the tab has streams of its own.
+ * Shares streams between tabs through a worker, because a browser allows only six connections per
+ * host. Without shared workers, as on some phones, each tab opens its own streams.
  */
-export function sharedStreams(workerUrl: string, tokenNow: () => string): SharedStreams {
+export function sharedStreams(workerUrl: string, currentToken: () => string): SharedStreams {
   if (!("SharedWorker" in globalThis)) {
     const streams = new LiveStreams();
-    return { listen: (topic, listener) => streams.listen(topic, tokenNow(), listener as Listener) };
+    return {
+      listen: (topic, listener) => streams.listen(topic, currentToken(), listener as Listener),
+    };
   }
   const { port } = new SharedWorker(workerUrl);
   const listeners = new Map<number, Listener>();
@@ -113,7 +115,7 @@ export function sharedStreams(workerUrl: string, tokenNow: () => string): Shared
     listen: (topic, listener) => {
       const id = ++lastId;
       listeners.set(id, listener as Listener);
-      post({ id, topic, token: tokenNow() });
+      post({ id, topic, token: currentToken() });
       return () => {
         if (listeners.delete(id)) post({ id, topic: null, token: "" });
       };

@@ -231,7 +231,7 @@ function describeOwnLeadership({ inStateMs, situation }: Evidence): Diagnosis {
   if (quorum.reachable < quorum.needed) {
     return {
       ok: false,
-      says: `${leads}, but is about to step down: ${missingQuorumSentence(peers, quorum, uptimeMs)}`,
+      says: `${leads}, but will step down: ${missingQuorumSentence(peers, quorum, uptimeMs)}`,
     };
   }
   const reachable = `${quorum.reachable} of ${quorum.voters} voters reachable`;

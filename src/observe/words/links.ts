@@ -87,4 +87,5 @@ export const acceptanceWords = (peer: NodeId): Words<AcceptanceContext, Acceptan
 const acceptanceReason = ({ after, timeInStateMs, to }: AcceptanceChange, peer: string): string =>
   to === "open"
     ? `${peer} has connected to this node`
-    : `the connection from ${peer} ended after ${duration(timeInStateMs)}: ${after.reason ?? "closing"}`;
+    : `the connection from ${peer} ended after ${duration(timeInStateMs)}: ` +
+      (after.reason ?? "closing");

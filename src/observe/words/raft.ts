@@ -171,8 +171,8 @@ function whySteppedDown(before: RaftContext): string {
     .filter((voter) => voter === id || leadership?.heard.has(voter));
   const disk = isOwnDiskStuck(before) ? ", and its own disk is stalled" : "";
   return (
-    `heard from ${formatTally(heard, before, "voters")} within ${duration(timing.electionTimeoutMs)}, ` +
-    `${quorumSize(before)} needed${disk}`
+    `heard from ${formatTally(heard, before, "voters")} ` +
+    `within ${duration(timing.electionTimeoutMs)}, ${quorumSize(before)} needed${disk}`
   );
 }
 

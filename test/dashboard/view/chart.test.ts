@@ -63,7 +63,7 @@ test("finds the arrow of a transition by its event, at any nesting level", () =>
   expect(taken("follower.awaiting", "after electionTimeout", "preCandidate")).toBe(
     "follower.awaiting>preCandidate",
   );
-  // The vote that makes the majority is counted in place; the arrow is that of the guard.
+  // The deciding vote changes no state itself. The guarded eventless transition does.
   expect(taken("candidate", "RequestVoteReply", "leader.serving")).toBe("candidate>leader");
   expect(taken("leader.serving", "term.superseded", "follower.awaiting")).toBe("leader>follower");
   expect(taken("follower.awaiting", "AppendEntries", "follower.leased")).toBe(

@@ -10,7 +10,7 @@ test("does not redirect if the advertised address is the same, missing or elsewh
   const cases: readonly (readonly [loaded: string, announced: string | null])[] = [
     ["127.0.0.1:8081", "127.0.0.1:8081"],
     ["localhost:8081", null],
-    // A tunnel, a proxy: who knows where the announced address would lead from here.
+    // Behind a tunnel or a proxy, the advertised address may be unreachable.
     ["localhost:9999", "127.0.0.1:8081"],
     ["localhost:8081", "10.0.0.7:8081"],
     ["kv.example:8081", "127.0.0.1:8081"],
