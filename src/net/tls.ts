@@ -72,7 +72,7 @@ export function flawOf(socket: Socket<unknown>, isDone: boolean, error: unknown)
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") return null;
   if (isDone && error === null && socket.authorized) return null;
   return (
-    CERTIFICATE_ERRORS[code] ?? `its certificate is of an authority that is not trusted (${code})`
+    CERTIFICATE_ERRORS[code] ?? `its certificate is from an authority that is not trusted (${code})`
   );
 }
 

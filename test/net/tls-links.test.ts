@@ -136,12 +136,16 @@ describe("a node with certificates", () => {
   });
 
   // The names also differ from the address, which must not hide the more serious error.
-  const strangers: readonly (readonly [who: string, shown: Credentials, reason: string])[] = [
+  const invalidCertificates: readonly (readonly [
+    who: string,
+    shown: Credentials,
+    reason: string,
+  ])[] = [
     ["of another authority", credentialsOf({ name: "node-2", authority: theirs }), "not trusted"],
     ["that has expired", credentialsOf({ name: "node-2", notAfter: PAST }), "has expired"],
-    ["for clients alone", credentialsOf({ name: "node-2", isServer: false }), "needs serverAuth"],
+    ["for clients alone", credentialsOf({ name: "node-2", isServer: false }), "usage serverAuth"],
   ];
-  test.each(strangers)(
+  test.each(invalidCertificates)(
     "sends no handshake to a peer with a certificate %s",
     async (_, shown, reason) => {
       const one = await startNode(1, credentialsOf({ name: "node-1" }));
