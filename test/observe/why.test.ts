@@ -155,7 +155,7 @@ test("why reports a wall clock jump, which does not affect Raft", () => {
   one.wallOffsetMs = -3_600_000;
   sim.run(1000);
   expect(factOf(one, "clock")?.says).toMatch(
-    /^the wall clock of this node was set back by 60 min, \d+ ms ago; only timestamps and the ends/,
+    /^the wall clock of this node was set back by 60 min, \d+ ms ago; only timestamps and the expiry/,
   );
   expect(cluster.why(one).leader.ok).toBe(true);
 });
@@ -223,7 +223,7 @@ test("why reports a stalled leader disk that blocks commits", () => {
   const { facts, writes } = cluster.why(leader);
   expect(writes).toMatchObject({
     code: "not_durable",
-    says: expect.stringMatching(/^1 entry has waited for 2.* s: the disk of this node finishes /),
+    says: expect.stringMatching(/^1 entry has waited for 2.* s: the disk of this node is stalled/),
   });
   expect(facts.find(({ about }) => about === "disk")?.ok).toBe(false);
 });
