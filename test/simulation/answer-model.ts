@@ -3,7 +3,7 @@ import type { WriteCall } from "../../src/simulation/write-call";
 import type { IdempotencyLimits } from "../../src/store/kv/idempotency";
 import { textOf } from "./txn-model";
 
-/** A first answer. */
+/** The stored result of a request's first attempt. */
 export interface Kept {
   readonly idempotencyKey: string;
   readonly owner: string | null;
@@ -12,7 +12,7 @@ export interface Kept {
   readonly timeMs: number;
 }
 
-/** First answers, for those who ask again, from the words of the data model. */
+/** An independent model of the results that are cached for idempotent retries. */
 export class AnswerModel {
   readonly #limits: IdempotencyLimits;
   /** Oldest first. */
@@ -30,7 +30,7 @@ export class AnswerModel {
     this.#kept.push(answer);
   }
 
-  /** "Kept for at least so long or so many newer keys, whichever is later." */
+  /** Evicts results that exceed both the age limit and the count limit. */
   letGo(timeMs: number): void {
     const { ageMsMin, evictionsPerEntryMax, newerKeysMin } = this.#limits;
     for (let count = 0; count < evictionsPerEntryMax; count++) {
@@ -45,13 +45,13 @@ export class AnswerModel {
 export const valueText = (command: WriteCall): string =>
   command.op === "set" ? textOf(command.value) : "";
 
-/** What a client asked for, whatever its retry key. */
+/** Identifies a request's content, ignoring its idempotency key. */
 export const askedOf = (command: Command | WriteCall): string =>
   command.op === "set" || command.op === "delete"
     ? JSON.stringify([command.op, command.key, command.condition, valueText(command)])
     : JSON.stringify({ ...command, idempotencyKey: null }, sorted);
 
-/** For `JSON.stringify`: the fields of every object in one order. */
+/** A `JSON.stringify` replacer that sorts object fields. */
 const sorted = (_: string, value: unknown): unknown =>
   typeof value !== "object" || value === null || Array.isArray(value)
     ? value

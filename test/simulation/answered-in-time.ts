@@ -1,11 +1,11 @@
-/** Whoever asks a node is told an end within the time that the request gave it. */
+/** Checks that every request completes within its timeout. */
 import { DEADLINE_TICK_MS } from "../../src/actors/requests/deadlines";
 import type { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
 
-/** What a node breaks that leaves a caller without an end. */
+/** Violated by a request that does not complete. */
 export const ANSWERED = "L answered in time";
-/** How much later than its timeout a request may end. Units: ms. */
+/** How long after its timeout a request may complete. */
 const LATE_MS_MAX = 2 * DEADLINE_TICK_MS;
 
 export interface Asked {
@@ -14,10 +14,7 @@ export interface Asked {
   readonly isAnswered: () => boolean;
 }
 
-/**
- * From now on: a dead process owes nothing, and one that sleeps not before it has woken, which may
- * have been a moment ago.
- */
+/** Starts the deadline check. Dead nodes are exempt, and paused ones get time after they resume. */
 export function demandAnswer(
   cluster: SimulatedCluster,
   { node, timeoutMs, isAnswered }: Asked,

@@ -1,4 +1,4 @@
-/** One scenario, carried out to its end or to its violation, and what there is to tell of it. */
+/** Runs one scenario to completion or to its first violation, and summarizes the run. */
 import type { NodeRecipe } from "../../src/simulation/node";
 import { TraceHash } from "../../src/simulation/trace-hash";
 import { InvariantViolation } from "../../src/simulation/violation";
@@ -7,28 +7,28 @@ import { Run } from "./run";
 import type { Scenario } from "./scenario";
 
 export interface Attempt {
-  /** null when every promise was kept. */
+  /** Null if all invariants held. */
   readonly violation: { readonly invariant: string; readonly detail: string } | null;
   /** Virtual time at the end. Units: ms. */
   readonly atMs: number;
   readonly events: number;
-  /** How often each kind of action was done. */
+  /** Number of actions performed, by kind. */
   readonly done: Readonly<Record<string, number>>;
-  /** The "sometimes" marks that were reached. */
+  /** The coverage marks that were reached. */
   readonly marks: readonly string[];
-  /** How requests ended, by kind. */
+  /** Number of request outcomes, by kind. */
   readonly ends: Readonly<Record<string, number>>;
-  /** Of everything that happened. */
+  /** The trace hash. */
   readonly hash: string;
 }
 
 export interface AttemptOptions {
   readonly recipe?: Partial<NodeRecipe>;
-  /** Lets somebody look on. */
+  /** Attaches observers before the run starts. */
   readonly watch?: (run: Run) => void;
 }
 
-/** Errors other than violations are thrown: they are mistakes in the simulator. */
+/** Returns violations in the result. Other errors are simulator bugs and are thrown. */
 export function attempt(scenario: Scenario, { recipe, watch }: AttemptOptions = {}): Attempt {
   const run = new Run(scenario, recipe);
   const trace = new TraceHash(run.cluster);

@@ -1,6 +1,6 @@
 /**
- * A bank on the store: clients move money between accounts by transactions, auditors add all
- * accounts up at one revision. Money is neither made nor lost.
+ * A bank workload. Clients transfer money in transactions, and auditors check that the total at one
+ * revision never changes.
  */
 
 import type { Command, CommandResult, TxnCommand, TxnResult } from "../../src/model/command";
@@ -18,16 +18,16 @@ import type { Run } from "./run";
 const ACCOUNTS = 100;
 const CLIENTS = 32;
 const AUDITORS = 4;
-/** What each account begins with. */
+/** Initial balance of each account. */
 const BALANCE = 1000;
 const TIMEOUT_MS = 300;
-/** Between two transfers of a client, in the mean. Units: ms. */
+/** Mean time between two transfers of a client. */
 const PAUSE_MS = 250;
-/** How many accounts an auditor reads in one turn, of one node. */
+/** Number of accounts that an auditor reads per request. */
 const PAGE = 30;
 const PREFIX = "account-";
 
-/** What a bank breaks that makes or loses money. */
+/** Violated if the total changes. */
 export const SUM = "the bank's sum";
 
 export class Bank {
@@ -43,7 +43,7 @@ export class Bank {
     this.#random = run.cluster.random.fork("bank");
   }
 
-  /** Opens all accounts at once, and has clients and auditors begin then. */
+  /** Creates all accounts atomically, then starts the clients and auditors. */
   open(): void {
     const keys = Array.from({ length: ACCOUNTS }, (_, place) => keyOfText(`${PREFIX}${place}`));
     const put = (key: Key) => putOf(key, BALANCE);
@@ -53,7 +53,7 @@ export class Bank {
     });
   }
 
-  /** From now on nobody begins anything. */
+  /** Stops new transfers and audits. */
   close(): void {
     this.#isClosed = true;
   }
@@ -116,7 +116,7 @@ export class Bank {
     return { op: "txn", idempotencyKey: `wish-${++this.#wishes}`, ...txn };
   }
 
-  /** Asks one node after the other until the command is decided, which happens once. */
+  /** Retries on successive nodes until the command has a result. It is applied only once. */
   #insist(
     command: Command,
     onDecided: (result: Extract<CommandResult, { kind: "txn" }>) => void,

@@ -1,10 +1,10 @@
 import type { Seeded } from "../../src/simulation/seeded";
 import { drawTarget, type Plan, type Target } from "./scenario";
 
-/** A bit that flips on the disk of a node, which is started anew. */
+/** A bit flip on a node's disk, followed by a restart. */
 export interface BitFlip {
   readonly node: Target;
-  /** Where within what may rot, from 0 to 1. */
+  /** Relative position in the eligible bytes, from 0 to 1. */
   readonly place: number;
   readonly bit: number;
   readonly downMs: number;

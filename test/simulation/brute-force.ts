@@ -1,7 +1,6 @@
 /**
- * Linearizability of a few operations by trying every order: the definition, with none of the
- * checker's cleverness. Operations of one transaction are tried as one. Revisions that nobody was
- * told may be any number in between.
+ * A reference linearizability check that tries every order of a few operations. A transaction
+ * counts as one operation. An unreported revision can take any value between its neighbors.
  */
 
 import type { Answer, Call, Operation } from "../../src/simulation/history";
@@ -13,7 +12,7 @@ interface Present {
 }
 interface State {
   readonly items: Readonly<Record<string, Present | null>>;
-  /** Of the last mutation. */
+  /** The revision of the last mutation. */
   readonly revision: number;
 }
 
@@ -34,7 +33,7 @@ export function isLinearizable(operations: readonly Operation[]): boolean {
   return search([...byTxn.values()], { items: {}, revision: 0 });
 }
 
-/** Every state that operations of one moment may lead to with the answers that they had. */
+/** Returns every state that these simultaneous operations can produce, given their responses. */
 function after(together: readonly Operation[], state: State, told: ReadonlySet<number>): State[] {
   const between = [...told, state.revision + 1e-3].filter((one) => one > state.revision);
   return between.flatMap((revision) => {
@@ -50,7 +49,7 @@ function after(together: readonly Operation[], state: State, told: ReadonlySet<n
   });
 }
 
-/** The answer, and what the key holds then. */
+/** Returns the response and the key's resulting state. */
 function run(
   call: Call,
   at: { readonly present: Present | null; readonly before: number; readonly revision: number },
@@ -80,7 +79,7 @@ function holds(condition: Condition | null, present: Present | null): boolean {
   return present?.modRevision === condition.revision;
 }
 
-/** Whether what was answered is what would be, as far as the client was told. */
+/** Whether the fields that the client received match the expected response. */
 function fits(told: Answer, true_: Answer): boolean {
   const facts: Readonly<Record<string, unknown>> = { ...true_ };
   return Object.entries(told).every(

@@ -1,4 +1,4 @@
-/** What each revision has changed, for those who watch. */
+/** Records the changes of each revision, for checking watches. */
 import type { KeySpan } from "../../src/model/txn";
 import { inSpan, itemText, type Version } from "./txn-model";
 
@@ -17,7 +17,7 @@ export class ChangeModel {
     else this.#byRevision[revision] = [change];
   }
 
-  /** What a revision has changed of some keys, as `changeText` writes it. */
+  /** Returns a revision's changes to some keys, formatted by `changeText`. */
   at(revision: number, spans: readonly KeySpan[], wantsPrevious: boolean): string[] {
     return (this.#byRevision[revision] ?? [])
       .filter(({ key }) => spans.some((span) => inSpan(key, span)))

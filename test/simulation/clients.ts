@@ -1,4 +1,4 @@
-/** Clients: they ask, remember what they were told, and hold it against the order of the log. */
+/** Clients that send requests and check the responses against the log order. */
 
 import { votersOf } from "../../src/machines/raft/context";
 import type { Command, CommandResult, TxnCommand, TxnResult } from "../../src/model/command";
@@ -22,7 +22,7 @@ import { recordWrite, type Wish } from "./wish";
 
 type WriteEnd = CommandResult | RequestError | "refused" | "lost";
 
-/** Where and for how long a client asks. */
+/** The target node and timeout of one attempt. */
 interface Attempt {
   readonly node: SimulatedNode;
   readonly timeoutMs: number;
@@ -46,7 +46,7 @@ export class Clients extends Questions {
     this.#order = order;
   }
 
-  /** The revision some client was last told of for this key; one that no key has where none was. */
+  /** Returns the key's last observed revision, or an unused revision if there is none. */
   lastRevision(name: string): Revision {
     return this.#lastRevisions.get(keyOfText(name)) ?? revision(Number.MAX_SAFE_INTEGER);
   }
@@ -55,7 +55,7 @@ export class Clients extends Questions {
     this.#attempt(this.#wish(id, command), node, timeoutMs);
   }
 
-  /** A write that no other client sends again; `onDecided` hears what came of it. */
+  /** Submits a write that no other client retries. `onDecided` receives its result. */
   submit(
     node: SimulatedNode,
     command: Command | WriteCall,
@@ -66,29 +66,29 @@ export class Clients extends Questions {
     this.#attempt(wish, node, timeoutMs);
   }
 
-  /** Whether somebody has asked for just this before, under the same retry key. */
+  /** Whether the same command was already sent with the same idempotency key. */
   hasAsked(command: Command | WriteCall): boolean {
     return this.#asked.has(wishOf(command) ?? "");
   }
 
-  /** An earlier write of one key, if it carried a retry key. */
+  /** Returns an earlier single-key write if it had an idempotency key. */
   keyedWrite(id: number): WriteCall | null {
     const { command } = this.#wishes.get(id) ?? {};
     if (command?.op !== "set" && command?.op !== "delete") return null;
     return command.idempotencyKey === null ? null : command;
   }
 
-  /** Asks again for a write that carried a retry key, whatever became of it. */
+  /** Retries a write that had an idempotency key, regardless of its outcome. */
   retry(id: number, node: SimulatedNode, timeoutMs: number): void {
     const earlier = this.#wishes.get(id);
     if (!earlier || earlier.command.idempotencyKey === null) return;
     this.#order.onRetried(earlier.command);
-    // What certainly never happened is wished for anew.
+    // A write that definitely failed is recorded as a new operation.
     const wish = earlier.isDenied ? this.#wish(id, earlier.command) : earlier;
     this.#attempt(wish, node, timeoutMs);
   }
 
-  /** The verdict of the search for an order of everything that was asked and answered. */
+  /** Checks the recorded history for linearizability. */
   judge(): Verdict {
     return checkLinearizability(this.history.operations);
   }
@@ -112,7 +112,7 @@ export class Clients extends Questions {
     );
   }
 
-  /** A read of whatever the node has, with an age. */
+  /** A stale read, which reports its age. */
   readStale(node: SimulatedNode, name: string): void {
     if (!node.running || node.isPaused || this.#run.wrongCopies.has(node)) return;
     const { actor, projection } = node.running;
@@ -197,7 +197,7 @@ export class Clients extends Questions {
     const { command, floor, record } = wish;
     this.#order.onDecided(command, result, floor);
     const { index } = result;
-    // What this very event commits is known to the one that leads, and answers, alone.
+    // Only the responding leader has the commits of the current event.
     const chain = ghost.committedChain(index) ?? node.witness.chainAt(index);
     const voters = ghost.votersOf(index) ?? votersOf(contextOf(node));
     if (!ghost.isOnQuorum(voters, index, chain)) {
@@ -223,7 +223,7 @@ export class Clients extends Questions {
     this.#lastRevisions.set(command.key, result.modRevision);
   }
 
-  /** What the operations answer is read where the client asked, once that copy has come as far. */
+  /** Reads the operations' results on the client's node, once it has applied the entry. */
   #readResults(
     txn: TxnCommand,
     result: Extract<CommandResult, { kind: "txn" }>,

@@ -1,6 +1,6 @@
 /**
- * Who is healed for the liveness phase. A cluster owes progress to a majority of its voters: of the
- * configuration that is committed, and of each that a node of the core may come to go by.
+ * Selects the core: the nodes that are healed for the liveness phase. It must hold a quorum of the
+ * committed configuration and of every configuration that a core node may adopt.
  */
 import { configurationOf, majority } from "../../src/machines/raft/context";
 import { type Configuration, membersOf, type NodeId } from "../../src/model/types";
@@ -10,7 +10,7 @@ import type { Run } from "./run";
 const isAmong = (members: readonly { readonly id: NodeId }[], { id }: SimulatedNode): boolean =>
   members.some((member) => member.id === id);
 
-/** Those whose votes count, once the cluster has come to know any disk. */
+/** Returns the voters whose votes count once any disk ID is bound. */
 function knownVoters({ voters }: Configuration) {
   const bound = voters.filter(({ diskId }) => diskId !== null);
   return bound.length === 0 ? voters : bound;
@@ -22,19 +22,18 @@ function isMajority(configuration: Configuration, nodes: readonly SimulatedNode[
   return counted >= majority(configuration.voters.length);
 }
 
-/** Whether the node is where this configuration says. */
+/** Whether the configuration has the node's current address. */
 const places = ({ cluster }: Run, configuration: Configuration, { id }: SimulatedNode): boolean =>
   membersOf(configuration).some(
     (member) => member.id === id && member.peerAddress === cluster.network.addressOf(id),
   );
 
 /**
- * Whether a node has moved and lost another. A node dials whom its log places; whoever leads holds
- * every committed entry (Raft §5.4), so it finds all that the committed configuration places. One
- * that is elsewhere must find the others by its own log. Where that does not place them either,
- * because they came while it was away, neither ever dials the other: only an operator brings them
- * together, who starts it where it was. A third that both find may tell the cluster, if it leads;
- * who will lead is not known beforehand.
+ * Whether a moved node and another node can no longer find each other. Nodes dial the addresses in
+ * their own logs. A leader has every committed entry (Raft §5.4), so it reaches all nodes at their
+ * committed addresses. A moved node must dial the others, which fails if they joined while it was
+ * down. Only an operator can fix that, by restarting it at its old address. A third node could help
+ * if it became the leader, but that is not guaranteed.
  */
 function hasLost(run: Run, node: SimulatedNode, other: SimulatedNode): boolean {
   const { cluster, configuration, ghost } = run;
@@ -42,22 +41,21 @@ function hasLost(run: Run, node: SimulatedNode, other: SimulatedNode): boolean {
   return !places(run, ghost.configurationOn(node) ?? cluster.recipe.founders, other);
 }
 
-/** Whether its log binds nobody: then it holds what it was founded with, and nothing more. */
+/** Whether the node's log binds no disk IDs, so that it has only its initial state. */
 const isBlank = ({ ghost }: Run, node: SimulatedNode): boolean =>
   ghost.configurationOn(node)?.voters.every(({ diskId }) => diskId === null) ?? true;
 
 /**
- * The core that was drawn, but others instead of those whose disks have lost something, of those
- * that have moved and lost the rest, and of those that the cluster has not come to know yet: their
- * votes do not count before their disks are bound. Who must only catch up, become known, or learns,
- * is welcome beside a majority of the others; but not to those who all hold nothing: they speak for
- * its log, which may not vote, until it is taken away. Empty where there is no such majority.
+ * Returns the drawn core, or an empty list if no healthy quorum exists. It replaces nodes that lost
+ * data, moved out of reach, or have no bound disk ID yet. Learners and nodes that only need to
+ * catch up or be bound may join a quorum of other nodes, unless all of those are blank: blank nodes
+ * would wait for the non-voting node's log.
  */
 export function coreOf(run: Run): readonly SimulatedNode[] {
   const { cluster, configuration, ghost, mayForget, mustCatchUp, scenario } = run;
   const isDrawn = ({ id }: SimulatedNode) => scenario.core.includes(id);
   const isThere = (node: SimulatedNode) => places(run, configuration, node);
-  // Rather one that moved is left out than those whom it has lost.
+  // Prefer to exclude a moved node rather than the nodes that it cannot reach.
   const sound = cluster.nodes
     .filter((node) => !mayForget(node))
     .sort((a, b) => Number(isThere(b)) - Number(isThere(a)));
@@ -93,7 +91,7 @@ export function coreOf(run: Run): readonly SimulatedNode[] {
   return [...core, ...guests];
 }
 
-/** Those who have left for good and know where some of the core is, so that they can be told. */
+/** Returns the removed nodes that can reach the core and so can be notified of their removal. */
 export function leaversOf(run: Run, core: readonly SimulatedNode[]): readonly SimulatedNode[] {
   const { cluster, configuration } = run;
   return cluster.nodes.filter((node) => {

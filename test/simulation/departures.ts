@@ -1,6 +1,6 @@
 /**
- * What the liveness phase demands of those who come and go: whoever has come becomes what it was to
- * be, and whoever has gone is told, and stops.
+ * Liveness checks for membership: added nodes reach their intended role, and removed nodes are
+ * notified and stop.
  */
 import type { ChangeAnswer } from "../../src/model/cluster-status";
 import type { RequestError } from "../../src/model/errors";
@@ -10,20 +10,20 @@ import type { SimulatedNode } from "../../src/simulation/node";
 import { leaversOf } from "./core";
 import type { Run } from "./run";
 
-/** A round of catching up, a promotion, and another for each who waits. Units: ms. */
+/** Time for each waiting learner to catch up and be promoted. */
 const PROMOTED_MS_MAX = 20_000;
-/** How long an operator waits, and until it is tried again. Units: ms. */
+/** Timeout and retry interval of an operator's request. */
 const ATTEMPT_MS = 500;
-/** What the leader changes of its own accord comes first. Units: ms. */
+/** Includes time for the leader's automatic changes, which go first. */
 const CHANGED_MS_MAX = 10_000;
-/** One entry for each who moved. Units: ms. */
+/** Time to commit one entry per moved node. */
 const MOVED_MS_MAX = 10_000;
-/** A campaign, a dial, and a farewell. Units: ms. */
+/** Time for a campaign, a dial and the shutdown. */
 const GONE_MS_MAX = 10_000;
 
 type Core = readonly SimulatedNode[];
 
-/** Every learner of the core that is to become a voter does. Errors: `InvariantViolation`. */
+/** Checks that every eligible learner in the core is promoted. */
 export function demandPromotions(run: Run, core: Core): void {
   const waiting = () =>
     run.configuration.learners.filter(
@@ -34,7 +34,7 @@ export function demandPromotions(run: Run, core: Core): void {
   run.cluster.violate("L promotions", `still learners, though they keep up: ${ids}`);
 }
 
-/** Whoever moved is found where it says that it is, by the log. Errors: `InvariantViolation`. */
+/** Checks that the log records the new address of every moved node. */
 export function demandAddresses(run: Run, core: Core): void {
   const { network } = run.cluster;
   const lost = () =>
@@ -47,10 +47,7 @@ export function demandAddresses(run: Run, core: Core): void {
   run.cluster.violate("L addresses", `looked for where they are not: ${told}`);
 }
 
-/**
- * Whoever was removed and reaches the core "is told" and stops: it would campaign for ever
- * otherwise. Errors: `InvariantViolation`.
- */
+/** Checks that removed nodes that reach the core stop instead of campaigning forever. */
 export function demandDepartures(run: Run, core: Core): void {
   const left = () => leaversOf(run, core).filter(({ isPaused }) => !isPaused);
   if (run.cluster.runUntil(() => left().length === 0, GONE_MS_MAX)) return;
@@ -58,10 +55,7 @@ export function demandDepartures(run: Run, core: Core): void {
   run.cluster.violate("L departures", `removed, and still there: ${ids}`);
 }
 
-/**
- * Operators can change who takes part: one says again where a member is, which is an entry like any
- * other change. Errors: `InvariantViolation`.
- */
+/** Checks that membership changes work, by resubmitting a member's address. */
 export function demandChange({ cluster, configuration }: Run, core: Core): void {
   const member = membersOf(configuration).find(({ id }) => core.some((node) => node.id === id));
   const node = core.find(({ id }) => id !== cluster.leader()?.id) ?? core[0];

@@ -1,6 +1,6 @@
 /**
- * From a seed to a scenario. Each seed has a character of its own (a swarm): some faults are left
- * out altogether, for what never happens can hide what would follow from the rest.
+ * Generates a scenario from a seed. Each seed disables some kinds of fault entirely (swarm
+ * testing), because one fault can mask the effects of others.
  */
 
 import { nodeId } from "../../src/model/types";
@@ -26,18 +26,17 @@ import type {
   SnapshotSetup,
 } from "./scenario";
 
-/** How a run's time goes by: how long faults last, and how long it is between two actions. */
+/** The duration of a run's fault phase and the pause between actions. */
 interface Pace {
-  /** Until progress is demanded. Units: ms. */
+  /** Time until the liveness phase. */
   readonly durationMs: number;
-  /** Units: ms. */
   readonly pauseMs: number;
 }
 
-/** Most runs are busy. Units: ms. */
+/** Durations of busy runs, which are the majority. */
 const DURATIONS_MS = [4000, 8000, 12_000, 20_000] as const;
 const PAUSES_MS = [5, 20, 60] as const;
-/** A few are long and quiet: then messages come back that are more than a minute old. */
+/** A few runs are long and quiet, so that duplicates can arrive over a minute late. */
 const LONG_CHANCE = 0.02;
 const LONG: Pace = { durationMs: 100_000, pauseMs: 1000 };
 const LONG_REPEATS = { repeatProbability: 0.05, repeatDelayMsMax: 90_000 } as const;
@@ -73,9 +72,9 @@ export function drawScenario(seed: string): Scenario {
   };
 }
 
-/** In how many clusters nodes come and go. */
+/** Fraction of runs with membership changes. */
 const CHURN_CHANCE = 0.3;
-/** The last wishes are granted, or lapse, before progress is demanded. Units: ms. */
+/** Time for the last membership requests to finish before the liveness phase. */
 const CHURN_REST_MS = 1500;
 
 const drawChurn = (random: Seeded, { durationMs }: Pace): ChurnSetup | null =>
@@ -83,13 +82,13 @@ const drawChurn = (random: Seeded, { durationMs }: Pace): ChurnSetup | null =>
     ? { pauseMs: random.pick([durationMs / 40, durationMs / 15]), votersMin: random.whole(1, 3) }
     : null;
 
-/** What operators want and when, beside everything else that happens. */
+/** Draws the operators' requests and their times. */
 function drawWishes(random: Seeded, { id: first, setup }: Plan, { durationMs }: Pace): Action[] {
   const { churn } = setup;
   const wishes: Action[] = [];
   if (!churn) return wishes;
   const kinds = actionKinds.filter(({ group }) => group === "churn");
-  // One that is left out altogether can show what the rest hides, but somebody must come.
+  // Any kind may be disabled, except for adding members.
   const drawn = kinds.filter((kind) => kind === addMember || random.chance(0.7));
   const pause = () => random.exponential(churn.pauseMs);
   for (let atMs = pause(); atMs < durationMs - CHURN_REST_MS; atMs += pause()) {
@@ -101,10 +100,10 @@ function drawWishes(random: Seeded, { id: first, setup }: Plan, { durationMs }: 
   return wishes;
 }
 
-/** In how many clusters nodes are upgraded. */
+/** Fraction of runs with a rolling upgrade. */
 const EARLIER_CHANCE = 0.2;
 
-/** One founder after the other; some come to it only when progress is demanded. */
+/** Upgrades founders one by one. Some are upgraded only in the liveness phase. */
 function drawUpgrades(random: Seeded, { id, setup }: Plan, { durationMs }: Pace): Action[] {
   if (!setup.isEarlier) return [];
   const lastMs = durationMs * random.pick([0.3, 1, 1.3]);
@@ -116,10 +115,10 @@ function drawUpgrades(random: Seeded, { id, setup }: Plan, { durationMs }: Pace)
   })).filter(({ atMs }) => atMs < durationMs);
 }
 
-/** How many watches, leases and locks a cluster has. */
+/** Maximum number of watches, leases and locks per run. */
 const COORDINATION_MAX = 8;
 
-/** Clients that stay for a while, beside those who ask once. */
+/** Draws the long-running clients. */
 function drawCoordination(random: Seeded, { id, setup }: Plan, { durationMs }: Pace): Action[] {
   const kinds = actionKinds.filter(({ group }) => group === "coordination");
   return Array.from({ length: random.whole(2, COORDINATION_MAX) }, (_, place) => {
@@ -130,9 +129,9 @@ function drawCoordination(random: Seeded, { id, setup }: Plan, { durationMs }: P
   });
 }
 
-/** In how many clusters requests need accounts. */
+/** Fraction of runs with authentication. */
 const ACCESS_CHANCE = 0.25;
-/** What accounts do there, and what is done to them. */
+/** Minimum number of account actions in those runs. */
 const ACCESS_MIN = 20;
 const ACCESS_MAX = 80;
 
@@ -167,7 +166,7 @@ const drawPace = (random: Seeded): Pace =>
     ? LONG
     : { durationMs: random.pick(DURATIONS_MS), pauseMs: random.pick(PAUSES_MS) };
 
-/** One is another's prefix, and the last two sort by their bytes only: not as JavaScript has it. */
+/** One key is a prefix of another, and the last two sort differently in UTF-8 and UTF-16. */
 const keyNames = ["key", "key-1", "key-10", "key-\u{1F511}", "key-\uFF0E"] as const;
 
 function drawSetup(random: Seeded): Setup {
@@ -192,13 +191,13 @@ function drawSetup(random: Seeded): Setup {
     segmentBytesMax: random.pick([1024, 4096, 64 * 1024]),
     snapshots: drawSnapshots(random.fork("snapshots")),
     isCramped: random.chance(0.3),
-    // Where wall clocks jump, an answer's age says nothing of how long ago it was given.
+    // With clock jumps, the age of a cached result is unreliable.
     isForgetful: !faults.includes(wrongClock) && random.chance(0.5),
     kinds: [...commands, ...faults].map(({ name }) => name),
   };
 }
 
-/** Mostly so often, and in pieces so small, that much can come between. */
+/** Favors frequent snapshots with small chunks, so that other events interleave with them. */
 const drawSnapshots = (random: Seeded): SnapshotSetup => ({
   entries: random.pick([5, 10, 20, 50, 100_000]),
   intervalMs: random.pick([200, 2000, 60_000]),
@@ -208,21 +207,21 @@ const drawSnapshots = (random: Seeded): SnapshotSetup => ({
   chunksMax: random.pick([1, 2, 4]),
 });
 
-/** How many clusters talk over the production links. */
+/** Fraction of runs that use the production links. */
 const STREAMS_SHARE = 0.25;
 
-/** How narrow streams are. A narrow one is full after a message or two. */
+/** Draws the stream buffer sizes. The smallest fill up after a message or two. */
 export const drawStreams = (random: Seeded) => ({
   chunkBytesMax: random.pick([64 * 1024, 1000, 100]),
   sendBufferBytesMax: random.pick([256 * 1024, 4096, 500]),
 });
 
-/** Faults that meet a cluster before it has had its first leader for long. */
+/** Maximum number of faults around the first election. */
 const EARLY_FAULTS_MAX = 6;
 
 /**
- * Busy and quiet times take turns; within one, moments are drawn independently. Some clusters are
- * born into trouble: what happens once in a cluster's life happens then.
+ * Draws actions in alternating busy and quiet periods. Some runs start with faults, to test the
+ * steps that happen only once in a cluster's life.
  */
 function drawActions(random: Seeded, setup: Setup, { durationMs, pauseMs }: Pace): Action[] {
   const allowed = actionKinds.filter(({ name }) => setup.kinds.includes(name));
@@ -261,7 +260,7 @@ function pickCommand(random: Seeded, commands: readonly ActionKind[]): ActionKin
   return random.chance(0.6) ? first : second;
 }
 
-/** At least a majority; of those who come later any. */
+/** Draws at least a majority of the founders, and any of the later nodes. */
 function drawCore(random: Seeded, { churn, nodes: founders }: Setup) {
   const nodes = churn ? NODES_MAX : founders;
   const ids = random.shuffled(Array.from({ length: nodes }, (_, place) => nodeId(place + 1)));

@@ -1,7 +1,7 @@
 /**
- * Nodes of 30e57bf, the last version without levels, as others meet them: they greet without a
- * level, date entries by their wall clocks and propose nothing of their own. What they understand
- * is in `invariants/earlier-version.ts`.
+ * Emulates nodes of 30e57bf, the last release without command levels. They send no level in the
+ * handshake, timestamp entries by their wall clocks and propose nothing themselves.
+ * `invariants/earlier-version.ts` checks what they can understand.
  */
 import type { Transport } from "../../src/actors/links/transport";
 import { COMMAND_OVERHEAD_BYTES, encodeEntry } from "../../src/codec/entries";
@@ -10,7 +10,7 @@ import type { NodeRecipe, SimulatedNode } from "../../src/simulation/node";
 import { overriding } from "../../src/simulation/overriding";
 import type { LogStore } from "../../src/store/ports";
 
-/** For ever, as simulated clusters live. Units: ms. */
+/** Longer than any simulation. */
 const NEVER_MS = 1e9;
 
 export class EarlierVersion {
@@ -23,7 +23,7 @@ export class EarlierVersion {
 
   readonly runsOn = ({ id }: Pick<SimulatedNode, "id">): boolean => this.#nodes.has(id);
 
-  /** From its next start on. */
+  /** Upgrades a node at its next start. */
   upgrade({ id }: SimulatedNode): void {
     this.#nodes.delete(id);
   }
@@ -54,7 +54,7 @@ const withoutLevel = (transport: Transport): Transport => ({
     }),
 });
 
-/** The log of a leader whose time is that of its wall clock, but never goes back. */
+/** Wraps a leader's log so that entries carry its wall-clock time, made monotonic. */
 function datedByWall(log: LogStore, node: SimulatedNode): LogStore {
   const lastMs = (): number => {
     const { baseIndex, lastIndex } = log;
@@ -65,7 +65,7 @@ function datedByWall(log: LogStore, node: SimulatedNode): LogStore {
     append(entries, options) {
       if (node.running?.actor.raft.context.leadership) {
         const timeMs = Math.max(lastMs(), node.wallMs);
-        // In their place: the leader keeps these very entries for its followers.
+        // Modify in place, because the leader replicates these same objects.
         for (const entry of entries) {
           Object.assign(entry, encodeEntry(draftOf(entry), { ...entry, timeMs }));
         }

@@ -1,7 +1,6 @@
 /**
- * What the committed log folds to, entry by entry, told by a projection that no node has and that
- * never was restored from anything. Whatever state a node comes to, by its log, by its own snapshot
- * or by another's, is held against this one.
+ * Applies the committed log to a reference projection that is never restored from a snapshot. Every
+ * node's state is compared with it, whether that state came from the log or from a snapshot.
  */
 
 import {
@@ -16,9 +15,9 @@ import { KvProjection } from "../../src/store/kv/kv-projection";
 
 export class Fold {
   readonly #projection: KvProjection;
-  /** After each entry, from none on. */
+  /** The state after each entry, starting with the empty state. */
   readonly #states: string[];
-  /** Every one, with the founders' first. */
+  /** All configurations, starting with the initial one. */
   readonly #configurations: ConfigurationEntry[];
 
   constructor({ founders, idempotencyLimits }: NodeRecipe) {
@@ -27,15 +26,15 @@ export class Fold {
     this.#configurations = [{ index: logIndex(0), configuration: founders }];
   }
 
-  /** Whoever is first to apply an entry tells it; that others apply the same one is for I8. */
+  /** Takes each entry from the first node to apply it. I8 checks that the others agree. */
   readonly observer: ClusterObserver = { onApplied: (_, entry) => this.#apply(entry) };
 
-  /** Whether it is the state after its last applied entry. */
+  /** Whether the projection matches the reference at its applied index. */
   isTrue(projection: KvProjection): boolean {
     return this.#states[projection.appliedIndex] === stateText(projection);
   }
 
-  /** All up to and with the one in force after the entry at `index`, oldest first. */
+  /** Returns the configurations up to the one in effect at `index`, oldest first. */
   configurationsAt(index: LogIndex): readonly ConfigurationEntry[] {
     return this.#configurations.filter((entry) => entry.index <= index);
   }
@@ -49,10 +48,10 @@ export class Fold {
   }
 }
 
-/** Equal for equal states, the time of their last entries included. */
+/** Canonical text of a state, including the time of its last entry. */
 const stateText = ({ lastTimeMs, stateHash }: KvProjection): string => `${stateHash} ${lastTimeMs}`;
 
-/** Equal for equal configurations of one entry. */
+/** Canonical text of a configuration entry. */
 export const configurationText = ({ configuration, index }: ConfigurationEntry): string => {
   const { learners, removed, voters } = configuration;
   const named = voters.map(({ diskId, id }) => `${id} ${diskId}`);

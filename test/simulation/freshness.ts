@@ -1,7 +1,7 @@
 /**
- * What the age of a stale read promises: the copy holds everything that was committed when the read
- * was asked, less that age. The age begins at the arrival of the leader's word; the time it was
- * under way is left out (see `RoundClock`), so it is measured here and granted.
+ * Checks the age that a stale read reports: the node must have everything that was committed that
+ * long before the read. The age starts when the leader's message arrives (see `RoundClock`), so the
+ * message's transit time is measured here and added.
  */
 import { raftKinds } from "../../src/codec/messages";
 import { type LogIndex, logIndex } from "../../src/model/types";
@@ -11,17 +11,17 @@ import type { SentMessage } from "../../src/simulation/observer";
 import type { Ghost } from "./ghost";
 import { roundOf } from "./places";
 
-/** The clock counts in whole µs: what is nearer than this is one instant. */
+/** Times closer than this are equal, because the clock counts whole microseconds. */
 const INSTANT_MS = 0.0005;
 
 export class Freshness {
   readonly #cluster: SimulatedCluster;
   readonly #ghost: Ghost;
-  /** When the committed index grew, and how far; ascending. */
+  /** Each advance of the commit index, in time order. */
   readonly #commits: { readonly atMs: number; readonly index: LogIndex }[] = [];
   /** When the first message of a round was sent to a node, by term, round and receiver. */
   readonly #sentMs = new Map<number, number>();
-  /** The longest that a round's first message was under way to a node, in its present life. */
+  /** The longest transit time of a round's first message to each running process. */
   readonly #underWayMs = new Map<SimulatedNode, number>();
 
   constructor(cluster: SimulatedCluster, ghost: Ghost) {
@@ -49,9 +49,9 @@ export class Freshness {
   };
 
   /**
-   * What a copy of `node` that calls itself `ageMs` old must hold at least. What was committed in
-   * the very instant from which the age counts, it need not: a leader that is a majority by itself
-   * confirms a round, sends it and commits more within one turn, and what it told is true.
+   * Returns the minimum index for a node that reports an age of `ageMs`. Commits at the exact start
+   * of that age are excluded, because a single-voter leader can confirm a round, send it and commit
+   * more in one turn.
    */
   owed(node: SimulatedNode, ageMs: number): LogIndex {
     const underWayMs = this.#underWayMs.get(node) ?? 0;

@@ -1,7 +1,7 @@
 /**
- * What an all-seeing witness knows of a cluster, beside what its nodes believe: which entries are
- * committed, what was ever written under an index and term, and who led which term. The registries
- * are written once; the invariants hold the nodes against them.
+ * Ghost state: the global truth about a cluster, independent of what its nodes believe. It records
+ * the committed entries, every entry written at each index and term, and each term's leader.
+ * Records are write-once, and the invariants compare the nodes with them.
  */
 
 import { configurationOf, majority } from "../../src/machines/raft/context";
@@ -31,21 +31,21 @@ interface Stretch {
   lastIndex: LogIndex;
 }
 
-/** A configuration in somebody's log. */
+/** A configuration in some node's log. */
 interface Appended extends ConfigurationEntry {
   readonly chain: number | undefined;
 }
 
 export class Ghost {
   readonly leaders = new Map<Term, NodeId>();
-  /** Nodes whose disks have lost what they held: it counts as held. */
+  /** Nodes whose disks have lost data. Quorum checks still count that data. */
   readonly forgetful = new Set<NodeId>();
-  /** Those that are committed, from the first commit on; the last is in force. */
+  /** The committed configurations. The last is in effect. */
   readonly configurations: ConfigurationEntry[] = [];
   readonly #cluster: SimulatedCluster;
-  /** Chains of the committed entries, from index 1 on. */
+  /** Chain hashes of the committed entries, starting at index 1. */
   readonly #committed: number[] = [];
-  /** In which leader's term, and by whom, they were committed. */
+  /** The term and the voters of each commit. */
   readonly #committedIn: Stretch[] = [];
   /** Every configuration that was ever appended, with its chain, by index. */
   readonly #appended: Appended[][] = [];
@@ -67,8 +67,8 @@ export class Ghost {
   }
 
   /**
-   * Takes over everything up to `index` from the log of the leader that commits it. One that slept
-   * may commit late what its successors have committed long since: that is nothing new.
+   * Records the leader's entries up to `index` as committed. A leader that was paused may commit
+   * entries that its successors have already committed.
    */
   commit(leader: SimulatedNode, context: RaftContext, index: LogIndex): void {
     if (index <= this.committedIndex) return;
@@ -91,7 +91,7 @@ export class Ghost {
     return this.#committedIn.findLast((stretch) => stretch.term < term)?.lastIndex ?? logIndex(0);
   }
 
-  /** Who had a say when an entry was committed; null where it is not. */
+  /** Returns the voters at the time an entry was committed, or null if it is uncommitted. */
   votersOf(index: LogIndex): readonly Member[] | null {
     return this.#committedIn.find(({ lastIndex }) => lastIndex >= index)?.voters ?? null;
   }
@@ -110,7 +110,7 @@ export class Ghost {
       .map(({ configuration }) => configuration);
   }
 
-  /** The latest one that a node's disk holds, whether it runs or not; null where there is none. */
+  /** Returns the latest configuration on a node's disk, even if the node is down, or null. */
   configurationOn({ witness }: SimulatedNode): Configuration | null {
     const found = this.#appended
       .slice(0, witness.durableIndex + 1)

@@ -6,7 +6,7 @@ import type { Freshness } from "./freshness";
 import type { Ghost } from "./ghost";
 import type { WrongCopies } from "./wrong-copies";
 
-/** What an invariant may look at. */
+/** The state that an invariant can inspect. */
 export interface World {
   readonly cluster: SimulatedCluster;
   readonly ghost: Ghost;
@@ -14,11 +14,11 @@ export interface World {
   readonly earlier: EarlierVersion;
   readonly freshness: Freshness;
   readonly wrongCopies: WrongCopies;
-  /** Whether its disk has failed it, so that it may stop for a typed reason. */
+  /** Whether the node had a disk fault and so may stop with a typed error. */
   readonly mayStop: (node: SimulatedNode) => boolean;
-  /** Whether its disk has lost what was durable: then it need not know any more what it knew. */
+  /** Whether the node's disk lost durable data. */
   readonly mayForget: (node: SimulatedNode) => boolean;
-  /** Names under which a start after that would find a snapshot in which a bit has flipped. */
+  /** File names of the node's corrupted snapshots. */
   readonly rottenOf: (
     node: SimulatedNode,
     after?: "a kill" | "a power loss",
@@ -29,11 +29,11 @@ export interface World {
 export interface Invariant {
   /** As "I1 election safety". */
   readonly name: string;
-  /** Watches from the first event on; `violate` ends the simulation. */
+  /** Installs the observers. `violate` stops the simulation. */
   watch(world: World, violate: (detail: string) => never): ClusterObserver;
 }
 
-/** The chart's present knowledge; a node that just acts is running. */
+/** Returns the Raft context of a running node. */
 export function contextOf(node: SimulatedNode) {
   const { running } = node;
   if (running === null) throw new Error(`node ${node.id} does not run`);

@@ -1,6 +1,6 @@
 /**
- * The key-value map once more, as simple as can be: what the committed commands must have answered.
- * Written from the words of the data model, not from the projection, which is held against it.
+ * A minimal reference model that computes the expected result of each committed command. It is
+ * written from the specification, independently of the projection that it checks.
  */
 
 import { accountOf, decodeCommandIn } from "../../src/codec/entries";
@@ -38,14 +38,14 @@ export interface Expected {
   readonly answer: string;
   /** False for a command that changed nothing. */
   readonly tookEffect: boolean;
-  /** Whoever asked had no right to it: the same may be asked for again. */
+  /** Whether the request was denied, in which case it may be sent again. */
   readonly isForbidden: boolean;
   /** The store's revision after it, and the oldest one that is kept. */
   readonly revision: number;
   readonly compacted: number;
-  /** Of a transaction that was carried out. */
+  /** Set if a transaction was executed. */
   readonly txn: Plan | null;
-  /** Leases that it has ended because their time was up. */
+  /** Leases that this entry expired. */
   readonly expired: readonly LeaseId[];
 }
 
@@ -60,9 +60,9 @@ export class KvModel {
   readonly #versions = new Map<string, Version[]>();
   readonly #answers: AnswerModel;
   readonly #expected: Expected[] = [];
-  /** By revision: the entry that made it. */
+  /** The log index of each revision. */
   readonly #indexes: number[] = [0];
-  /** Of the entry that is being applied. */
+  /** The transaction of the entry being applied. */
   #txn: Plan | null = null;
   #expired: readonly LeaseId[] = [];
   #revision = 0;
@@ -74,11 +74,11 @@ export class KvModel {
     this.#answers = new AnswerModel(limits);
   }
 
-  /** The last entry that was folded in. */
+  /** The last applied index. */
   get lastIndex(): number {
     return this.#expected.length;
   }
-  /** After that entry. */
+  /** The revisions after the last applied entry. */
   get present(): Marks {
     return { compacted: this.#compacted, revision: this.#revision, timeMs: this.#timeMs };
   }
@@ -92,14 +92,14 @@ export class KvModel {
     return this.#versions.get(key)?.findLast((version) => version.index <= index) ?? absent;
   }
 
-  /** The last entry before the next revision. Errors: there is no such revision yet. */
+  /** Returns the last index at a revision. Throws if the revision does not exist yet. */
   indexOf(revision: number): LogIndex {
     const index = this.#indexes[revision];
     if (index === undefined) throw new Error(`there is no revision ${revision} yet`);
     return logIndex(index);
   }
 
-  /** What a transaction that only reads answers as of the entry at `index`. */
+  /** Evaluates a read-only transaction at `index`. */
   read(txn: Txn, index: LogIndex): Plan {
     const { compacted = 0, revision = 0 } = this.expected(index) ?? {};
     return this.#plan(txn, index, { compacted, at: revision + 1 });
@@ -122,7 +122,7 @@ export class KvModel {
     return { items, more: false };
   }
 
-  /** Errors: when the entry's time goes back. */
+  /** Applies an entry. Throws if its time goes backwards. */
   apply(entry: LogEntry): void {
     if (entry.timeMs < this.#timeMs) throw new Error(`the time of entry ${entry.index} goes back`);
     this.#timeMs = entry.timeMs;
@@ -209,7 +209,7 @@ export class KvModel {
     }
   }
 
-  /** "All keys of the leases end at one revision." */
+  /** Deletes all keys of the leases at one revision. */
   #revoke(command: RevokeCommand, entry: LogEntry): string {
     const ended = this.leases.revoke(command, entry);
     if (ended.length === 0) return this.#refuse("leaseNotFound", entry);
@@ -220,7 +220,7 @@ export class KvModel {
     return this.#answer({ kind: "revoked", changes: keys.length }, entry);
   }
 
-  /** The keys that end with one of these leases. */
+  /** Returns the keys attached to these leases. */
   #keysOf(leases: readonly LeaseId[], { index }: LogEntry): readonly string[] {
     const leaseOf = (key: string) => this.versionAt(key, index).lease;
     return [...this.#versions.keys()].filter(
@@ -236,7 +236,7 @@ export class KvModel {
     return this.#answer({ kind: "compacted", compactedRevision: at }, entry);
   }
 
-  /** "All conditions see the state before it, each operation also those before it." */
+  /** Conditions see the state before the transaction. Operations also see earlier operations. */
   #transact(txn: Txn, entry: LogEntry): string {
     const at = this.#revision + 1;
     const plan = this.#plan(txn, entry.index, { compacted: this.#compacted, at });
@@ -303,7 +303,7 @@ export class KvModel {
   }
 }
 
-/** An answer as text that is equal for equal answers. */
+/** Canonical text of a result. */
 export const canonical = (result: object): string =>
   JSON.stringify(Object.entries(result).sort(([a], [b]) => (a < b ? -1 : 1)));
 

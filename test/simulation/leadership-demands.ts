@@ -1,6 +1,6 @@
 /**
- * What the liveness phase demands of leadership, beside that some node leads: a leader that lost
- * its majority steps down, one that is asked to transfers it, and one that is heard keeps it.
+ * Liveness checks for leadership: a leader without a quorum steps down, a transfer succeeds, and a
+ * leader with a quorum is not deposed.
  */
 import { configurationOf, majority } from "../../src/machines/raft/context";
 import { membersOf } from "../../src/model/types";
@@ -10,13 +10,13 @@ import type { Run } from "./run";
 
 /** How long disks may take to be bound, and leadership to be transferred. Units: ms. */
 const SOON_MS = 5000;
-/** How often the leader may be asked: a transfer is given up after an election timeout. */
+/** Maximum attempts, because a transfer is aborted after an election timeout. */
 const TRANSFERS_MAX = 3;
-/** How long terms must stand still. Units: election timeouts. */
+/** How long the term must stay constant, in election timeouts. */
 const STILL_TIMEOUTS = 20;
-/** It is idle time, of which a simulator pays for each heartbeat: some runs stand for all. */
+/** Only some runs do this check, because simulating idle heartbeats is expensive. */
 const STILL_CHANCE = 0.25;
-/** What the network had held back, and whoever learns late of a term, may cost this many. */
+/** Term changes allowed for delayed messages and lagging nodes. */
 const TERMS_MAX = 2;
 
 type Core = readonly SimulatedNode[];
@@ -27,10 +27,7 @@ const votersAmong = ({ configuration }: Run, core: Core): Core =>
 
 const contextOf = ({ running }: SimulatedNode) => running?.actor.raft.context ?? null;
 
-/**
- * "A leader steps down if an election timeout elapses without a successful round of heartbeats to a
- * majority" (Thesis §6.2): by now nobody leads who is cut off. Errors: `InvariantViolation`.
- */
+/** Checks that no isolated node is still a leader (Thesis §6.2). */
 export function demandStepDown({ cluster }: Run, core: Core): void {
   for (const node of cluster.nodes) {
     if (core.includes(node) || node.isPaused || !contextOf(node)?.leadership) continue;
@@ -38,10 +35,7 @@ export function demandStepDown({ cluster }: Run, core: Core): void {
   }
 }
 
-/**
- * Every node of the core that has ever met the leader is bound to its disk before long, and counts
- * from then on. Errors: `InvariantViolation`.
- */
+/** Checks that the disk ID of every core node that has connected to the leader is bound soon. */
 export function demandBindings({ cluster }: Run, core: Core): void {
   const areBound = () => {
     const leader = cluster.leader();
@@ -55,10 +49,7 @@ export function demandBindings({ cluster }: Run, core: Core): void {
   cluster.violate("L bindings", "a disk of the core is never bound");
 }
 
-/**
- * Every copy is known to be younger than a follower would wait for its leader: else nobody could
- * tell a stale read from a lost one. Errors: `InvariantViolation`.
- */
+/** Checks that every node reports a staleness below the election timeout. */
 export function demandFreshness({ cluster, scenario }: Run, core: Core): void {
   const { electionTimeoutMs } = scenario.setup.timing;
   const isFresh = ({ running }: SimulatedNode) =>
@@ -69,9 +60,8 @@ export function demandFreshness({ cluster, scenario }: Run, core: Core): void {
 }
 
 /**
- * "The prior leader stops accepting new client requests", brings the target up to date and sends
- * it TimeoutNow (Thesis §3.10): another leads before an election would have come by itself, and a
- * write that was under way is not left in doubt. Errors: `InvariantViolation`.
+ * Checks that a transfer (Thesis §3.10) is faster than an election timeout, and that a write in
+ * flight gets a definite outcome.
  */
 export function demandTransfer(run: Run, core: Core, write: WriteOn): void {
   const { cluster, scenario } = run;
@@ -83,7 +73,7 @@ export function demandTransfer(run: Run, core: Core, write: WriteOn): void {
     const ends: unknown[] = [];
     cluster.act(() => {
       write(before)((end) => ends.push(end));
-      // Once the write is in the log, and before it is committed.
+      // Request the transfer after the write is appended and before it is committed.
       cluster.clock.schedule(0, () => askToHandOver(before));
     });
     const isHandedOver = () => {
@@ -102,11 +92,7 @@ export function demandTransfer(run: Run, core: Core, write: WriteOn): void {
 const askToHandOver = ({ life, running }: SimulatedNode): void =>
   life.run(() => running?.actor.raft.step({ type: "transfer.requested", to: null }));
 
-/**
- * A leader that a majority hears is left in peace by all others, who hear that majority but not the
- * leader: of two that cannot meet the one must not depose the other for ever. Errors:
- * `InvariantViolation`.
- */
+/** Checks that nodes that reach a majority, but not the leader, do not keep deposing it. */
 export function demandStableTerms(run: Run, core: Core): boolean {
   const { cluster, configuration, scenario } = run;
   const leader = cluster.leader();

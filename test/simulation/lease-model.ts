@@ -1,10 +1,10 @@
-/** Leases from the words of the data model. */
+/** An independent model of leases. */
 
 import type { GrantCommand, RenewCommand, RevokeCommand } from "../../src/model/command";
 import { type LeaseId, type LogEntry, leaseId } from "../../src/model/types";
 
 export class LeaseModel {
-  /** By number: the whole time of each, and when it is up. */
+  /** The TTL and expiry time of each lease. */
   readonly #leases = new Map<LeaseId, { readonly ttlMs: number; readonly endsAtMs: number }>();
 
   readonly #owners = new Map<LeaseId, string | null>();
@@ -17,7 +17,7 @@ export class LeaseModel {
   get size(): number {
     return this.#leases.size;
   }
-  /** When the last one is up, unless it is renewed; 0 where there is none. Units: cluster time. */
+  /** The latest expiry in cluster time, or 0 if there are no leases. */
   get lastEndMs(): number {
     return Math.max(0, ...[...this.#leases.values()].map(({ endsAtMs }) => endsAtMs));
   }
@@ -26,7 +26,7 @@ export class LeaseModel {
     return this.#leases.has(id);
   }
 
-  /** Its number; null where a client has chosen one that is taken. */
+  /** Returns the lease's ID, or null if the client chose one that is in use. */
   grant(
     { lease: wanted, ttlMs }: GrantCommand,
     { index, timeMs }: LogEntry,
@@ -49,7 +49,7 @@ export class LeaseModel {
     });
   }
 
-  /** Those that end: "an expiry only ends what is still due". */
+  /** Returns the revoked leases. An expiry skips leases that have since been renewed. */
   revoke({ isExpiry, leases }: RevokeCommand, { timeMs }: LogEntry): readonly LeaseId[] {
     return leases.filter((id) => {
       const lease = this.#leases.get(id);

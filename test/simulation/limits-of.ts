@@ -1,6 +1,6 @@
 /**
- * The bounds of a scenario's nodes. Under production's, most are never met in the life of a
- * simulated cluster, so some clusters are made with bounds that are met all the time.
+ * The limits of a scenario's nodes. A simulation rarely reaches the production limits, so some
+ * scenarios use much lower ones.
  */
 
 import { defaultHistory } from "../../src/actors/history-compactor";
@@ -31,13 +31,13 @@ const crampedLimits = {
   leaseKeysExpiredMax: 2,
 } as const;
 
-/** So little that a leader compacts all the time. */
+/** So short that the leader compacts constantly. */
 const shortHistory = { historyBytes: 3000, historyAgeMs: 0 } as const;
 
-/** Within the life of a cluster. */
+/** Intervals short enough to elapse in a simulation. */
 const often = { compareMs: 1000, scrubEveryMs: 1000, watchProgressMs: 1000 } as const;
 
-/** Retries reach back less far than this. Whoever is later counts. */
+/** Low retention of cached results. Retries must arrive within it to be deduplicated. */
 const forgetfulLimits = { ageMsMin: 6000, newerKeysMin: 120, evictionsPerEntryMax: 4 } as const;
 
 type Limits = Pick<

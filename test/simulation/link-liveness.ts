@@ -1,6 +1,6 @@
 /**
- * The links' part of the liveness phase: all that should be open come to be, and stay so, and
- * nobody goes on believing in another.
+ * Liveness checks for links: all links within the core open and stay open, and dead ones are
+ * detected.
  */
 
 import type { NodeId } from "../../src/model/types";
@@ -8,13 +8,13 @@ import type { SimulatedNode } from "../../src/simulation/node";
 import { StreamNetwork } from "../../src/simulation/stream-network";
 import type { Run } from "./run";
 
-/** An end that still believes in a dead link, then its patience, back-off and dial. Units: ms. */
+/** Time to detect a dead link, back off and reconnect. */
 const REOPENED_MS_MAX = 10_000;
-/** Longer than any end of a link waits for a sign of life. Units: ms. */
+/** Longer than any link timeout. */
 const QUIET_MS = 7000;
 const NAME = "L links";
 
-/** Errors: `InvariantViolation`. */
+/** Throws `InvariantViolation` if a link does not open or stay open. */
 export function demandLinks({ cluster }: Run, core: readonly SimulatedNode[]): void {
   const { network } = cluster;
   const pairs = core.flatMap((from) =>
@@ -28,7 +28,7 @@ export function demandLinks({ cluster }: Run, core: readonly SimulatedNode[]): v
     const closed = links();
     cluster.violate(NAME, `not open: ${named((place) => closed[place] === null)}`);
   }
-  // Where there are only messages, links have no patience that could run out.
+  // The message network has no link timeouts.
   if (!(network instanceof StreamNetwork)) return;
   const before = links();
   cluster.run(QUIET_MS);

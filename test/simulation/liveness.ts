@@ -1,6 +1,6 @@
 /**
- * The liveness phase: a random core of at least a majority is healed for good, all others stay as
- * they are, cut off from the core. Then the cluster must come to work again, and stay so.
+ * The liveness phase. A random core of at least a majority is healed permanently, and all other
+ * nodes are cut off from it. The cluster must then recover and stay available.
  */
 
 import type { NodeHandle } from "../../src/actors/node-handle";
@@ -26,20 +26,20 @@ import { demandPromptness } from "./promptness";
 import { demandRoom } from "./room";
 import type { Run } from "./run";
 
-/** All of it must be reached within this virtual time. Units: ms. */
+/** Deadline for recovery, in virtual time. */
 export const PROGRESS_MS_MAX = 20_000;
-/** How long a fresh request waits, and until it is tried again. Units: ms. */
+/** Timeout and retry interval of a request. */
 const ATTEMPT_MS = 500;
-/** A leader counts as stable when nobody challenged it for so many election timeouts. */
+/** A leader is stable after this many election timeouts without a challenge. */
 const STABLE_TIMEOUTS = 6;
-/** How often what the network had held back may unseat a leader. */
+/** How often delayed messages may depose a leader. */
 const UNSEATED_MAX = 3;
-/** The longest that an operator's wish may be on its way. Units: ms. */
+/** The longest time that a membership request can be in flight. */
 const WISHES_MS = 3000;
-/** What a cluster breaks that does not come to work again. */
+/** Violated by a cluster that does not recover. */
 export const PROGRESS = "L progress";
 
-/** Of the core that the scenario has drawn, or of this one. Errors: `InvariantViolation`. */
+/** Heals the scenario's core, or `chosen`, and checks that the cluster recovers. */
 export function demandProgress(run: Run, chosen?: Core): void {
   const core = chosen ?? settledCore(run);
   healCore(run, core);
@@ -50,7 +50,7 @@ export function demandProgress(run: Run, chosen?: Core): void {
   const healedMs = cluster.clock.nowMs;
   const untilMs = healedMs + PROGRESS_MS_MAX;
   let leader: SimulatedNode | null = null;
-  // What the network had held back may still unseat the first ones.
+  // Delayed messages may still depose the first leaders.
   for (let unseated = 0; leader === null || leader !== cluster.leader(); unseated++) {
     if (unseated > UNSEATED_MAX) cluster.violate(PROGRESS, "no leader is left in peace");
     demandAgreement(run, core, untilMs - cluster.clock.nowMs);
@@ -59,7 +59,7 @@ export function demandProgress(run: Run, chosen?: Core): void {
   }
   demandStepDown(run, core);
   demandDepartures(run, core);
-  // Reads first: they must not wait for anybody's write.
+  // Test reads first, because they must not depend on a write.
   demandService(run, core, ["read"]);
   demandService(run, core, ["write", "read"]);
   demandPromptness(run, asking);
@@ -75,7 +75,7 @@ export function demandProgress(run: Run, chosen?: Core): void {
   demandTransfer(run, core, asking.write);
   demandRoom(run, core);
   demandService(run, core, ["read"]);
-  // Whoever waits for a slow sync from before is not heard in a new term.
+  // A node that is waiting for an earlier slow sync cannot respond in a new term.
   cluster.run(Math.max(0, healedMs + SLOW_SYNC_MS_MAX - cluster.clock.nowMs));
   run.watchers.demandHeard(core);
   run.leaseHolders.demandEnded();
@@ -85,9 +85,8 @@ export function demandProgress(run: Run, chosen?: Core): void {
 }
 
 /**
- * What operators wanted last may still be done, or undone, among those who are healed first: who
- * takes part is known for certain only afterwards. A change that was appended meanwhile may need
- * others to commit it, and may remove some of these: then it is settled among the new ones again.
+ * Lets pending membership changes settle, and returns the resulting core. A change appended in the
+ * meantime may need other nodes or remove core nodes, in which case the core is selected again.
  */
 function settledCore(run: Run): Core {
   const { cluster, ghost } = run;
@@ -110,7 +109,7 @@ function healCore(run: Run, core: Core): void {
   const healed = [...core, ...leaversOf(run, core)];
   const others = cluster.nodes.filter((node) => !healed.includes(node));
   cluster.network.partition([healed.map(({ id }) => id), ...others.map(({ id }) => [id])]);
-  // A fault that was on its way may still stop a node: whoever watches over it starts it again.
+  // A pending fault may still stop a node. Restart it, as a supervisor would.
   cluster.observe({
     onEnded(node, { kind }) {
       if (!core.includes(node) || kind === "removed") return;
@@ -126,7 +125,7 @@ function healCore(run: Run, core: Core): void {
       node.disk.capacityBytes = Number.POSITIVE_INFINITY;
       run.pullPlug(node);
       if (run.wrongCopies.has(node)) node.kill();
-      // It would wake with wishes that have long lapsed.
+      // It would resume with membership requests that expired long ago.
       if (run.scenario.setup.churn && node.isPaused) node.kill();
       node.resume();
       if (core.includes(node)) node.boot();
@@ -134,7 +133,7 @@ function healCore(run: Run, core: Core): void {
   });
 }
 
-/** One leads, all follow it, all have applied the same log. */
+/** Whether all nodes follow one leader and have applied the same log. */
 function hasAgreed(core: Core): boolean {
   const leaders = core.filter(({ running }) => running?.actor.raft.role === "Leader");
   const [leader] = leaders;
@@ -150,7 +149,7 @@ function hasAgreed(core: Core): boolean {
   });
 }
 
-/** Fresh requests on every node of the core, tried until they succeed. */
+/** Retries new requests on every core node until they succeed. */
 function demandService(run: Run, core: Core, kinds: readonly ("read" | "write")[]): void {
   const { cluster } = run;
   const waiting = new Map<string, unknown>();
@@ -196,7 +195,7 @@ const freshWrite = ({ id }: SimulatedNode): WriteCall => ({
   idempotencyKey: `fresh-${id}`,
 });
 
-/** Every node of the core says of itself that it can serve and that its disk has room. */
+/** Checks that every core node reports that it is ready and has free space. */
 function demandHealth(run: Run, core: Core): void {
   const { cluster } = run;
   const complaints = () =>
@@ -227,12 +226,12 @@ function demandEqualStates(run: Run, core: Core): void {
   demandAgreement(run, core, PROGRESS_MS_MAX);
   const states = new Set(core.map(({ running }) => running?.projection.stateHash));
   if (states.size !== 1) cluster.violate(PROGRESS, "the core's states differ");
-  // Of what a log no longer holds its snapshot stands for the committed one: see I13.
+  // A snapshot represents the committed log for truncated entries. See I13.
   const logs = new Set(core.map(({ witness }) => witness.chainAt(witness.lastIndex)));
   if (logs.size !== 1) cluster.violate(PROGRESS, "the core's logs differ");
 }
 
-/** Upgrades what is left of an earlier version. Where all members are there, all commands are. */
+/** Upgrades the remaining old nodes. If all members are up, all commands must become available. */
 function demandLevel(run: Run, core: Core): void {
   const { cluster, configuration, earlier } = run;
   for (const node of core.filter(earlier.runsOn)) {

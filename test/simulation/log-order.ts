@@ -1,8 +1,7 @@
 /**
- * The log as witness of linearizability: it is the one order of all writes, so every answer can be
- * held against it at once. Each command took effect where the log says, answers are the model's,
- * and no operation lies before one that had ended when it began. O(1) for each operation, on every
- * seed.
+ * Checks linearizability against the log, which totally orders all writes. Each command takes
+ * effect at its index, each response matches the model, and no operation precedes one that
+ * completed before it began. This costs O(1) per operation, so it runs on every seed.
  */
 
 import type { Command, CommandResult } from "../../src/model/command";
@@ -18,18 +17,15 @@ import { askedOf, valueText } from "./answer-model";
 import { canonicalResult, KvModel } from "./kv-model";
 import { canonicalItem, itemText, resultsText } from "./txn-model";
 
-/** What was true when an operation began. */
+/** Lower bounds recorded when an operation began. */
 export interface Floor {
-  /** The last place in the log that any client had been told of. */
+  /** The highest index that any client had observed. */
   readonly told: LogIndex;
   /** The last committed entry. */
   readonly committed: LogIndex;
 }
 
-/**
- * Tells one client's wish from all others: what is asked under its retry key, or the value that
- * only it writes.
- */
+/** Identifies a write by its idempotency key and content, or by its unique value. */
 export function wishOf(command: Command | WriteCall): string | null {
   const { idempotencyKey } = command;
   if (idempotencyKey !== null) return `${idempotencyKey} ${askedOf(command)}`;
@@ -57,7 +53,7 @@ export class LogOrder {
     return { told: this.#told, committed };
   }
 
-  /** A client is told that its write was decided. */
+  /** Checks the result of a write. */
   onDecided(command: Command | WriteCall, result: CommandResult, floor: Floor): void {
     const { index } = result;
     const expected = this.model.expected(index);
@@ -76,7 +72,7 @@ export class LogOrder {
     if (index > this.#told) this.#told = index;
   }
 
-  /** A client is told that its write certainly never took effect, nor will. */
+  /** Records that a write definitely failed, so it must never take effect. */
   onDenied(command: Command | WriteCall): void {
     const wish = wishOf(command);
     if (wish === null) return;
@@ -85,19 +81,19 @@ export class LogOrder {
     this.#denied.add(wish);
   }
 
-  /** The client tries again, so that its wish may take effect after all. */
+  /** Records a retry, which allows a failed write to take effect. */
   onRetried(command: Command | WriteCall): void {
     const wish = wishOf(command);
     if (wish !== null) this.#denied.delete(wish);
   }
 
-  /** A client is told what a key holds, from a copy that had applied everything up to `index`. */
+  /** Checks a read from a node that had applied the log up to `index`. */
   onRead(key: string, item: KeyValue | null, index: LogIndex, floor: Floor): void {
     this.#onSeen(index, floor);
     this.onStaleRead(key, item, index, logIndex(0));
   }
 
-  /** The same of a client that took an older copy, which must yet hold everything up to `owed`. */
+  /** Checks a stale read, which must reflect the log at least up to `owed`. */
   onStaleRead(key: string, item: KeyValue | null, index: LogIndex, owed: LogIndex): void {
     if (index < owed) this.#violate(`a stale read is answered at ${index}, and owes ${owed}`);
     const version = this.model.versionAt(key, index);
@@ -108,13 +104,13 @@ export class LogOrder {
     }
   }
 
-  /** A client is told which keys there are. */
+  /** Checks a list response. */
   onListed(range: KeyRange, page: KeyPage, index: LogIndex, floor: Floor): void {
     this.#onSeen(index, floor);
     this.onPage(range, page, index);
   }
 
-  /** The same at a revision that the entry at `index` has made. */
+  /** Checks a list response against the state at `index`. */
   onPage(range: KeyRange, { items, more }: KeyPage, index: LogIndex): void {
     const told = JSON.stringify({ items: items.map(canonicalItem), more });
     const expected = JSON.stringify(this.model.list(range, index));
@@ -126,8 +122,8 @@ export class LogOrder {
   }
 
   /**
-   * A client is told what the operations of its transaction answer, by a node that had applied
-   * everything up to `index`; null where that node no longer keeps what they have read.
+   * Checks a transaction's results from a node that had applied the log up to `index`. They are
+   * null if the node has compacted the data that they read.
    */
   onResults(
     { changes, index: at, revision }: Extract<CommandResult, { kind: "txn" }>,
@@ -142,7 +138,7 @@ export class LogOrder {
     this.#violate(`the transaction at ${at} tells ${told}, not ${expected} (kept: ${isKept})`);
   }
 
-  /** A client is told what a transaction without writes reads. */
+  /** Checks a read-only transaction. */
   onTxnRead(
     txn: Txn,
     { result, results }: { result: CommandResult; results: readonly OperationResult[] | null },
@@ -159,7 +155,7 @@ export class LogOrder {
       this.#violate(`a transaction reads ${told} at ${index}, not ${expected}`);
   }
 
-  /** A client is told what an entry did; null where the node does not know. */
+  /** Checks the reported outcome of an entry, which is null if the node does not have it. */
   onOutcome(index: LogIndex, outcome: EntryOutcome | null): void {
     const tookEffect = this.model.expected(index)?.tookEffect;
     if (outcome === null || (outcome === "effective") === tookEffect) return;

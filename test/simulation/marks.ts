@@ -1,6 +1,6 @@
 /**
- * "Sometimes" marks: what must happen in some of many runs, or the search has been looking where
- * nothing is. A new mark is a line here.
+ * Coverage marks: situations that must occur in some runs, or else the search is not exercising
+ * them.
  */
 import { raftKinds } from "../../src/codec/messages";
 import { configurationAt } from "../../src/machines/raft/context";
@@ -48,7 +48,7 @@ const sometimesApplied =
     },
   });
 
-/** A node goes by another configuration than the one before it. */
+/** Marks a change of a node's configuration. */
 const sometimesConfigured = (isReached: (after: Configuration, before: Configuration) => boolean) =>
   sometimesChanged((_, { configurations }, before) => {
     if (configurations === before?.configurations) return false;
@@ -56,7 +56,7 @@ const sometimesConfigured = (isReached: (after: Configuration, before: Configura
     return Boolean(earlier && latest && isReached(latest.configuration, earlier.configuration));
   });
 
-/** An operator is told so. */
+/** Marks a response to an operator. */
 const sometimesTold =
   (pattern: RegExp): Mark =>
   (reach, { operators }) => {
@@ -77,7 +77,7 @@ const commitsEarlierTerm: Changed = ({ witness }, after, before) =>
   after.commitIndex > before.commitIndex &&
   witness.termAt((before.commitIndex + 1) as typeof before.commitIndex) < after.currentTerm;
 
-/** A snapshot has come in whole and taken the place of what was there. */
+/** A node has installed a snapshot. */
 export const installs: Changed = (_, after, before) =>
   Boolean(
     before?.receiving &&
@@ -170,7 +170,7 @@ const marks: Readonly<Record<string, Mark>> = {
     },
   }),
   "an install was interrupted and went on": (reach) => {
-    /** By receiver: how much of which snapshot it was sent, and whether some of it twice. */
+    /** For each receiver, the snapshot bytes sent and whether any were sent twice. */
     const sentTo = new Map<NodeId, { checksum: number; bytes: number; isRepeated: boolean }>();
     return {
       onSent(_, sent) {
@@ -246,7 +246,7 @@ const LITTLE_BYTES = 256;
 
 export const markNames: readonly string[] = Object.keys(marks);
 
-/** The names of those that a run reaches, as it does. */
+/** Returns a live set of the marks that a run has reached. */
 export function watchMarks(run: Run): ReadonlySet<string> {
   const reached = new Set<string>();
   for (const [name, mark] of Object.entries(marks)) {

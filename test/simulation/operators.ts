@@ -1,6 +1,4 @@
-/**
- * Operators: they change who takes part, remember what they were told, and hold it against the log.
- */
+/** Operators who change the membership and check the responses against the log. */
 import { RequestError } from "../../src/model/errors";
 import {
   type Configuration,
@@ -15,31 +13,31 @@ import type { Run } from "./run";
 
 const TRUTH = "I14 operators are told the truth";
 
-/** How long operators wait. Units: ms. */
+/** Timeouts of operators' requests. */
 export const OPERATOR_TIMEOUTS_MS = [100, 500, 1000] as const;
 
 type Ask<Answer> = Parameters<typeof SimulatedNode.prototype.ask<Answer>>[1];
 
 export class Operators {
-  /** How wishes ended: "ok", or what the node said. */
+  /** Number of requests by outcome: "ok" or the node's error. */
   readonly ends = new Map<string, number>();
   readonly #run: Run;
   readonly #wishes = new Set<string>();
-  /** How often somebody wanted each node added. */
+  /** Number of add requests per node. */
   readonly #wanted = new Map<NodeId, number>();
-  /** Nodes whose only adding has certainly failed: no log may ever name them. */
+  /** Nodes whose only add request definitely failed. They must not appear in any log. */
   readonly #denied = new Set<NodeId>();
 
   constructor(run: Run) {
     this.#run = run;
   }
 
-  /** Whether any of them ever wanted this. */
+  /** Whether an operator ever requested this change. */
   hasWanted(kind: MembershipChange["kind"], id: NodeId): boolean {
     return this.#wishes.has(`${kind} ${id}`);
   }
 
-  /** Whether a node was to go whatever comes of it. */
+  /** Whether a node's removal was forced. */
   isForced(id: NodeId): boolean {
     return this.#wishes.has(`force ${id}`);
   }
@@ -109,7 +107,7 @@ export class Operators {
     if (isOnly && facts.outcome === "not_applied") this.#denied.add(change.id);
   }
 
-  /** What this very event has committed is known a moment later. */
+  /** The ghost state records the current event's commits only afterwards. */
   #onDone(change: MembershipChange, index: number): void {
     const { cluster, ghost } = this.#run;
     cluster.clock.schedule(0, () => {

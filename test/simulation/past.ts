@@ -1,4 +1,4 @@
-/** Clients that read the past: a revision that is kept never changes what it answers. */
+/** Clients that read at past revisions. A retained revision must always read the same. */
 
 import type { TxnResult } from "../../src/model/command";
 import { keyOfText } from "../../src/model/key";
@@ -23,7 +23,7 @@ interface PastQuestion {
   readonly revision: Revision;
 }
 
-/** How many revisions of each node are looked at in the end. */
+/** Number of revisions checked on each node at the end. */
 const LOOKS = 20;
 
 export class Past {
@@ -33,18 +33,18 @@ export class Past {
     this.#run = run;
   }
 
-  /** A revision by its place: 0 is the oldest that is kept, 1 the present, more the future. */
+  /** Selects a revision: 0 is the oldest retained, 1 the current, and above 1 a future one. */
   revisionAt(part: number): Revision {
     const { compacted, revision: present } = this.#run.order.model.present;
     return revision(compacted + Math.round(part * (present - compacted)));
   }
 
-  /** Whether a node takes transactions and compactions: not before all members know them. */
+  /** Whether a node accepts transactions and compactions, which all members must support. */
   isKeptOn({ running }: SimulatedNode): boolean {
     return (running?.projection.level ?? 0) >= HISTORY_LEVEL;
   }
 
-  /** Reads at a revision: linearizably on this node, and on all others that have come so far. */
+  /** Reads at a revision, linearizably on this node and locally on all others that have it. */
   read(node: SimulatedNode, question: PastQuestion, timeoutMs: number): void {
     this.#run.clients.whenReadable(node, timeoutMs, ({ projection }) => {
       if (question.revision > projection.revision) {
@@ -79,7 +79,7 @@ export class Past {
     });
   }
 
-  /** Every node that runs still tells the past as it was. */
+  /** Checks every running node's history against the model. */
   demandWhole(): void {
     for (const node of this.#run.cluster.nodes) {
       for (let look = 0; look <= LOOKS; look++) {
@@ -103,7 +103,7 @@ export class Past {
     this.#demandChanges(id, projection, key, index);
   }
 
-  /** Who watches from the oldest change on hears of all, each with what it replaced. */
+  /** Checks that a watch from the oldest change gets every change with its previous value. */
   #demandEveryChange({ id, running }: SimulatedNode): void {
     const { changes, revision: last } = running?.projection ?? {};
     if (!changes || last === undefined) return;
@@ -120,7 +120,7 @@ export class Past {
     }
   }
 
-  /** What has become of a key is told from its newest change on. */
+  /** Checks a key's change history, newest first. */
   #demandChanges(id: number, projection: KvProjection, key: Key, index: LogIndex): void {
     const before = revision((this.#run.order.model.expected(index)?.revision ?? 0) + 1);
     const changes = projection.history(key, { before, bytesMax: 1e9, limit: 1 }).changes();
@@ -130,7 +130,7 @@ export class Past {
     this.#violate(`node ${id} tells another change of ${key} before ${before}`);
   }
 
-  /** Keys that were read together, for the search for an order. */
+  /** Records the reads for the linearizability check. */
   #record(
     results: readonly OperationResult[],
     asked: { readonly client: string; readonly invokedAt: number; readonly revision: Revision },

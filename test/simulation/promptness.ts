@@ -1,19 +1,15 @@
-/** What the liveness phase demands of answers: they do not wait for a heartbeat. */
+/** Liveness check that responses do not wait for a heartbeat. */
 
 import type { SimulatedNode } from "../../src/simulation/node";
 import type { Question } from "./liveness";
 import type { Run } from "./run";
 
 const ASKED = 12;
-/** Others may come between: a snapshot, or an entry of the leader's own. */
+/** Some responses may be delayed by a snapshot or by the leader's own entries. */
 const LATE_MAX = 3;
 const ANSWERED_MS_MAX = 500;
 
-/**
- * "A command can complete as soon as a majority of the cluster has responded to a single round of
- * remote procedure calls" (Raft §5.3): a write and a read need no heartbeat to be answered. Errors:
- * `InvariantViolation`.
- */
+/** Checks that writes and reads complete in one round trip to a majority (Raft §5.3). */
 export function demandPromptness(
   { cluster, scenario }: Run,
   asking: Readonly<Record<"read" | "write", (node: SimulatedNode) => Question>>,
@@ -33,7 +29,7 @@ export function demandPromptness(
       );
       cluster.runUntil(() => isAnswered, ANSWERED_MS_MAX);
       tookMs.push(cluster.clock.nowMs - startMs);
-      // Each meets another moment between two heartbeats.
+      // Vary the phase relative to the heartbeats.
       cluster.run(heartbeatIntervalMs * 0.3);
     }
     const late = tookMs.filter((ms) => ms > heartbeatIntervalMs / 2).length;

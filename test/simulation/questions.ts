@@ -1,4 +1,4 @@
-/** Questions to nodes, each of which must be answered in time, and how they ended. */
+/** Sends requests to nodes, checks their deadlines and counts their outcomes. */
 
 import type { Command } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
@@ -21,7 +21,7 @@ export interface Copy {
   readonly appliedIndex: LogIndex;
 }
 
-/** What nobody has answered yet. */
+/** A pending request. */
 interface Question {
   readonly node: SimulatedNode;
   /** null for a read. */
@@ -35,7 +35,7 @@ interface Asking<Answer> extends Question {
 }
 
 export class Questions {
-  /** How the writes and reads ended: "ok", "unknown", or the error's code. */
+  /** Number of reads and writes by outcome: "ok", "unknown" or the error code. */
   readonly ends = new Map<string, number>();
   readonly #cluster: SimulatedCluster;
   readonly #wrongCopies: WrongCopies;
@@ -46,22 +46,22 @@ export class Questions {
     this.#wrongCopies = wrongCopies;
   }
 
-  /** A node that stops in good order leaves nobody without an end; one that dies then, may. */
+  /** Checks that a node that stops gracefully has completed all its requests. */
   demandAllTold(node: SimulatedNode): void {
     if (node.life.isOver) return;
-    // What still lies in its socket it will never have been asked.
+    // Requests that the node has not read yet are exempt.
     const asked = [...this.#open].filter((open) => open.node === node).length;
     const left = asked - node.unheardCallers;
     if (left > 0) this.#cluster.violate(ANSWERED, `node ${node.id} stops, ${left} wait`);
   }
 
   /**
-   * Of a write that the node had in its log, and that was asked for only once: a leader that loses
-   * its leadership tells that nobody knows what comes of it, at once.
+   * Whether a write that was appended and sent only once is still pending. A deposed leader must
+   * immediately report its outcome as unknown.
    */
   awaits(node: SimulatedNode, command: Command | WriteCall): boolean {
     const wanted = wishOf(command);
-    // Nobody can tell whose it is: the leader compacts, too.
+    // The leader proposes compactions too, so their origin is unknown.
     if (wanted === null) return false;
     return [...this.#open].some(
       ({ node: asked, wish }) =>
@@ -69,7 +69,7 @@ export class Questions {
     );
   }
 
-  /** Asks for leave to read; `onReadable` then looks at the copy, in the same moment. */
+  /** Waits until a linearizable read is safe, then calls `onReadable` in the same event. */
   whenReadable(node: SimulatedNode, timeoutMs: number, onReadable: (copy: Copy) => void): void {
     this.ask<RequestError | Copy>({
       node,
@@ -92,7 +92,7 @@ export class Questions {
     });
   }
 
-  /** Asks a node to tell `sink` what becomes of some keys. */
+  /** Starts a watch that sends its events to `sink`. */
   watch(
     node: SimulatedNode,
     request: WatchRequest,
@@ -108,7 +108,7 @@ export class Questions {
     });
   }
 
-  /** Asks for the whole time of a lease once more. */
+  /** Renews a lease. */
   renew(
     node: SimulatedNode,
     lease: LeaseId,
@@ -124,7 +124,7 @@ export class Questions {
     });
   }
 
-  /** Asks, and looks whether there is an answer when the time is up. */
+  /** Sends a request and checks that it completes by its deadline. */
   protected ask<Answer>({ node, wish, timeoutMs, settle, question }: Asking<Answer>): void {
     const asking = { node, wish };
     this.#open.add(asking);

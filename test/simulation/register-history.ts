@@ -10,13 +10,13 @@ export interface RegisterWorkload {
   readonly operations: number;
   readonly clients: number;
   readonly keys: number;
-  /** How many of a hundred operations never learn their outcome. */
+  /** Percentage of operations that get no response. */
   readonly lostPercent: number;
-  /** Whether clients are told of revisions. */
+  /** Whether responses include revisions. */
   readonly tellsRevisions: boolean;
 }
 
-/** The plainest store: what is applied is applied at one moment. */
+/** A minimal store that applies each operation atomically. */
 export class Register {
   revision = 0;
   readonly items = new Map<string, { readonly value: string; readonly modRevision: number }>();
@@ -48,7 +48,7 @@ function holds(condition: Condition | null, modRevision: number | null): boolean
     : modRevision === condition.revision;
 }
 
-/** Clients that each ask, wait and ask again; every effect falls between question and answer. */
+/** Generates a history in which each operation takes effect between its request and response. */
 export function registerHistory(random: SeededRandom, workload: RegisterWorkload): Operation[] {
   const store = new Register();
   const recorder = new HistoryRecorder();
@@ -101,7 +101,7 @@ function randomCall(random: SeededRandom, value: string, seen: number): Call {
   return kind < 9 ? { kind: "set", value, condition } : { kind: "delete", condition };
 }
 
-/** The answer of a store that keeps its revisions to itself. */
+/** Removes the revisions from a response. */
 function silent(answer: Answer): Answer {
   const { kind } = answer;
   if (kind === "value" || kind === "preconditionFailed") {

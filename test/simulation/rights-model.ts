@@ -1,4 +1,4 @@
-/** Who may do what, from the words of `docs/security.md`: it shares no rule with the product. */
+/** A model of the permissions in `docs/security.md`. It shares no code with the product. */
 
 import { fromLongForm } from "../../src/codec/single-key";
 import type { AccessCommand, Command } from "../../src/model/command";
@@ -40,7 +40,7 @@ export class RightsModel {
     return this.#tables.at(-1)?.from ?? 0;
   }
 
-  /** False where another change came between. */
+  /** Returns false if another change intervened. */
   change({ access, basis }: AccessCommand, index: number): boolean {
     if (basis !== this.lastChange) return false;
     const accounts = new Map(access.accounts.map((account) => [account.id as number, account]));
@@ -48,7 +48,7 @@ export class RightsModel {
     return true;
   }
 
-  /** Whether an account may, after the entry at `first` or any later one up to `last`. */
+  /** Whether an account had the rights at any index from `first` to `last`. */
   allows(account: number, demand: Demand, first: number, last = first): boolean {
     return this.#tables.some(({ accounts, from, isEnabled }, place) => {
       const until = this.#tables[place + 1]?.from ?? Number.POSITIVE_INFINITY;
@@ -97,11 +97,11 @@ export class RightsModel {
   }
 }
 
-/** "Keys that begin so." */
+/** Whether a span lies within one of the prefixes. */
 const begin = (prefixes: readonly string[], { end, key }: KeySpan): boolean =>
   prefixes.some((prefix) => {
     if (end === null || prefix === "") return key.startsWith(prefix);
-    // All keys from the first to the last that there may be.
+    // The whole range must be inside the prefix.
     return key.startsWith(prefix) && end !== "" && lastBefore(end).startsWith(prefix);
   });
 
@@ -112,7 +112,7 @@ export const reading =
   (span: KeySpan): Demand =>
   ({ read }) =>
     begin(read, span);
-/** "Both: also deletes, conditions, transactions, because they tell what was there before." */
+/** Deletes, conditions and transactions need both rights, because they reveal the old state. */
 const changing =
   (span: KeySpan): Demand =>
   ({ read, write }) =>
@@ -120,7 +120,7 @@ const changing =
 
 const one = (key: string) => ({ key, end: null }) as KeySpan;
 
-/** What the log's own judgement demands; who may use a lease depends on its keys. */
+/** The rights checked when a command is applied. Access to a lease depends on its keys. */
 export function demandOf(command: Command | WriteCall, leases = NO_LEASES): Demand {
   switch (command.op) {
     case "set": {
@@ -150,7 +150,7 @@ export function demandOf(command: Command | WriteCall, leases = NO_LEASES): Dema
   }
 }
 
-/** "A transaction needs the rights for all its keys, those of the branch that is not taken too." */
+/** A transaction needs rights to the keys of both branches. */
 const transacting = ({ compares, failure, success }: Txn, leases: Leases): readonly Demand[] => [
   ...compares.map(reading),
   ...[...success, ...failure].flatMap((operation) => operating(operation, leases)),
@@ -178,7 +178,7 @@ const writing =
   ({ write }) =>
     begin(write, one(key));
 
-/** A lease with keys is for those who may write one of them; without an owner, also read it. */
+/** Using a lease needs write access to one of its keys, and read access if it has no owner. */
 const using =
   (lease: LeaseId, { keysOf, ownerOf }: Leases): Demand =>
   (rights) => {

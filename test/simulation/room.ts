@@ -1,4 +1,4 @@
-/** What the liveness phase demands where one disk is full, and it is the leader's. */
+/** Liveness checks for a leader with a full disk. */
 
 import { majority } from "../../src/machines/raft/context";
 import { keyOfText } from "../../src/model/key";
@@ -9,25 +9,24 @@ import type { Run } from "./run";
 
 /** The invariant that a leader with a full disk hands over. */
 export const ROOM = "L room";
-/** In how many runs a disk is filled: it takes a while to heal, and some runs stand for all. */
+/** Only some runs fill a disk, because the check is slow. */
 const FULL_CHANCE = 0.25;
-/** Until another leads and the write is done; a full leader tries one successor after another. */
+/** Time for a transfer and the write. A full leader tries each successor in turn. */
 const SOON_MS = 10_000;
-/** How long the write waits, and until it is tried again. Units: ms. */
+/** Timeout and retry interval of the write. */
 const ATTEMPT_MS = 500;
-/** More than the reserve of a simulated node, and what its log has put by. */
+/** Larger than a simulated node's disk reserve plus its preallocated log space. */
 const HUGE_CHARS = 20_000;
 
 /**
- * "Progress whenever a mutually connected quorum with healthy disks exists" (reliability, promise
- * 6): where the core's other voters are one and have room, the leader's full disk keeps nobody from
- * a set, and another leads soon. Errors: `InvariantViolation`.
+ * Checks that a set succeeds and leadership moves when the leader's disk is full, provided that the
+ * other core voters form a quorum and have free space.
  */
 export function demandRoom(run: Run, core: readonly SimulatedNode[]): void {
   if (run.cluster.random.fork("room").chance(FULL_CHANCE)) demandSuccessor(run, core);
 }
 
-/** The same in every run. Errors: `InvariantViolation`. */
+/** The unconditional form of `demandRoom`. */
 export function demandSuccessor(run: Run, core: readonly SimulatedNode[]): void {
   const { cluster, configuration } = run;
   const full = cluster.leader();

@@ -1,4 +1,4 @@
-/** A scenario being carried out, with every invariant looking on. */
+/** Executes a scenario while checking all invariants. */
 
 import { type Configuration, membersOf, type NodeId } from "../../src/model/types";
 import { NODES_MAX, SimulatedCluster } from "../../src/simulation/cluster";
@@ -30,7 +30,7 @@ import { WantedChanges } from "./wanted-changes";
 import { Watchers } from "./watchers";
 import { WrongCopies } from "./wrong-copies";
 
-/** What answers break that no order explains, or none that was found. */
+/** Violated by a history that is not linearizable or whose check is inconclusive. */
 export const LINEARIZABLE = "linearizability";
 
 export class Run implements World {
@@ -53,20 +53,20 @@ export class Run implements World {
   readonly lockClients: LockClients;
   /** Nodes whose disks have hung: only a restart frees them. */
   readonly stuck = new Set<SimulatedNode>();
-  /** How often each kind of action was done. */
+  /** Number of actions performed, by kind. */
   readonly done = new Map<string, number>();
   readonly scenario: Scenario;
-  /** Hears of each action just before it is done. */
+  /** Called before each action. */
   onAction: (action: Action) => void = () => {};
   readonly #diskRandom: Seeded;
   readonly #mayStop = new Set<SimulatedNode>();
-  /** Their disks have lost what nobody brings back. */
+  /** Nodes with unrecoverable data loss. */
   readonly #isBeyondMending = new Set<SimulatedNode>();
-  /** By node: snapshots in which a bit has flipped, and the names they had. */
+  /** Each node's corrupted snapshots and their file names. */
   readonly #rotten = new Map<SimulatedNode, Map<StoredFile, string>>();
-  /** Called once, with whoever is elected next. */
+  /** Callbacks for the next elected leader. */
   #whenElected: ((leader: SimulatedNode) => void)[] = [];
-  /** Set when the liveness phase begins: faults that would begin now do not. */
+  /** Set in the liveness phase, when no new faults start. */
   #isCalm = false;
 
   constructor(scenario: Scenario, recipe: Partial<NodeRecipe> = {}) {
@@ -120,8 +120,8 @@ export class Run implements World {
   }
 
   /**
-   * The whole scenario, then the liveness phase, then the judgement over what clients were told.
-   * Errors: `InvariantViolation`.
+   * Runs the scenario, the liveness phase and the linearizability check. Throws
+   * `InvariantViolation`.
    */
   carryOut(): void {
     const { actions, durationMs } = this.scenario;
@@ -137,7 +137,7 @@ export class Run implements World {
     this.#judge();
   }
 
-  /** Wing and Gong's search knows nothing of the log: it believes the clients alone. */
+  /** This check uses only the clients' history, not the log. */
   #judge(): void {
     const verdict = this.clients.judge();
     if (verdict.kind === "linearizable") return;
@@ -145,14 +145,14 @@ export class Run implements World {
     this.cluster.violate(LINEARIZABLE, told);
   }
 
-  /** Does something `ms` from now, to end what began now; in the liveness phase never. */
+  /** Schedules the end of a fault in `ms`. It is skipped in the liveness phase. */
   later(ms: number, undo: () => void): void {
     this.cluster.clock.schedule(ms, () => {
       if (!this.#isCalm) undo();
     });
   }
 
-  /** Does something to whoever is elected next; in the liveness phase never. */
+  /** Runs `act` on the next elected leader. It is skipped in the liveness phase. */
   whenElected(act: (leader: SimulatedNode) => void): void {
     this.#whenElected.push(act);
   }
@@ -161,7 +161,7 @@ export class Run implements World {
     for (const act of this.#whenElected.splice(0)) if (!this.#isCalm) act(leader);
   }
 
-  /** From now on its disk takes as long over a sync as this scenario's disks do. */
+  /** Restores the scenario's normal sync latency on a node. */
   useOwnDisk(node: SimulatedNode): void {
     const { syncMsMean } = this.scenario.setup;
     node.disk.syncDelayMs = () => this.#diskRandom.exponential(syncMsMean);
@@ -172,14 +172,14 @@ export class Run implements World {
     if (this.stuck.delete(node) && node.running) node.losePower();
   }
 
-  /** Numbers beyond the last node begin with the first again. */
+  /** Resolves a target. Numbers beyond the last node wrap around. */
   target(target: Target): SimulatedNode {
     const { nodes } = this.cluster;
     const node = target === "leader" ? this.cluster.leader() : nodes[(target - 1) % nodes.length];
     return node ?? this.cluster.first;
   }
 
-  /** The last committed one. */
+  /** The last committed configuration. */
   get configuration(): Configuration {
     return this.ghost.configuration ?? this.cluster.recipe.founders;
   }
@@ -190,7 +190,7 @@ export class Run implements World {
     return model.expected(Math.min(this.ghost.committedIndex, model.lastIndex))?.revision ?? 0;
   }
 
-  /** One more node, which has not started; null where there is no room for any. */
+  /** Creates a stopped node, or returns null at the node limit. */
   recruit(): SimulatedNode | null {
     if (this.cluster.nodes.length >= NODES_MAX) return null;
     const node = this.cluster.addNode();
@@ -198,24 +198,23 @@ export class Run implements World {
     return node;
   }
 
-  /** Those who are no members, and may still become some. */
+  /** Returns the non-members that can still be added. */
   outsiders(): readonly SimulatedNode[] {
     const { configuration } = this;
     const known = [...membersOf(configuration), ...configuration.removed];
     return this.cluster.nodes.filter((node) => !known.some(({ id }) => id === node.id));
   }
 
-  /** From now on it may refuse to go on, for a typed reason. */
+  /** Allows a node to stop with a typed error. */
   allowStop(node: SimulatedNode): void {
     this.#mayStop.add(node);
   }
 
   /**
-   * Whether one more disk may lose what it held: then nothing it held before is held against it. A
-   * cluster bears the loss of a minority of its disks, no more; whoever is no voter may become one,
-   * and a majority of blank founders would found a cluster anew, whoever has come after them. One
-   * that lost only the tail of its log learns it again from the others; any other may be lost for
-   * good, and stops then.
+   * Returns whether this node may lose data, and if so exempts it from durability checks. A cluster
+   * tolerates the loss of only a minority of its disks. Non-voters count because they may be
+   * promoted, and founders because a majority of blank ones would bootstrap a new cluster. A node
+   * that loses only its log tail catches up. With other losses, it may stop permanently.
    */
   allowForgetting(node: SimulatedNode, what: "tail" | "anything"): boolean {
     const { forgetful } = this.ghost;
@@ -237,12 +236,10 @@ export class Run implements World {
   }
 
   /**
-   * Whether its disk may come back blank. "A candidate must contact a majority of the cluster in
-   * order to be elected, which means that every committed entry must be present in at least one of
-   * those servers" (Raft §5.4.1), unless one of them has forgotten it. Whose log binds a founder's
-   * disk does not count another in its place; whose does not, a blank one's above all, takes it for
-   * one of its own kind. By what it was founded with any majority of founders may elect, whoever
-   * has come or gone since: so those who cannot tell must be a minority.
+   * Returns whether this node's disk may be wiped. Election safety assumes that voters keep their
+   * data (Raft §5.4.1). A node whose log binds a founder's disk ID rejects a replacement disk, but
+   * other nodes accept it. Any majority of founders can elect a leader under the initial
+   * configuration, so the founders that would accept the replacement must be a minority.
    */
   allowWipe(node: SimulatedNode): boolean {
     const founders = this.cluster.recipe.founders.voters.map(({ id }) => this.cluster.node(id));
@@ -258,7 +255,7 @@ export class Run implements World {
     return isNoticed && this.allowForgetting(node, "anything");
   }
 
-  /** Flips a bit in one of its snapshots; only while it is down. */
+  /** Flips a bit in one of a stopped node's snapshots. */
   rot(node: SimulatedNode, name: string, at: { readonly offset: number; readonly bit: number }) {
     node.disk.flipBit(name, at.offset, at.bit);
     const rotten = this.#rotten.get(node) ?? new Map<StoredFile, string>();
@@ -282,7 +279,7 @@ export class Run implements World {
   readonly mustCatchUp = (node: SimulatedNode): boolean =>
     this.mayForget(node) && !this.#isBeyondMending.has(node);
 
-  /** The network as good as it gets, all directions open. */
+  /** Removes all network faults. */
   calm(): void {
     this.cluster.network.heal();
     this.cluster.network.faults = calmNetwork;

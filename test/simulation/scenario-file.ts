@@ -1,4 +1,4 @@
-/** Scenarios on disk: found by search, shrunk, kept for good. */
+/** Reads and writes the shrunk scenarios that are kept as regression tests. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Scenario } from "./scenario";
@@ -6,11 +6,11 @@ import type { Scenario } from "./scenario";
 const folder = join(import.meta.dir, "scenarios");
 
 export interface ScenarioFile {
-  /** What it once broke, in a sentence or two, for whoever reads it. */
+  /** A short description of the original failure. */
   readonly story: string;
   /** The name of the invariant. */
   readonly invariant: string;
-  /** The mutant that it was found with; null where it was the product itself. */
+  /** The mutant that it was found with, or null for a real bug. */
   readonly mutant: string | null;
   readonly scenario: Scenario;
 }
@@ -24,7 +24,7 @@ export const scenarioFiles = (): readonly string[] =>
 export const readScenario = (path: string): ScenarioFile =>
   JSON.parse(readFileSync(path, "utf8")) as ScenarioFile;
 
-/** Writes one action a line. The path. */
+/** Writes a scenario with one action per line and returns its path. */
 export function writeScenario(name: string, file: ScenarioFile): string {
   const { scenario, ...rest } = file;
   const { actions, ...world } = scenario;

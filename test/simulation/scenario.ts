@@ -1,7 +1,6 @@
 /**
- * One run of the simulator as data: how the cluster is made, and what is done to it when. A seed
- * draws a scenario once and for all before anything runs, so a scenario can be shrunk, read, and
- * kept as a regression.
+ * A simulator run as data: the cluster's settings and a timed list of actions. It is generated
+ * completely before the run, so it can be shrunk, read and kept as a regression test.
  */
 import type { RaftTiming } from "../../src/machines/raft/types";
 import type { NodeId } from "../../src/model/types";
@@ -10,7 +9,7 @@ import type { NetworkFaults } from "../../src/simulation/network";
 import type { Seeded } from "../../src/simulation/seeded";
 import type { Run } from "./run";
 
-/** How a cluster of one scenario is made. */
+/** The cluster settings of a scenario. */
 export interface Setup {
   readonly nodes: number;
   readonly keys: readonly string[];
@@ -18,16 +17,16 @@ export interface Setup {
   readonly network: NetworkFaults;
   /** Whether nodes talk over the production links, on byte streams. */
   readonly streams: boolean;
-  /** Of a background sync. Units: ms. */
+  /** Mean duration of a background sync. */
   readonly syncMsMean: number;
   readonly segmentBytesMax: number;
-  /** Nodes keep the simulator's own settings where nothing is said. */
+  /** Defaults to the simulator's settings. */
   readonly snapshots?: SnapshotSetup;
-  /** Whether the nodes' bounds are so tight that they are met all the time. */
+  /** Whether limits are so low that they are reached constantly. */
   readonly isCramped?: boolean;
-  /** Whether answers are kept for retries no longer than a client may ask for them. */
+  /** Whether cached results are retained only as long as clients retry. */
   readonly isForgetful?: boolean;
-  /** Whether operators change who takes part; nobody does where nothing is said. */
+  /** Settings for membership changes. Without them, the membership is fixed. */
   readonly churn?: ChurnSetup;
   /** Whether its founders are of an earlier version until they are upgraded. */
   readonly isEarlier?: boolean;
@@ -37,13 +36,13 @@ export interface Setup {
 
 /** How a cluster grows and shrinks. */
 export interface ChurnSetup {
-  /** Between two wishes of operators, in the mean. Units: ms. */
+  /** Mean time between two membership requests. */
   readonly pauseMs: number;
-  /** No operator wants fewer. */
+  /** Operators never reduce the voters below this number. */
   readonly votersMin: number;
 }
 
-/** When snapshots are taken, and in what pieces they are written and sent. */
+/** Snapshot frequency and chunk sizes. */
 export interface SnapshotSetup {
   readonly entries: number;
   readonly intervalMs: number;
@@ -53,7 +52,7 @@ export interface SnapshotSetup {
   readonly chunksMax: number;
 }
 
-/** Something done at a moment; `id` names it for other actions. */
+/** A timed action. Other actions refer to it by `id`. */
 export interface Action {
   readonly id: number;
   readonly atMs: number;
@@ -66,18 +65,18 @@ export interface Scenario {
   readonly setup: Setup;
   readonly durationMs: number;
   readonly actions: readonly Action[];
-  /** Who is healed for the liveness phase; the others stay as they are. */
+  /** The nodes that are healed for the liveness phase. */
   readonly core: readonly NodeId[];
 }
 
 /** What an action's parameters are drawn from. */
 export interface Plan {
   readonly setup: Setup;
-  /** Of the action being drawn. */
+  /** The ID of the action being drawn. */
   readonly id: number;
 }
 
-/** A kind of thing that may be done: a fault, or a client's wish. One small file each. */
+/** A kind of fault or client request. Each has its own file in `actions/`. */
 export interface ActionKind<Params extends object = object> {
   readonly name: string;
   readonly group: "fault" | "command" | "coordination" | "churn" | "upgrade" | "access" | "client";
@@ -85,9 +84,9 @@ export interface ActionKind<Params extends object = object> {
   perform(run: Run, params: Params, id: number): void;
 }
 
-/** A node by number, or whoever leads at that moment. See `Run.target`. */
+/** A node number, or the leader at the time of the action. See `Run.target`. */
 export type Target = number | "leader";
 
-/** Where nodes come and go, nobody knows yet how many there will be. */
+/** With membership changes, the final number of nodes is not known in advance. */
 export const drawTarget = (random: Seeded, { setup }: Plan): Target =>
   random.chance(0.3) ? "leader" : random.whole(1, setup.churn ? NODES_MAX : setup.nodes);

@@ -1,7 +1,7 @@
 /**
- * Makes a failing scenario small enough to be read: fewer actions first, then fewer nodes, plainer
- * operations and a calmer world. Source: Zeller and Hildebrandt 2002, "Simplifying and isolating
- * failure-inducing input" (ddmin).
+ * Minimizes a failing scenario: first fewer actions, then fewer nodes, simpler operations and fewer
+ * background faults. It uses ddmin (Zeller and Hildebrandt 2002, "Simplifying and isolating
+ * failure-inducing input").
  */
 
 import { nodeId } from "../../src/model/types";
@@ -14,7 +14,7 @@ export type Fails = (scenario: Scenario) => boolean;
 
 export interface Failure {
   readonly scenario: Scenario;
-  /** When it failed. Units: ms. */
+  /** The virtual time of the failure. */
   readonly atMs: number;
 }
 
@@ -36,14 +36,14 @@ export function shrink({ atMs, scenario }: Failure, fails: Fails, attemptsMax: n
   return smallest;
 }
 
-/** What comes after the failure has nothing to do with it. */
+/** Drops the actions after `ms`. */
 export const cutAt = (scenario: Scenario, ms: number): Scenario => ({
   ...scenario,
   actions: scenario.actions.filter(({ atMs }) => atMs <= ms),
   durationMs: Math.min(scenario.durationMs, Math.ceil(ms) + 1),
 });
 
-/** One that names a node that is gone is no smaller scenario. */
+/** Treats an invalid scenario, such as one that names a removed node, as not failing. */
 function failsSafely(fails: Fails, scenario: Scenario): boolean {
   try {
     return fails(scenario);
@@ -83,7 +83,7 @@ function withNodes(scenario: Scenario, nodes: number): Scenario {
   return { ...withSetup(scenario, { nodes }), core: core.length * 2 > nodes ? core : whole };
 }
 
-/** Nothing happens for no longer than `gapMs`. */
+/** Shortens the gaps between actions to at most `gapMs`. */
 function hurried(scenario: Scenario, gapMs: number): Scenario {
   let before = 0;
   let nowMs = 0;
@@ -117,7 +117,7 @@ const simplerWorlds: readonly ((scenario: Scenario) => Scenario)[] = [
 const kindsOf = ({ actions }: Scenario): readonly string[] =>
   actionKinds.map(({ name }) => name).filter((name) => actions.some(({ kind }) => kind === name));
 
-/** What an action's parameters would be if nothing hung on them. */
+/** The simplest value of each action parameter. */
 const PLAIN: Readonly<Record<string, unknown>> = {
   length: 1,
   onlyIf: "always",

@@ -1,22 +1,22 @@
-/** The log as the bytes on a disk tell it, whatever anybody says of it. */
+/** Parses the log directly from the bytes on a disk. */
 import { ByteReader, isZero } from "../../src/codec/byte-reader";
 import type { SimulatedDisk } from "../../src/simulation/disk";
 import { HARD_STATE_FILE, MARK_OFFSET, slotOffset } from "../../src/store/directory/hard-state";
 import { decodeMark, decodeSlot } from "../../src/store/directory/hard-state-slot";
 import { FIRST_BATCH_OFFSET, readBatchHeader } from "../../src/store/log/segment-format";
 
-/** No record is longer. Units: bytes. */
+/** Upper bound on the size of a record. */
 const RECORD_BYTES_MAX = 128;
 
 export const isSegment = (name: string): boolean => name.startsWith("log-");
 
-/** One segment, as far as its records are whole. */
+/** The intact records of one segment. */
 export interface StoredSegment {
-  /** Where a record begins or the last one ends. Units: bytes from the start. */
+  /** Byte offsets of the record boundaries. */
   readonly borders: readonly number[];
   /** Number of its last batch; 0 where it has none. */
   readonly lastBatch: number;
-  /** Whether behind the last border stands something other than zeros. */
+  /** Whether nonzero bytes follow the last record. */
   readonly isDamaged: boolean;
 }
 
@@ -50,7 +50,7 @@ export function lastBatchOf(disk: SimulatedDisk): number {
   return 0;
 }
 
-/** Whether a power failure would take the newest mark beside the hard state. */
+/** Whether the newest mark in the hard state file is unsynced. */
 export const isMarkLoose = (disk: SimulatedDisk): boolean =>
   markedBatchOf(disk) > markedBatchOf(disk.durableCopy());
 

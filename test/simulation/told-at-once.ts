@@ -1,6 +1,6 @@
 /**
- * A leader that steps down cannot say what becomes of the writes that it has appended and not
- * committed. Those who wait for them are told so at once: they could ask again elsewhere.
+ * Checks that a leader that steps down immediately reports its uncommitted writes as unknown, so
+ * that clients can retry elsewhere.
  */
 
 import { decodeCommandIn } from "../../src/codec/entries";
@@ -10,7 +10,7 @@ import { fromCommand } from "../../src/simulation/write-call";
 import type { Clients } from "./clients";
 import { contextOf } from "./invariant";
 
-/** What a node breaks that lets the callers of a former leader wait for their deadline. */
+/** Violated by a former leader that makes callers wait until their deadline. */
 export const TOLD_AT_ONCE = "L told at once";
 
 export function watchSteppedDown(

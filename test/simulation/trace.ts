@@ -1,4 +1,4 @@
-/** A run as a person reads it: who did what, when, in which state, in Raft's words. */
+/** A readable trace of a run, in Raft's terms. */
 import type { LogFacts } from "../../src/actors/logger";
 import type { NodeRecipe, SimulatedNode } from "../../src/simulation/node";
 import type { SentMessage } from "../../src/simulation/observer";
@@ -28,7 +28,7 @@ export class Trace {
     this.#write = write;
   }
 
-  /** What nodes say themselves is part of the story. */
+  /** Includes the nodes' log lines in the trace. */
   readonly recipe: Partial<NodeRecipe> = {
     onLogLine: (node, level, message, facts: LogFacts) =>
       this.#tell(node, `${level === "info" ? "" : `${level}: `}${message} (${told(facts)})`),
@@ -56,7 +56,7 @@ export class Trace {
     });
   };
 
-  /** Heartbeats and their answers say nothing new. */
+  /** Heartbeats and their responses are omitted. */
   #onSent(sender: SimulatedNode, { decoded, to }: SentMessage): void {
     if (decoded.kind !== "raft") {
       const what = decoded.kind === "request" ? decoded.request.type : decoded.answer.type;

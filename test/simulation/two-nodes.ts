@@ -1,4 +1,4 @@
-/** Two nodes on a simulated network, without anything behind their transports. */
+/** Two bare transports on a simulated network. */
 import type { Peer, Transport } from "../../src/actors/links/transport";
 import type { Hello, Refusal } from "../../src/model/messages";
 import {
@@ -22,7 +22,7 @@ import { Seeded } from "../../src/simulation/seeded";
 import { VirtualClock } from "../../src/simulation/virtual-clock";
 
 export const [ONE, TWO] = [nodeId(1), nodeId(2)];
-/** Long enough for two that run to meet. Units: ms. */
+/** Time for two running nodes to connect. */
 const MEETING_MS = 20;
 
 export const helloOf = (id: number, life = 1): Hello => ({
@@ -43,13 +43,13 @@ export const helloOf = (id: number, life = 1): Hello => ({
   sessionKey: null,
 });
 
-/** Whom to dial: a node at its home, unless told where. */
+/** Returns a peer, by default at its initial address. */
 export const peerAt = (id: number, address = homeOf(nodeId(id))): Peer => ({
   id: nodeId(id),
   address,
 });
 
-/** Two nodes that have met, and what they saw from then on, in order. */
+/** Connects two nodes and records their subsequent events in order. */
 export function twoNodes<Network extends SimulatedNetwork>(
   connect: (options: NetworkOptions) => Network,
   faults: Partial<NetworkFaults> = {},

@@ -1,4 +1,4 @@
-/** What a transaction does and answers, from the words of the data model. */
+/** An independent model of transactions. */
 import type { Compare, KeySpan, Operation, OperationResult, Txn } from "../../src/model/txn";
 import { type KeyValue, type LeaseId, NO_LEASE, type Value } from "../../src/model/types";
 import type { WatchedChange } from "../../src/model/watch";
@@ -13,7 +13,7 @@ export interface Version {
   readonly lease: LeaseId;
 }
 
-/** A value as text that is equal for equal values. */
+/** Canonical text of a value. */
 export function textOf(value: Value): string {
   switch (value.kind) {
     case "text":
@@ -27,17 +27,17 @@ export function textOf(value: Value): string {
 
 const encoder = new TextEncoder();
 
-/** The order of keys, from its definition: by their UTF-8 bytes. */
+/** Compares keys by their UTF-8 bytes. */
 export const byBytes = (a: string, b: string): number =>
   Buffer.compare(encoder.encode(a), encoder.encode(b));
 
-/** The size of what `textOf` has written down. Units: bytes. */
+/** Returns the size of a value from its canonical text. */
 export function bytesOf(text: string): number {
   const content = text.slice(text.indexOf(" ") + 1);
   return text.startsWith("bytes") ? content.length / 2 : encoder.encode(content).length;
 }
 
-/** An item as text that is equal for equal items. */
+/** Canonical text of an item. */
 export const canonicalItem = ({ key, value, ...counts }: KeyValue): string =>
   itemText(key, { lease: NO_LEASE, ...counts, value: textOf(value) });
 
@@ -51,18 +51,18 @@ export const itemText = (key: string, version: Omit<Version, "index">): string =
     `${version.lease}`,
   ]);
 
-/** A change of a key as text that is equal for equal changes. */
+/** Canonical text of a change. */
 export const changeText = ({ item, key, previous }: WatchedChange): string =>
   JSON.stringify([key, item && canonicalItem(item), previous && canonicalItem(previous)]);
 
 interface Store {
   /** A key before the transaction, or at an earlier revision. */
   look(key: string, revision?: number): State;
-  /** All keys that there ever were. */
+  /** All keys that have ever existed. */
   keys(): readonly string[];
   hasLease(id: LeaseId): boolean;
   readonly compacted: number;
-  /** The revision of whatever it changes. */
+  /** The revision of the transaction's changes. */
   readonly at: number;
 }
 
@@ -82,7 +82,7 @@ export interface Plan {
   readonly path: string;
   readonly reason: string | null;
   readonly writes: readonly Write[];
-  /** What the operations answer, as `resultsText` writes it. */
+  /** The results, formatted by `resultsText`. */
   readonly results: string;
   /** The oldest revision that the operations read by its number; Infinity for none. */
   readonly oldestRead: number;
@@ -164,7 +164,7 @@ function refusalOf(step: Step, { at, compacted, hasLease, look }: Store): string
   return step.options.revision < compacted ? "compacted" : null;
 }
 
-/** "Operations run in order, each sees those before it." */
+/** Runs operations in order. Each sees the effects of earlier ones. */
 class Execution {
   readonly writes: Write[] = [];
   readonly #store: Store;
@@ -228,7 +228,7 @@ class Execution {
   }
 }
 
-/** What operations have answered, as text that is equal for equal answers. */
+/** Canonical text of operation results. */
 export const resultsText = (results: readonly OperationResult[]): string =>
   JSON.stringify(results.map(told));
 

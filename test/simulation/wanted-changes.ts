@@ -1,6 +1,6 @@
 /**
- * A leader changes of its own accord only what is its own: who takes part is what operators wanted.
- * One that they would be left without a majority by, it removes only by force.
+ * Checks that the membership changes only as operators requested, apart from the leader's automatic
+ * changes. A removal that leaves no reachable quorum must be forced.
  */
 import { configurationOf, majority } from "../../src/machines/raft/context";
 import type { RaftContext } from "../../src/machines/raft/types";
@@ -12,7 +12,7 @@ const NAME = "I12 wanted changes";
 
 export class WantedChanges {
   readonly #run: Run;
-  /** When each node has heard of each other last, in its present life. */
+  /** When each running process last received a message from each peer. */
   readonly #heardMs = new Map<SimulatedNode, Map<NodeId, number>>();
 
   constructor(run: Run) {

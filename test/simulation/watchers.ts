@@ -16,24 +16,24 @@ import { changeText } from "./txn-model";
 import { WatchCheck, type Watched } from "./watch-check";
 import { mirrorByRest, watchByEtcd, watchByRest } from "./watch-programs";
 
-/** What a cluster breaks in which a watcher does not hear of the latest changes. */
+/** Violated by a watcher that does not receive the latest changes. */
 export const HEARD = "L watches";
 
 export interface WatchWish extends Watched {
   /** `mirror` is the REST client with `initial`. The default is `node`. */
   readonly via?: "node" | "rest" | "mirror" | "etcd";
-  /** How many messages its client takes before it rests for `restMs`. */
+  /** Number of messages that the client reads before it pauses for `restMs`. */
   readonly room: number;
   readonly restMs: number;
 }
 
-/** How long a node may take to begin. Units: ms. */
+/** Timeout for starting a watch. */
 const TIMEOUT_MS = 500;
-/** Until a client tries another node. Units: ms. */
+/** Delay before a client tries another node. */
 const PAUSE_MS = 200;
-/** A client that hears nothing for so long goes to another node. Units: ms. */
+/** A client switches nodes after this long without a message. */
 const SILENCE_MS = 3500;
-/** Within which every watcher hears of the latest change. Units: ms. */
+/** Deadline for every watcher to receive the latest change. */
 const HEARD_MS_MAX = 10_000;
 
 /** One connection. */
@@ -46,7 +46,7 @@ interface Stream {
   taken: number;
   isFull: boolean;
   fullSinceMs: number;
-  /** Whether the node has nothing to tell it that it has not told. */
+  /** Whether the node has sent all pending events. */
   isCurrent: boolean;
   heardMs: number;
 }
@@ -94,7 +94,7 @@ export class Watchers {
     this.#checks.push({ check, life });
   }
 
-  /** Every watcher comes to hear of everything, wherever it was when the core was healed. */
+  /** Checks that every watcher catches up after the core is healed. */
   demandHeard(core: readonly SimulatedNode[]): void {
     const { cluster, order } = this.#run;
     const isKept = ({ running }: SimulatedNode) =>
@@ -145,12 +145,12 @@ class Watcher {
     if (this.#stream?.node === node) this.#goOn();
   }
 
-  /** A snapshot was installed, whose history may begin later than this has come. */
+  /** Handles an installed snapshot, whose history may start after the watch's position. */
   onReplaced(node: SimulatedNode): void {
     if (this.#stream?.node === node) this.#stream.isCurrent = false;
   }
 
-  /** `floor`: the last revision that was committed when it asked. */
+  /** `floor` is the committed revision when the watch was requested. */
   #onBegun(stream: Stream, end: Watch | RequestError | string, floor: number): void {
     const hasLeft = stream !== this.#stream;
     if (typeof end === "string" || end instanceof RequestError) {
@@ -197,7 +197,7 @@ class Watcher {
         this.#check.violate(`is too slow after ${fullMs} ms`);
     }
     if (message.reason === "compacted") {
-      // Under tight bounds a watch may be behind for a moment though its client is not.
+      // With low limits, a watch can lag briefly even if its client keeps up.
       if (stream.isCurrent && !this.#run.scenario.setup.isCramped) {
         this.#check.violate(
           `has kept up and is ended by a compaction to ${message.compactedRevision}`,

@@ -1,4 +1,4 @@
-/** A write that a client wants, over all of its attempts. */
+/** One logical write of a client, across all its attempts. */
 
 import type { Command, CommandResult } from "../../src/model/command";
 import {
@@ -19,25 +19,25 @@ export interface Wish {
   readonly floor: Floor;
   readonly record: WriteRecord;
   readonly onDecided?: (result: CommandResult) => void;
-  /** An attempt was made whose outcome nobody knows. */
+  /** Whether an attempt had an unknown outcome. */
   isDoubtful: boolean;
   isSettled: boolean;
   /** All attempts have certainly failed. */
   isDenied: boolean;
-  /** Attempts that nobody has answered yet, and all that there ever were. */
+  /** Numbers of pending attempts and of all attempts. */
   underWay: number;
   attempts: number;
 }
 
-/** What a client is told of its write. */
+/** The response to a write. */
 export interface Told {
   readonly result: CommandResult;
-  /** What the operations of a transaction answer; null where that is not known. */
+  /** A transaction's results, or null if they are unavailable. */
   readonly results: readonly OperationResult[] | null;
   readonly atMs: number;
 }
 
-/** A write in the history that is searched for an order. */
+/** A write in the history for the linearizability check. */
 export interface WriteRecord {
   succeed(told: Told): void;
   fail(atMs: number): void;
@@ -80,8 +80,8 @@ function recordOne(
 }
 
 /**
- * A transaction as writes of its keys, of either branch: those of the branch that was not chosen
- * have failed, the others took effect at one revision. Where the outcome is unknown, so is theirs.
+ * Records a transaction as writes to the keys of both branches. Those of the chosen branch share
+ * one revision, and the others fail. If its outcome is unknown, so are theirs.
  */
 class TxnRecord implements WriteRecord {
   readonly #txn: Txn;

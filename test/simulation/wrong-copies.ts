@@ -1,15 +1,15 @@
-/** Nodes in whose memory a value has changed: they must notice it, and serve nobody any more. */
+/** Checks that nodes with corrupted memory detect it and stop serving. */
 import type { SimulatedCluster } from "../../src/simulation/cluster";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import { installs } from "./marks";
 
 export const WRONG_COPY = "I20 a wrong copy is noticed";
-/** For so long a node may run with one. Units: ms. */
+/** Deadline for detecting the corruption. */
 const NOTICED_MS_MAX = 3000;
 
 export class WrongCopies {
   readonly #cluster: SimulatedCluster;
-  /** Since when each has run with one; the time of a paused process does not count. Units: ms. */
+  /** When each node was corrupted. Paused time does not count. */
   readonly #sinceMs = new Map<SimulatedNode, number>();
 
   constructor(cluster: SimulatedCluster) {
@@ -34,7 +34,7 @@ export class WrongCopies {
     if (!this.#sinceMs.has(node)) this.#sinceMs.set(node, this.#cluster.clock.nowMs);
   }
 
-  /** Whether a node that answers a client may be wrong. Errors: `InvariantViolation`. */
+  /** Whether a node's responses may be wrong. Throws if it has missed the deadline. */
   has(node: SimulatedNode): boolean {
     const sinceMs = this.#sinceMs.get(node);
     if (sinceMs === undefined) return false;

@@ -1,9 +1,7 @@
 import { raftKinds } from "../../../src/codec/messages";
 import type { Invariant } from "../invariant";
 
-/**
- * I11: what a node acknowledges to its leader, a power loss at this moment would not take from it.
- */
+/** I11: every entry that a node acknowledges would survive a power loss. */
 export const acknowledgedIsDurable: Invariant = {
   name: "I11 acknowledged is durable",
   watch: (_, violate) => ({

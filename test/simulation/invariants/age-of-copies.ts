@@ -1,8 +1,8 @@
 import type { Invariant } from "../invariant";
 
 /**
- * I15: "at most this old" is true of every copy, whether anybody reads it or not. It is looked at
- * when a leader's word has just made it seem fresh.
+ * I15: every node's reported staleness is a true upper bound. It is checked whenever a message from
+ * the leader lowers it.
  */
 export const ageOfCopies: Invariant = {
   name: "I15 age of copies",

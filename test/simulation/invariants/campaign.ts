@@ -4,7 +4,7 @@ import type { RaftContext } from "../../../src/machines/raft/types";
 import type { NodeId, Term } from "../../../src/model/types";
 import type { Invariant } from "../invariant";
 
-/** By the latest configuration of its log, or by the last that it knows to be committed. */
+/** Whether the node is a voter in its latest or its last committed configuration. */
 const isVoterYet = (context: RaftContext, id: NodeId): boolean =>
   [
     ...votersOf(context),
@@ -12,16 +12,14 @@ const isVoterYet = (context: RaftContext, id: NodeId): boolean =>
   ].some((voter) => voter.id === id);
 
 /**
- * "A candidate only increments its term if it first learns from a majority of the cluster that they
- * would be willing to grant the candidate their votes" (Thesis §9.6), or if the leader has told it
- * to (§3.10), or if it has told another to, and that one did not: nobody else disturbs a term, and
- * nobody who is no voter. One whose removal is not known to be committed "might still be needed"
- * (§4.2.2) as a candidate, not as a voter.
+ * A node increments its term only if it is a voter and has won a pre-vote (Thesis §9.6), has
+ * received TimeoutNow (§3.10), or has sent one that had no effect. A node whose removal is not
+ * known to be committed may still be a candidate (§4.2.2), but its own vote does not count.
  */
 export const campaignIsWanted: Invariant = {
   name: "I2 campaign is wanted",
   watch: (_, violate) => {
-    /** Who would vote for whom in which term. */
+    /** The granted pre-votes, by candidate and term. */
     const willing = new Map<string, Set<NodeId>>();
     const told = new Set<string>();
     const placeOf = (candidate: NodeId, term: Term | number) => `${candidate} in ${term}`;

@@ -4,13 +4,13 @@ import type { SimulatedCluster } from "../../../src/simulation/cluster";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { contextOf, type Invariant } from "../invariant";
 
-/** Times in the log are whole ms, and sums of the virtual clock's are a little off. */
+/** Tolerance for rounding, because log times are whole milliseconds. */
 const ROUNDING_MS = 1.001;
 
 interface Born {
   readonly term: Term;
   readonly timeMs: number;
-  /** For how long somebody had led when its leader appended it. */
+  /** Total time with a leader when the entry was appended. */
   readonly ledMs: number;
 }
 
@@ -39,14 +39,14 @@ class LedTime {
 }
 
 /**
- * I14: between two entries no more time passes in the log than in the world while somebody leads,
- * and under one leader that does not stand still just as much. So no idempotency key is forgotten
- * too soon, and no lease ends early, because a clock was set or nobody led.
+ * I14: cluster time advances no faster than real time with a leader, and at the same rate under one
+ * running leader. Clock changes and leaderless periods therefore never expire a lease or an
+ * idempotency key early.
  */
 export const clusterTime: Invariant = {
   name: "I14 cluster time",
   watch: ({ cluster, earlier }, violate) => {
-    /** By index, the last one that was born there. */
+    /** The latest entry created at each index. */
     const born: Born[] = [];
     const led = new LedTime(cluster);
     return {

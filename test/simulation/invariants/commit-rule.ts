@@ -2,9 +2,8 @@ import { votersOf } from "../../../src/machines/raft/context";
 import type { Invariant } from "../invariant";
 
 /**
- * I7: a leader commits an entry only of its current term by counting (§5.4.2), and only when it and
- * everything before it is on the disks of a majority of the voters in force: truly, not as claimed,
- * and of voters alone: whoever only learns has no say.
+ * I7: a leader commits by counting replicas only for an entry of its current term (§5.4.2), and
+ * only when the log up to it is durable on a majority of the current voters.
  */
 export const commitRule: Invariant = {
   name: "I7 commit rule",
@@ -14,7 +13,7 @@ export const commitRule: Invariant = {
       const led = after.leadership === null ? before : after;
       if (led.leadership === null) return;
       const index = after.commitIndex;
-      // Deposed in this very event, it may have learnt of its successor's commits: see I9.
+      // A leader deposed in this event may have received its successor's commits. See I9.
       if (after.leadership === null && index <= ghost.committedIndex) return;
       const term = node.witness.termAt(index);
       if (term !== led.currentTerm) {

@@ -5,9 +5,8 @@ import { configurationText } from "../fold";
 import type { Invariant } from "../invariant";
 
 /**
- * I12: "a server always uses the latest configuration in its log, regardless of whether the entry
- * is committed" (Raft §6): one whose entry is gone is not in force any more. A snapshot stands for
- * the committed log: of its configurations the one in force at its end is still to be known.
+ * I12: a node uses the latest configuration in its log, committed or not (Raft §6), and reverts it
+ * if the entry is truncated. A snapshot keeps the configuration in effect at its last index.
  */
 export const configurationsOfLog: Invariant = {
   name: "I12 configurations of the log",

@@ -19,7 +19,7 @@ const isBehind = (a: End, b: End): boolean =>
   a.lastLogTerm < b.lastLogTerm ||
   (a.lastLogTerm === b.lastLogTerm && a.lastLogIndex < b.lastLogIndex);
 
-/** A log only gets better while its disk is sound, and this much of it no crash takes away. */
+/** Returns the end of the durable log, which no crash can take back. */
 const heldBy = ({ witness }: SimulatedNode): End => ({
   lastLogIndex: witness.durableIndex,
   lastLogTerm: witness.termAt(witness.durableIndex),

@@ -1,15 +1,14 @@
 import type { Invariant } from "../invariant";
 
 /**
- * I9: a follower knows as committed only what a leader has committed, and holds the very entries:
- * nothing beyond what its leader's messages have verified.
+ * I9: a follower commits only entries that a leader has committed and that match the leader's log.
  */
 export const followerCommit: Invariant = {
   name: "I9 follower commit",
   watch: ({ ghost }, violate) => ({
     onChanged(node, { commitIndex, leadership, verifiedIndex }, before) {
       if (leadership !== null || commitIndex === (before?.commitIndex ?? 0)) return;
-      // Killed within the step: its log was not told what its chart already knew.
+      // A node killed during the step may not have updated its log yet.
       if (node.life.isOver) return;
       if (commitIndex > ghost.committedIndex) {
         violate(`node ${node.id} takes entry ${commitIndex} for committed, which no leader does`);

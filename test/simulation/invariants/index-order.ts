@@ -1,14 +1,13 @@
 import type { Invariant } from "../invariant";
 
 /**
- * I10: base <= snapshot <= applied <= commit <= last, and the chart's log is the log that is
- * written: nothing is cut off that no snapshot here stands for.
+ * I10: base <= snapshot <= applied <= commit <= last, and the Raft context matches the stored log.
  */
 export const indexOrder: Invariant = {
   name: "I10 order of indexes",
   watch: (_, violate) => ({
     onChanged(node, { commitIndex, durableIndex, log, snapshot }) {
-      // Who dies in the middle of a step has decided more than it has done.
+      // A node killed during a step has not performed all its effects.
       if (node.life.isOver) return;
       const { lastIndex } = node.witness;
       const applied = node.running?.actor.appliedIndex ?? 0;

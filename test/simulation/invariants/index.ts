@@ -1,4 +1,4 @@
-/** Every invariant, in the order in which they look. A new one is a file and a line here. */
+/** All invariants, in the order in which they are checked. */
 import type { Invariant } from "../invariant";
 import { acknowledgedIsDurable } from "./acknowledged-is-durable";
 import { ageOfCopies } from "./age-of-copies";

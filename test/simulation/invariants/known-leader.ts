@@ -3,8 +3,8 @@ import type { NodeId, Term } from "../../../src/model/types";
 import type { Invariant } from "../invariant";
 
 /**
- * I1: whom a node takes for the leader is one who has spoken as the leader of the very term that
- * the node is in (Raft §5.2). Who leads knows it, and who follows has given up its campaign.
+ * I1: a node's known leader has acted as the leader of the node's current term (Raft §5.2). A
+ * leader names itself, and a node with a known leader is not campaigning.
  */
 export const knownLeader: Invariant = {
   name: "I1 known leader",

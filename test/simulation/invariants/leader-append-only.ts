@@ -2,13 +2,13 @@ import type { LogIndex, Term } from "../../../src/model/types";
 import { contextOf, type Invariant } from "../invariant";
 
 /**
- * I4: "a leader never overwrites or deletes entries in its log; it only appends new entries" (Raft
- * figure 3), and only such of its own term. An entry comes into the world in its leader's log.
+ * I4: a leader never overwrites or deletes its entries (Raft figure 3), and appends only entries of
+ * its own term. Every entry first appears in its leader's log.
  */
 export const leaderAppendOnly: Invariant = {
   name: "I4 leader append-only",
   watch: (_, violate) => {
-    /** For each index the terms under which an entry of it is in the world. */
+    /** The terms of the entries created at each index. */
     const born: Set<Term>[] = [];
     const isBorn = (index: LogIndex, term: Term) => born[index]?.has(term) ?? false;
     return {

@@ -3,9 +3,9 @@ import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Invariant } from "../invariant";
 
 /**
- * I6: "if a log entry is committed in a given term, then that entry will be present in the logs of
- * the leaders for all higher-numbered terms" (Raft figure 3). A node that slept through its own
- * election may still wake as leader of an old term: it owes nothing to later ones.
+ * I6: a committed entry is in the log of every leader of a later term (Raft figure 3). A node that
+ * was paused during its election may resume as the leader of an old term, and need not have later
+ * commits.
  */
 export const leaderCompleteness: Invariant = {
   name: "I6 leader completeness",
@@ -26,7 +26,7 @@ export const leaderCompleteness: Invariant = {
       onEvent() {
         if (ghost.committedIndex === checkedIndex) return;
         checkedIndex = ghost.committedIndex;
-        // A deposed leader may learn late that a quorum had acknowledged: its successors have it.
+        // A deposed leader may commit late. Its successors must already have those entries.
         for (const node of cluster.nodes) {
           const context = node.running?.actor.raft.context;
           if (context?.leadership) check(node, context.currentTerm);

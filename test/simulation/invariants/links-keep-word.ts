@@ -3,7 +3,7 @@ import type { Incarnation, NodeId } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Invariant } from "../invariant";
 
-/** What a connection was given to carry, and how much of it has been heard. */
+/** The messages sent on a connection, and how many have been received. */
 interface Carried {
   readonly from: NodeId;
   readonly incarnation: Incarnation | undefined;
@@ -14,14 +14,14 @@ interface Carried {
 }
 
 /**
- * What the transport promises of a link: at most once, in order, nothing left out before the link
- * is lost, and all of it from the peer that greeted on it. A peer is heard on one link, the newest.
+ * A link delivers messages at most once, in order and without gaps, and only from the peer that
+ * performed its handshake. A node receives from a peer only on their newest link.
  */
 export const linksKeepWord: Invariant = {
   name: "T1 links keep their word",
   watch: ({ cluster }, violate) => {
     const carried = new Map<number, Carried>();
-    /** By sender and receiver: on which connection it was heard last. */
+    /** The connection of the last delivery, by sender and receiver. */
     const heardOn = new Map<string, number>();
     const blame = (node: SimulatedNode, reason: string) => {
       if (reason.startsWith("malformed")) violate(`node ${node.id} ends a link: ${reason}`);
@@ -50,7 +50,7 @@ export const linksKeepWord: Invariant = {
         if (connection < newest) violate(`${told} though it was heard on ${newest} since`);
         heardOn.set(pair, connection);
       },
-      // No stream of ours changes a byte: whoever finds its peer malformed has lost some itself.
+      // Simulated streams never corrupt bytes, so a malformed frame is a bug in the receiver.
       onLost: (node, _, reason) => blame(node, reason),
       onFault: (node, reason) => blame(node, reason),
     };

@@ -2,12 +2,12 @@ import type { NodeId } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Invariant } from "../invariant";
 
-/** By peer: the connection in use, of whose end nothing was told yet. */
+/** Each peer's current connection, whose close has not been reported. */
 type InUse = Map<NodeId, number>;
 
 /**
- * What the transport promises of a link's end: the node is told before it speaks to the peer, or
- * hears it, on another connection. Whoever waits for an answer there waits in vain otherwise.
+ * The transport reports a link's close before the node uses another connection to that peer.
+ * Otherwise, requests on the old link would hang.
  */
 export const linksTellTheirEnd: Invariant = {
   name: "T2 links tell their end",

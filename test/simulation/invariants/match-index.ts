@@ -3,15 +3,14 @@ import { membersOf } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Invariant } from "../invariant";
 
-/** Of a running peer what it goes by, else what it goes on from. */
+/** Returns a peer's current term, or its durable term if it is down. */
 const termOf = ({ durableHardState, running }: SimulatedNode): number =>
   Math.max(durableHardState.term, running?.actor.raft.context.currentTerm ?? 0);
 
 /**
- * I16: a leader counts a peer only for what the peer's disk holds of the leader's own log, and what
- * it has counted once it counts for as long as it leads. What a peer acknowledged truly it may have
- * replaced for a leader of a later term before the word arrives: that the earlier one commits
- * nothing by it is for I7 to see.
+ * I16: `matchIndex` covers only the leader's entries that are durable on the peer, and never
+ * decreases within a term. A later leader may overwrite them before the acknowledgment arrives. I7
+ * checks that this commits nothing.
  */
 export const matchIndexIsTrue: Invariant = {
   name: "I16 match index",

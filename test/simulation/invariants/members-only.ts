@@ -11,9 +11,9 @@ const isGone = (context: RaftContext, id: NodeId): boolean =>
   committedIn(context).removed.some((member) => member.id === id);
 
 /**
- * I18: a node meets only nodes of its cluster, members on the disks that the cluster knows them by,
- * whichever of the two has dialled. One that its log does not know may have come while it was away
- * (Thesis §4.1); one that was removed, as far as it knows, changes nothing any more.
+ * I18: a node accepts handshakes only from its own cluster, and from members only with their bound
+ * disk IDs. An unknown node may have joined in its absence (Thesis §4.1). Messages from a node that
+ * it has seen removed have no effect.
  */
 export const membersOnly: Invariant = {
   name: "I18 members only",

@@ -4,8 +4,8 @@ import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Invariant } from "../invariant";
 
 /**
- * I3: term, commit index and snapshot never fall, nor what is applied; a vote stays within its
- * term; durable ones over lives.
+ * I3: the term and the commit, snapshot and applied indexes never decrease, and a vote never
+ * changes within a term. For durable values, this also holds across restarts.
  */
 export const nothingRegresses: Invariant = {
   name: "I3 nothing regresses",

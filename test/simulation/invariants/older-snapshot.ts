@@ -2,9 +2,9 @@ import { isSameSnapshot } from "../../../src/model/types";
 import type { Invariant } from "../invariant";
 
 /**
- * I17: a log is cut no further than to the older of the two snapshots that are kept, or to nowhere
- * while there is one: so that this one and the log can stand in for the newest, should its file be
- * damaged. A log that begins anew behind an installed snapshot connects to that one alone.
+ * I17: the log is truncated only up to the older of the two retained snapshots, and not at all
+ * while there is one, so that a node can recover if the newest is damaged. The exception is a log
+ * that was reset by an installed snapshot.
  */
 export const olderSnapshot: Invariant = {
   name: "I17 older snapshot connects",

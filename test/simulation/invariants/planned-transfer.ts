@@ -3,9 +3,9 @@ import type { Term } from "../../../src/model/types";
 import { contextOf, type Invariant } from "../invariant";
 
 /**
- * I14: a planned transfer leaves no client in doubt, and none happens after it was given up. A
- * TimeoutNow may arrive at any later time, and then costs its sender the term. So a leader sends
- * one only when all that it has appended is committed, and appends nothing more in that term.
+ * I14: a planned transfer leaves no write with an unknown outcome. TimeoutNow can arrive
+ * arbitrarily late and end the sender's term, so a leader sends it only when its whole log is
+ * committed, and appends nothing more in that term.
  */
 export const plannedTransfer: Invariant = {
   name: "I14 planned transfer",

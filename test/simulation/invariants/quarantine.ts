@@ -10,7 +10,7 @@ import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Ghost } from "../ghost";
 import type { Invariant } from "../invariant";
 
-/** What one disk has acknowledged; in `open` what nobody knows yet to be committed. */
+/** The entries that one disk has acknowledged. `open` holds those not yet committed. */
 interface Promised {
   /** The last acknowledged entry that is committed. */
   committed: LogIndex;
@@ -20,14 +20,11 @@ interface Promised {
 interface Acknowledged {
   readonly index: LogIndex;
   readonly chain: number | undefined;
-  /** Of the leader who was told. */
+  /** The term of the leader that received the acknowledgment. */
   readonly term: Term;
 }
 
-/**
- * The last entry among those that were acknowledged which voters have committed, this one among
- * them: nobody counts on a learner, nor on one whom the entry removes.
- */
+/** Finds the last acknowledged entry that was committed with this node as a voter. */
 function settle(promised: Promised, ghost: Ghost, own: NodeId): LogIndex {
   const { committedIndex } = ghost;
   for (const { chain, index } of promised.open) {
@@ -40,8 +37,8 @@ function settle(promised: Promised, ghost: Ghost, own: NodeId): LogIndex {
 }
 
 /**
- * I17: who has acknowledged a committed entry and holds it no more, gives no vote and no
- * acknowledgement that counts, until it holds it again: a quorum counts on it.
+ * I17: a node that has lost a committed entry that it acknowledged gives no vote and no counted
+ * acknowledgment until it has the entry again.
  */
 export const quarantine: Invariant = {
   name: "I17 quarantine",
@@ -58,9 +55,8 @@ export const quarantine: Invariant = {
         const promised = promises.get(running.identity.diskId);
         if (promised === undefined) return;
         settle(promised, ghost, id);
-        // A later leader had it replaced. Should what was there be committed after all, which yet
-        // another leader may do that holds it, then nobody counts on this node for it. The leader
-        // that it was acknowledged to counts on it whatever has come of it here.
+        // A later leader overwrote the entry. If yet another leader commits it, that quorum does
+        // not include this node. The leader that received the acknowledgment still counts it.
         const { currentTerm } = running.actor.raft.context;
         const isKept = ({ index, term }: Acknowledged) =>
           index < first.index || term === currentTerm;

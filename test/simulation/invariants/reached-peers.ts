@@ -3,14 +3,14 @@ import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Invariant } from "../invariant";
 
 /**
- * I18: a node counts on nobody whose link has closed: it would transfer leadership to one that is
- * gone, or believe what an earlier life has said.
+ * I18: a node stops treating a peer as reachable when its link closes. Otherwise it could transfer
+ * leadership to a dead node or rely on state from before a restart.
  */
 export const reachedPeers: Invariant = {
   name: "I18 reached peers",
   watch: (_, violate) => {
     const lost = new Map<SimulatedNode, Set<NodeId>>();
-    /** Met within the same event: the link that closed was an old one. */
+    /** Peers that reconnected in the same event, so the closed link was an old one. */
     const met = new Map<SimulatedNode, Set<NodeId>>();
     const note = (map: typeof lost, node: SimulatedNode, peer: NodeId) =>
       map.set(node, new Set(map.get(node)).add(peer));

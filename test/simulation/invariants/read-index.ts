@@ -14,7 +14,7 @@ export const readIndexRule: Invariant = {
       const earlier = before?.currentTerm === currentTerm ? before.leadership : null;
       const waiting = new Set(leadership.waitingReads.map(({ read }) => read));
       for (const { read, token } of earlier?.waitingReads ?? []) {
-        // One that had to wait for the term's first commit is owed the next round.
+        // A read that waited for the term's first commit needs the next round.
         const owed = token?.round ?? (earlier?.round ?? 0) + 1;
         if (waiting.has(read) || leadership.quorumRound >= owed) continue;
         violate(`leader ${node.id} ends read ${read} of round ${owed}, which nobody confirmed`);

@@ -14,8 +14,8 @@ const carriers: ReadonlySet<number> = new Set([
 ]);
 
 /**
- * I15: a read is confirmed when "a majority" has acknowledged "a new round of heartbeats" (Thesis
- * §6.4): a round of this very term, which was truly sent to them, and which they truly answered.
+ * I15: a read is confirmed only when a majority has received and acknowledged a new heartbeat round
+ * of the current term (Thesis §6.4).
  */
 export const readRounds: Invariant = {
   name: "I15 read rounds",

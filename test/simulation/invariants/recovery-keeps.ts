@@ -5,7 +5,7 @@ import type { Recovered } from "../../../src/store/ports";
 import { snapshotName } from "../../../src/store/snapshots/snapshot-file";
 import type { Invariant } from "../invariant";
 
-/** What the last life left. */
+/** The durable state left by the previous process. */
 interface Left {
   readonly witness: LogWitness;
   readonly diskId: DiskId | null;
@@ -14,10 +14,9 @@ interface Left {
 }
 
 /**
- * I17: a restart brings back everything that was durable, by the log and the snapshot before it.
- * A snapshot that was damaged is told of, and an older one and the log make up for it. Less comes
- * back only where a disk was damaged, and then the node knows up to where it has forgotten: all
- * that it may have acknowledged.
+ * I17: a restart recovers all durable state from the snapshot and the log. A damaged snapshot is
+ * reported and replaced by the older one plus the log. Data is lost only after disk damage, and the
+ * node then records an index that covers everything it may have acknowledged.
  */
 export const recoveryKeeps: Invariant = {
   name: "I17 recovery keeps what was durable",
@@ -58,7 +57,7 @@ export const recoveryKeeps: Invariant = {
         if (!isWhole && isSame && (recovered.forgottenUpTo ?? 0) < durableIndex) {
           violate(`node ${node.id} has lost some of ${durableIndex} entries and does not notice`);
         }
-        // A start may discard the snapshots and be cut short: the next one finds none to discard.
+        // An interrupted start may already have discarded the snapshots.
         const newest = before.snapshot?.lastIndex ?? Number.POSITIVE_INFINITY;
         const isForgotten = (recovered.forgottenUpTo ?? 0) >= newest;
         const isDiscarded = (recovered.discarded !== null || isForgotten) && mayForget(node);

@@ -8,9 +8,9 @@ import { configurationText } from "../fold";
 import type { Invariant } from "../invariant";
 
 /**
- * I13: a snapshot holds what the committed log up to its last entry folds to: keys, revisions and
- * remembered answers, and the configuration in force. Each file is read as soon as it has its name,
- * as the disk would hold it after a power loss.
+ * I13: a snapshot equals the state of the committed log at its last index, including keys,
+ * revisions, cached results and the configuration. Each file's durable image is checked as soon as
+ * it is published.
  */
 export const snapshotIsFold: Invariant = {
   name: "I13 a snapshot is the fold",

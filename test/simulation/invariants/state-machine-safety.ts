@@ -3,13 +3,12 @@ import { chainOf } from "../../../src/simulation/log-witness";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Invariant } from "../invariant";
 
-/** The state is compared after every so many entries: the same ones on every node. */
+/** States are compared at every multiple of this index. */
 const STATE_HASH_EVERY = 8;
 
 /**
- * I8: "if a server has applied a log entry at a given index to its state machine, no other server
- * will ever apply a different log entry for the same index" (Raft figure 3); and the state after it
- * is what the log folds to, whether it came about by entries or by a snapshot.
+ * I8: all nodes apply the same entry at each index (Raft figure 3), and their state matches the
+ * reference, whether it came from entries or from a snapshot.
  */
 export const stateMachineSafety: Invariant = {
   name: "I8 state machine safety",

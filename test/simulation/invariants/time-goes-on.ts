@@ -1,10 +1,10 @@
 import type { Invariant } from "../invariant";
 
-/** Far more than any cluster has to do. Units: events in a second of virtual time. */
+/** Limit on events per second of virtual time, far above any real workload. */
 const EVENTS_MAX = 50_000;
 const SECOND_MS = 1000;
 
-/** L: nobody is so busy that time stands still: a timer that is due at once, again and again. */
+/** L: detects livelocks, such as a timer that keeps firing immediately. */
 export const timeGoesOn: Invariant = {
   name: "L time goes on",
   watch: ({ cluster }, violate) => {

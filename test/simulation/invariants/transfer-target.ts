@@ -3,8 +3,8 @@ import { isVoter } from "../../../src/machines/raft/context";
 import { contextOf, type Invariant } from "../invariant";
 
 /**
- * Thesis §3.10: the leader "fully updates the target server's log", and only then sends TimeoutNow:
- * a server that lags behind would campaign in vain while nobody serves, and so would a learner.
+ * A leader sends TimeoutNow only to a voter whose log is up to date (Thesis §3.10). Any other
+ * target would lose the election and leave the cluster without a leader.
  */
 export const transferTarget: Invariant = {
   name: "L transfer to an up-to-date server",

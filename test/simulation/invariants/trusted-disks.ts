@@ -11,7 +11,7 @@ import { isRaftMessage } from "../../../src/simulation/observer";
 import type { Invariant } from "../invariant";
 import { wayOf } from "../places";
 
-/** The furthest that a disk has acknowledged, so as to be counted; 0 for its vote alone. */
+/** The highest index that each disk has acknowledged, or 0 if it has only voted. */
 type Given = Map<DiskId, number>;
 
 const diskOf = (configuration: Configuration, id: NodeId): DiskId | null =>
@@ -33,7 +33,7 @@ interface Gift {
   readonly upTo: number;
 }
 
-/** What a message gives to who receives it in this term; null for nothing. */
+/** Returns the vote or acknowledgment in a message, or null. */
 function givenBy(message: RaftMessage): Gift | null {
   if (message.type === "AppendEntriesReply") {
     const isCounted = message.accepted && message.counts;
@@ -44,8 +44,8 @@ function givenBy(message: RaftMessage): Gift | null {
 }
 
 /**
- * I16, I18: only such votes and acknowledgements count as were given in this very term, to count,
- * and by the disk that the cluster knows the voter by.
+ * I16, I18: votes and acknowledgments count only if they are from the current term, are marked as
+ * counting, and come from the voter's bound disk.
  */
 export const trustedDisks: Invariant = {
   name: "I16 trusted disks",
@@ -67,7 +67,7 @@ export const trustedDisks: Invariant = {
       },
       onChanged(node, after, before) {
         const { currentTerm, election, leadership } = after;
-        // What it knew to be committed when it counted, before what this very event committed.
+        // Use the commit index from before this event.
         const { commitIndex } = before ?? after;
         const check = (what: Gift["what"], term: number, from: NodeId, upTo: number) => {
           const gifts = [...(given[what].get(wayOf(term, from, node.id)) ?? [])];

@@ -1,7 +1,7 @@
 import { FatalError, StartupError } from "../../../src/model/errors";
 import type { Invariant } from "../invariant";
 
-/** I19: a node runs correctly or stops with a typed reason, and only one that was given cause. */
+/** I19: a node stops only with a typed error, and only after an injected fault. */
 export const typedEnd: Invariant = {
   name: "I19 typed end",
   watch: ({ mayStop }, violate) => ({

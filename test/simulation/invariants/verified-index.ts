@@ -1,8 +1,8 @@
 import type { Invariant } from "../invariant";
 
 /**
- * I9: what a follower takes for verified is the same in the log of the leader of its term (§5.3):
- * it will commit that much on the leader's word, and acknowledge it.
+ * I9: a follower's log up to its verified index matches its leader's log (§5.3), because it will
+ * acknowledge and commit those entries.
  */
 export const verifiedIndexIsTrue: Invariant = {
   name: "I9 verified index",
@@ -13,9 +13,9 @@ export const verifiedIndexIsTrue: Invariant = {
       const leaderId = ghost.leaders.get(currentTerm);
       const leader = leaderId === undefined ? undefined : cluster.node(leaderId);
       const leading = leader?.running?.actor.raft.context;
-      // Nobody leads the term yet, or does any more: there is no log to hold it against.
+      // The term has no leader now, so there is no log to compare with.
       if (!leader || !leading?.leadership || leading.currentTerm !== currentTerm) {
-        // What is committed is in the log of whoever will lead: a snapshot brings a lot at once.
+        // Committed entries, such as those of a snapshot, are in every future leader's log.
         const isCommitted = verifiedIndex <= commitIndex && ghost.holdsCommitted(node, commitIndex);
         if (leaderId === undefined && !isCommitted) {
           violate(`node ${node.id} has verified ${verifiedIndex} in term ${currentTerm} by nobody`);

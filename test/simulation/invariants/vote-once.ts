@@ -4,7 +4,7 @@ import type { SimulatedNode } from "../../../src/simulation/node";
 import { isRaftMessage } from "../../../src/simulation/observer";
 import type { Invariant } from "../invariant";
 
-/** Whom a message says its sender has voted for in the message's term; null for nobody. */
+/** Returns the vote that a message implies for its term, or null. */
 function voteIn(message: RaftMessage, from: NodeId, to: NodeId): NodeId | null {
   if (message.type === "RequestVote") return from;
   return message.type === "RequestVoteReply" && message.granted ? to : null;
@@ -15,8 +15,8 @@ const isAboutFuture = (message: RaftMessage): boolean =>
   message.type === "PreVote" || (message.type === "PreVoteReply" && message.granted);
 
 /**
- * I2: a node grants at most one candidate its vote in a term, over all of its lives; and no message
- * speaks of a term or vote that a power loss could still take back.
+ * I2: a node votes for at most one candidate per term, even across restarts, and sends a term or
+ * vote only after it is durable.
  */
 export const voteOnce: Invariant = {
   name: "I2 vote once, durably",
