@@ -1,4 +1,4 @@
-/** The load generators: how they are called, and how their words are read. */
+/** The load generators' command lines and output parsing. */
 import { describe, expect, test } from "bun:test";
 import { benchmarkCommand, readBenchmark } from "../../bench/load/etcd-benchmark";
 import { setsOfNewKeys } from "../../bench/load/load";

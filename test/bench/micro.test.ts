@@ -1,4 +1,4 @@
-/** The pieces that are timed alone: each still runs, and two revisions are told apart. */
+/** Checks that each microbenchmark runs, and how revisions are compared. */
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { compare, comparisonTable, type MicroRun } from "../../bench/micro/comparison";

@@ -1,4 +1,4 @@
-/** The page, its plots and its results belong together. */
+/** Checks that the README and its plots match the results. */
 import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { findScenarios } from "../../bench/find-scenarios";
@@ -28,7 +28,7 @@ test("the READMEs match the latest results", async () => {
     const shown = readFileSync(path, "utf8");
     return withResults(shown, generated) !== shown;
   });
-  // Their paths alone: they are pages of tables.
+  // Compare only the paths, to keep a failure readable.
   expect(pages).toHaveLength(2);
   expect(stale.map(([path]) => path)).toEqual([]);
 });

@@ -1,4 +1,4 @@
-/** Results in few words, for tests. */
+/** Helpers that build benchmark results for tests. */
 import type { Facts, Measurement, PeerName, Results } from "../../bench/measurement";
 
 export const facts: Facts = {
@@ -14,7 +14,7 @@ export const facts: Facts = {
   isQuick: false,
 };
 
-/** Each value is of a round of its own. */
+/** Creates one measurement per value, each in its own round. */
 export const measured = (
   scenario: string,
   peer: PeerName,

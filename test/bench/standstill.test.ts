@@ -1,8 +1,8 @@
-/** A machine that stood still spoils what was measured meanwhile. */
+/** A machine stall invalidates the measurement that it interrupts. */
 import { expect, test } from "bun:test";
 import { STANDSTILL_MS, undisturbed, type Watched, watched } from "../../bench/standstill";
 
-/** Work that numbers its runs, watched by someone who has seen these pauses. */
+/** Creates work that counts its runs, and a watcher that reports these pauses. */
 function rig(pausesMs: readonly number[], work: (run: number) => Promise<number>) {
   const said: string[] = [];
   let runs = 0;

@@ -1,4 +1,3 @@
-/** Results as people read them. */
 import { describe, expect, test } from "bun:test";
 import { written, writtenRatio } from "../../bench/numbers";
 import { mediansOf } from "../../bench/scenario";

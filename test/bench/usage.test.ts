@@ -1,4 +1,3 @@
-/** What the kernel counts of a process. */
 import { expect, test } from "bun:test";
 import { bytesIn, cpuSecondsIn, metered, usageOfAll } from "../../bench/peers/usage";
 

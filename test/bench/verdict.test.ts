@@ -1,4 +1,4 @@
-/** What is promised to be reached, and how it is told whether it was. */
+/** The performance targets and how they are checked. */
 import { describe, expect, test } from "bun:test";
 import type { Results } from "../../bench/measurement";
 import { Figures } from "../../bench/verdict/figures";
@@ -6,7 +6,7 @@ import { outcomeOf } from "../../bench/verdict/target";
 import { TARGETS, verdictTable } from "../../bench/verdict/verdict";
 import { measured, resultsOf } from "./sample-results";
 
-/** The target whose claim begins so, as it stands in `results`. */
+/** Returns the measured value of the target whose claim has this prefix. */
 function measuredOf(claim: string, results: Results): number | null {
   const targets = TARGETS.filter((target) => target.claim.startsWith(claim));
   expect(targets).toHaveLength(1);

@@ -9,7 +9,7 @@ import { eventually } from "../cluster/harness/deadline";
 import { EVENT_MS_MAX } from "../patience";
 import { runProgram } from "../run-program";
 
-/** Says its pid; each signal makes it say so, and the first one ends it, a little later. */
+/** A fake node that prints its PID and each signal, and exits shortly after the first. */
 const NODE =
   'exec sh -c \'trap "echo stopping; last=1" INT TERM; echo pid=$$; ' +
   'while [ -z "$last" ]; do sleep 0.02; done; sleep 0.1; exit 0\'';
@@ -61,7 +61,7 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
 
 test("killing a node leaves the others running and prints how to restart it", async () => {
   const { runner, says, ended } = startRunner(["n1", "n2"]);
-  // The runner's own word on which process is which node, for whoever wants to kill one.
+  // The runner prints each node's PID, so that users can kill one.
   const runsAs = (name: string) => says(new RegExp(`\\[${name}\\] runs as process (\\d+)`));
   const [first, second] = await Promise.all([runsAs("n1"), runsAs("n2")]);
   await says(new RegExp(`\\[n1\\] pid=${pidIn(first)}\n`));

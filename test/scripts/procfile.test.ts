@@ -20,7 +20,7 @@ test("the Procfile runs three nodes that differ in their numbers only, without a
     expect(command).toEndWith(`--data data/${id}`);
     // Without `exec`, nf would signal the shell and orphan the node.
     expect(command).toStartWith("exec env MIMALLOC_");
-    // The project's own Bun: most people have no other.
+    // Use the project's own Bun, because most users have no global one.
     expect(command).toContain(" node_modules/.bin/bun src/main.ts ");
     return command.replaceAll(/--id \d|:808\d|data\/\d/g, "");
   });

@@ -1,4 +1,4 @@
-/** `bun run simulate`, as a person types it. */
+/** End-to-end tests of `bun run simulate`. */
 import { describe, expect, test } from "bun:test";
 import { projectRoot } from "../architecture/source";
 import { runProgram } from "../run-program";
@@ -10,7 +10,7 @@ describe("bun run simulate", () => {
   test("replays a seed deterministically", async () => {
     const { exitCode, stdout: told } = await simulate("--seed", "4");
     expect(exitCode).toBe(0);
-    // Thousands of lines, which nobody wants to read should this fail.
+    // Avoid printing thousands of lines on failure.
     expect(/this node is the leader of term \d+/.test(told)).toBe(true);
     expect(told.trim().split("\n").slice(-2)).toEqual([
       "every promise was kept",

@@ -1,4 +1,4 @@
-/** Transactions under fire: money that moves between accounts is neither made nor lost. */
+/** Checks that concurrent transfers preserve the total while leaders are killed. */
 import { describe, expect, test } from "bun:test";
 import { revision } from "../../src/model/types";
 import { calmNetwork } from "../../src/simulation/network";
@@ -8,12 +8,12 @@ import { playScript, type Script } from "./mutants/script";
 
 const SEEDS = 1;
 const ROUNDS = 3;
-/** Between two kills of a leader, and until it starts again. Units: ms. */
+/** Time between leader kills, and until a killed leader restarts. */
 const LEADER_MS = 600;
 const DOWN_MS = 200;
 /** How many revisions a compaction leaves. */
 const KEPT = 200;
-/** Fewer would prove nothing. */
+/** Minimum for the test to be meaningful. */
 const TRANSFERS_MIN = 150;
 const AUDITS_MIN = 15;
 

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { simulate } from "../../src/simulation";
 import type { SimulatedNode } from "../../src/simulation/node";
 
-/** How many members the latest configuration in its log binds, and how many for good. */
+/** Counts the members with a bound disk ID in the latest and the committed configuration. */
 function boundIn({ running }: SimulatedNode): { readonly inLog: number; readonly forGood: number } {
   const { commitIndex, configurations } = running?.actor.raft.context ?? {
     commitIndex: 0,
@@ -25,7 +25,7 @@ test("a founder whose disk ID is bound just before the leader dies can vote imme
   if (other === undefined) throw new Error("three nodes");
   sim.until(() => boundIn(other).forGood === 2);
   sim.heal();
-  // The binding has reached the other's disk; nobody but the leader could know it is committed.
+  // The binding is on the follower's disk, but only the leader knows that it is committed.
   sim.until(() => boundIn(other).inLog === 3);
   expect(boundIn(other).forGood).toBe(2);
   sim.losePower(leader);

@@ -1,4 +1,4 @@
-/** What is held against the answers of clients is itself on trial: each promise, broken once. */
+/** Tests the checkers of client responses by violating each guarantee once. */
 
 import { describe, expect, test } from "bun:test";
 import { encodeCommand } from "../../src/codec/commands";
@@ -24,7 +24,7 @@ const set = (key: string, value: Value, idempotencyKey: string | null = null): W
   idempotencyKey,
 });
 
-/** A projection, and an order that has seen the same commands; one a second. */
+/** Applies the same commands, one per second, to a projection and a log order. */
 function applied(commands: readonly WriteCall[], limits: IdempotencyLimits = IDEMPOTENCY_LIMITS) {
   const cluster = new SimulatedCluster({ seed: 1, nodes: 1 });
   const projection = new KvProjection(limits);
@@ -111,7 +111,7 @@ test("a committed write must be visible from the next instant", () => {
   if (context === undefined) throw new Error("it runs");
   ghost.commit(node, context, logIndex(1));
   freshness.observer.onEvent?.();
-  // Not in that very instant, in which a leader may have told before that this was not committed.
+  // The same instant is exempt, because the leader may have reported before the commit.
   expect(freshness.owed(node, 0)).toBe(logIndex(0));
   cluster.run(10);
   expect(freshness.owed(node, 10)).toBe(logIndex(0));

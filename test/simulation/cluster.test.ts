@@ -1,4 +1,4 @@
-/** The kit itself: what can be done to a simulated cluster, and what the nodes make of it. */
+/** Tests fault injection in a simulated cluster and the nodes' reactions. */
 
 import { describe, expect, test } from "bun:test";
 import type { CommandResult } from "../../src/model/command";

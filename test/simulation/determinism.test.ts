@@ -1,4 +1,4 @@
-/** The same seed is the same run, to the last byte: in one process, and in another. */
+/** A seed produces an identical run, within one process and across processes. */
 import { describe, expect, test } from "bun:test";
 import { TraceHash } from "../../src/simulation/trace-hash";
 import { runProgram } from "../run-program";
@@ -6,10 +6,9 @@ import { drawScenario } from "./draw-scenario";
 import { Run } from "./run";
 import { cutAt } from "./shrink";
 
-/** The last on streams. */
+/** The last seed uses the stream network. */
 const SEEDS = ["determinism-1", "determinism-2", "determinism-5"];
 
-/** Of each run. Units: ms. */
 const DURATION_MS = 5000;
 
 function hashOf(seed: string): string {

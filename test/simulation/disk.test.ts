@@ -145,7 +145,7 @@ describe("the simulated disk", () => {
     file.write(0, bytes(4, 3));
     files.remove("big");
     file.write(4, bytes(2, 2));
-    // What stands there is written over, however much more came back than there is room for.
+    // Overwriting succeeds even if restored files exceed the capacity.
     disk.capacityBytes = 3;
     file.write(0, bytes(6, 4));
     expect(() => file.write(6, bytes(1, 4))).toThrow(NoSpaceError);

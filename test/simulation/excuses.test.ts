@@ -1,4 +1,4 @@
-/** What is not demanded of the product, and that it is too much to ask. */
+/** Shows that each exemption from the liveness checks is necessary. */
 import { describe, expect, test } from "bun:test";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { coreOf } from "./core";
@@ -10,7 +10,9 @@ const play = (story: (stage: Stage) => void, recipe = {}) =>
 /** A leader that raises no level appends its first write without waiting for a commit. */
 const withoutLevels = { limitsOf: () => ({ raisesLevel: false }) };
 
-/** Of three founders one is away while another goes and a fourth comes; then the third is lost. */
+/**
+ * One of three founders is down while another is replaced by a fourth node. Then the third dies.
+ */
 function lastTwo({ kit, run }: Stage, hasMoved: boolean) {
   const lost = kit.leader();
   const [gone, late] = kit.others(lost);
@@ -41,7 +43,7 @@ describe("a node that moved while down and does not know the newer members", () 
       expect(core).toEqual([]);
       stage.kit.run(60_000);
       expect(stage.run.cluster.leader()).toBeNull();
-      // Its operator can do what no protocol can.
+      // Only an operator can recover from this.
       stage.kit.kill(late);
       stage.run.cluster.rehouse(late, home);
       stage.kit.boot(late);
@@ -56,7 +58,7 @@ describe("a node that moved while down and does not know the newer members", () 
     }));
 });
 
-/** A start marks all of it, so that the loss is noticed. */
+/** Restart first, so that the mark covers the whole log and the loss is detectable. */
 function loseLastBatch(kit: Stage["kit"], node: SimulatedNode): void {
   kit.kill(node);
   kit.boot(node);
@@ -73,7 +75,7 @@ test("empty founders wait for a non-voting node's log until it is removed", () =
     kit.until(() => run.cluster.nodes.some(leads));
     const first = kit.leader();
     const blank = kit.others(first);
-    // What it has sent them reaches nobody.
+    // Drop the messages in flight to the blank nodes.
     for (const node of blank) kit.kill(node);
     kit.set("key", "1", { on: first });
     kit.run(1000);

@@ -1,15 +1,15 @@
-/** A disk that fills up under the leader: the others have room, and go on (promise 6). */
+/** The cluster stays available when the leader's disk fills up and the others have space. */
 import { describe, expect, test } from "bun:test";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { type Simulation, simulate } from "../../src/simulation/simulation";
 
-/** More than the reserve of a simulated node and the room that its log has put by. */
+/** Larger than a simulated node's disk reserve plus its preallocated log space. */
 const HUGE = "x".repeat(20_000);
 const SMALL = "x".repeat(200);
-/** As often as the keeper looks, twice. Units: ms. */
+/** Two intervals of the disk check. */
 const NOTICED_MS = 2000;
 
-/** Not a byte more than it holds now. */
+/** Reduces a disk's capacity to its current usage. */
 const fill = ({ disk }: SimulatedNode) => {
   disk.capacityBytes = disk.usedBytes;
 };
@@ -30,7 +30,7 @@ function three(seed: number, options: { nodes?: number; streams?: boolean } = {}
   return { sim, leader, others: sim.others(leader) };
 }
 
-/** Sets until the leader knows that this disk is full; every one of them is taken. */
+/** Sets keys until the leader sees that this disk is full. Every set must succeed. */
 function setUntilFull(sim: Simulation, node: SimulatedNode) {
   for (let count = 0; !contextOf(sim.leader()).fullDisks.has(node.id); count++) {
     sim.set(`key-${count % 3}`, SMALL, { on: node }).wait();
@@ -132,7 +132,7 @@ test("deletes succeed with a completely full leader if the others can store them
 test("the transfer moves on to the other follower if the first is unresponsive", () => {
   const { sim, leader } = three(1, { nodes: 5 });
   fill(leader);
-  // The first that is asked to take over does not hear of it.
+  // The first transfer target does not receive the request.
   sim.cluster.observe({
     onChanged(node, { leadership }) {
       const to = leadership?.transferTo;

@@ -1,8 +1,7 @@
 /**
- * "If existing log entry has same index and term as snapshot's last included entry, retain log
- * entries following it" (Raft figure 13, step 6), with every invariant looking on. Chance hardly
- * ever brings it about: a snapshot must come in whole while a later leader, who does not know yet
- * how much is committed, sends the very entries that it stands for.
+ * A follower keeps the entries after a snapshot if its log contains the snapshot's last entry (Raft
+ * figure 13, step 6). Random runs rarely reach this: the snapshot must finish while a new leader
+ * with a stale commit index sends the same entries.
  */
 import { expect, test } from "bun:test";
 import type { SimulatedNode } from "../../src/simulation/node";
@@ -15,7 +14,7 @@ import { playScript } from "./mutants/script";
 const SNAPSHOT_SYNC_MS = 600;
 const LOG_SYNC_MS = 3000;
 
-/** It votes in time, is long over a snapshot, and longer over its log. */
+/** Keeps votes fast, but slows snapshot syncs and, even more, log syncs. */
 function slowDown(node: SimulatedNode): void {
   let file = "";
   node.diskFault = ({ name }) => {
@@ -42,7 +41,7 @@ test("a follower keeps the log entries after an installed snapshot", () => {
       },
     });
     kit.isolate(follower);
-    // For one that was heard of late the leader would keep what it needs.
+    // Wait, because the leader retains entries for recently active followers.
     kit.run(1000);
     compact(kit, old);
     const lastIndex = next.running.log.lastIndex;
@@ -53,7 +52,7 @@ test("a follower keeps the log entries after an installed snapshot", () => {
     written.wait();
     kit.takeSnapshot(old).wait();
 
-    // The next leader holds all of it, but is not told any more that it is committed.
+    // The next leader has all entries, but has not learned that they are committed.
     kit.heal();
     kit.cut(old, next);
     slowDown(follower);

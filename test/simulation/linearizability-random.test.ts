@@ -50,7 +50,7 @@ function randomAnswer(call: Call, { pick }: SeededRandom, date: () => number | n
     const value = pick(["a", "b", "c"]);
     return pick<Answer>([{ kind: "absent" }, { kind: "value", value, modRevision: date() }]);
   }
-  // A refusal that names no revision is believed where the checker knows of none either.
+  // The checker accepts a failed condition if neither it nor the response has a revision.
   const isAt = call.condition?.kind === "revisionIs";
   const modRevision = pick([0, 1, 2, 3, 4, isAt ? 0 : null]);
   const refused: Answer = { kind: "preconditionFailed", modRevision, revision: null };
@@ -75,7 +75,7 @@ test("the checker agrees with brute force on small histories", () => {
         JSON.stringify({ verdict, history }, null, 1),
     );
   }
-  // Both sorts must be frequent, or the comparison says little.
+  // Both valid and invalid histories must be common for the comparison to be meaningful.
   expect(good / rounds).toBeGreaterThan(0.1);
   expect(good / rounds).toBeLessThan(0.9);
 });
@@ -99,7 +99,7 @@ describe("a correct store passes", () => {
   }
 });
 
-/** Changes one answer so that no order can explain it; null where this history offers no place. */
+/** Corrupts one response so that no order explains it. Returns null if none is suitable. */
 type Fault = (history: readonly Operation[], random: SeededRandom) => Operation[] | null;
 
 const answered = (operation: Operation, answer: Answer): Operation => ({
@@ -149,7 +149,7 @@ const faults: Readonly<Record<string, Fault>> = {
       if (outcome.kind !== "ok" || outcome.answer.kind === "set") return false;
       const others = history.filter((one) => one.key === key);
       const deletes = others.filter((one) => one.call.kind === "delete");
-      // A set was answered before, and no delete lies anywhere near the time from then on.
+      // Requires an earlier acknowledged set, and no delete that could follow it.
       return others.some(
         (one) =>
           isSet(one) &&

@@ -1,4 +1,4 @@
-/** Transactions bind keys together: the checker against examples, and against the definition. */
+/** Tests the checker on transactions, with examples and against brute force. */
 import { describe, expect, test } from "bun:test";
 import type { Answer, Call, Operation } from "../../src/simulation/history";
 import { checkLinearizability } from "../../src/simulation/linearizability";
@@ -16,7 +16,7 @@ const absent = { kind: "absent" } as const;
 const value = (is: string, modRevision: number) =>
   ({ kind: "value", value: is, modRevision }) as const;
 
-/** Adds what is asked and answered together. */
+/** Adds the operations of one transaction. */
 function add(
   history: Operation[],
   [invokedAt, returnedAt]: readonly [number, number],
@@ -39,7 +39,7 @@ function add(
 }
 
 describe("after a transaction that changes two keys", () => {
-  /** It is under way while two reads come one after the other. */
+  /** The transaction overlaps two sequential reads. */
   function judge(txn: readonly Part[], first: Part, second: Part): string {
     const history: Operation[] = [];
     add(history, [0, 1], ["k", set("a"), done(1)]);
@@ -87,7 +87,7 @@ interface Version {
   readonly value: string | null;
 }
 
-/** A store of two keys does one thing after the other; now and then one answer is wrong. */
+/** Generates a sequential history on two keys, sometimes with one wrong response. */
 function smallHistory({ below, pick }: SeededRandom): Operation[] {
   const versions: Record<string, Version[]> = {
     k: [{ modRevision: 0, value: null }],
@@ -137,6 +137,6 @@ test("the checker agrees with brute force on small histories with transactions",
         JSON.stringify({ verdict, history }, null, 1),
     );
   }
-  // Both sorts must be frequent, or the comparison says little.
+  // Both valid and invalid histories must be common for the comparison to be meaningful.
   expect(bad / rounds).toBeGreaterThan(0.05);
 });

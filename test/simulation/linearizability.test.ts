@@ -5,7 +5,7 @@ import { HistoryRecorder } from "../../src/simulation/history";
 import { checkLinearizability } from "../../src/simulation/linearizability";
 import type { Condition } from "../../src/simulation/write-call";
 
-/** One line of a history: when it was asked and answered, what, and the answer. */
+/** One operation: its start and end times, its request and its response. */
 type Line = readonly [
   invokedAt: number,
   returnedAt: number,

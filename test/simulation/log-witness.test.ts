@@ -1,4 +1,4 @@
-/** The witness must know better than the store, or no invariant can catch a store that lies. */
+/** The log tracker must be independent of the store, or invariants could not catch its bugs. */
 import { describe, expect, test } from "bun:test";
 import { encodeEntry } from "../../src/codec/entries";
 import { type LogEntry, logIndex, term } from "../../src/model/types";
@@ -9,7 +9,7 @@ import type { LogStore } from "../../src/store/ports";
 const entry = (index: number, inTerm: number, timeMs = 0): LogEntry =>
   encodeEntry({ kind: "noop" }, { index: logIndex(index), term: term(inTerm), timeMs });
 
-/** A log whose every append writes to a segment of its own, without telling anybody. */
+/** A fake log that writes each append to a new segment and never reports durability. */
 function watched() {
   const disk = new SimulatedDisk();
   const files = disk.mount({ setTimeout: () => null });

@@ -1,4 +1,4 @@
-/** Changes of membership that go wrong half way, and what is left of the cluster then. */
+/** Membership changes that are interrupted by faults. */
 import { describe, expect, test } from "bun:test";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { simulate } from "../../src/simulation/simulation";
@@ -7,7 +7,7 @@ import { simulate } from "../../src/simulation/simulation";
 const votersIn = ({ running }: SimulatedNode) =>
   running?.actor.raft.context.configurations.at(-1)?.configuration.voters.length;
 
-/** Four nodes: the leader, two that follow it, and one that is dead and missed. */
+/** Four nodes: a leader, two followers and one that the leader has detected as dead. */
 function threeOfFour(streams: boolean) {
   const sim = simulate({ seed: 1, nodes: 4, streams });
   const leader = sim.leader();

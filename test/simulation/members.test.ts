@@ -1,4 +1,4 @@
-/** The kit's part of membership: nodes that come, go and move, as a user of the kit writes it. */
+/** Adding, removing and moving nodes through the test kit. */
 import { describe, expect, test } from "bun:test";
 import { configurationOf } from "../../src/machines/raft/context";
 import { type Simulation, simulate } from "../../src/simulation/simulation";

@@ -1,7 +1,4 @@
-/**
- * The simulator itself on trial: every bug of the catalogue that can be put in is put in, and must
- * be caught, by the invariant that is there for it.
- */
+/** Tests the simulator by injecting each known bug, which the expected invariant must catch. */
 import { describe, expect, test } from "bun:test";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
 import { hunt, isCaught } from "./mutants/hunt";
@@ -10,7 +7,7 @@ import { type Mutant, overridesOf } from "./mutants/mutant";
 import { omissions, omitted } from "./mutants/omissions";
 import { playScript } from "./mutants/script";
 
-/** All ids of the catalogue, in its order (reliability, "Bugs that real Rafts shipped"). */
+/** IDs of all known bugs of other Raft implementations, in order. */
 const CATALOGUE = `
   M01 M02 M04 M05 M06 M07 M08 M09 M10 M11 M12 M13
   M14 M15 M18 M19 M20 M22 M23 M24 M25 M26 M27 M28 M29 M32
@@ -23,7 +20,7 @@ const CATALOGUE = `
 
 /** How many random clusters a mutant without a script may survive here. */
 const SEEDS_MAX = 30;
-/** How often an honest cluster plays each script. */
+/** Number of seeds with which each script runs without its mutant. */
 const HONEST_SEEDS = 2;
 
 /** "M22" of "M22s". */
@@ -57,7 +54,7 @@ describe("the mutant registry", () => {
   });
 });
 
-/** Errors: nothing caught it, or an override never ran, as under a wrong name. */
+/** Fails if nothing caught the mutant, or if an override never ran because of a wrong name. */
 function expectCaught(mutant: Mutant): void {
   const caught = hunt(mutant, SEEDS_MAX);
   const told = `after ${caught.seeds} seeds: ${caught.violation?.message ?? "no violation"}`;

@@ -1,4 +1,4 @@
-/** The README's examples, as they stand there, work. */
+/** Runs the README's examples. */
 import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

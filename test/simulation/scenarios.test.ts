@@ -1,4 +1,4 @@
-/** Every scenario that was ever worth keeping: the product gets through all of them. */
+/** Replays every regression scenario. */
 import { describe, expect, test } from "bun:test";
 import { basename } from "node:path";
 import { actionKinds } from "./actions";

@@ -1,7 +1,4 @@
-/**
- * Random search: each seed is a cluster, its faults and its clients, with every invariant looking
- * on. A failing seed says how it is replayed.
- */
+/** Runs random scenarios with all invariants. A failure prints the command to replay its seed. */
 import { describe, expect, test } from "bun:test";
 import { InvariantViolation } from "../../src/simulation/violation";
 import { drawScenario } from "./draw-scenario";

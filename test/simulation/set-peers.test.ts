@@ -1,4 +1,4 @@
-/** Both networks mean the same by whom a node dials, and where. */
+/** `setPeers` behaves the same on both networks. */
 import { describe, expect, test } from "bun:test";
 import { nodeId } from "../../src/model/types";
 import { MessageNetwork } from "../../src/simulation/message-network";
@@ -73,7 +73,7 @@ for (const [name, connect] of Object.entries(networks)) {
       run(5000);
       expect(network.linkOf(TWO, ONE)).not.toBeNull();
       expect(network.linkOf(ONE, TWO)).toBeNull();
-      // Another lives there now, and is not taken for it.
+      // Another node takes the old address and must not be mistaken for the peer.
       network.place(THREE, homeOf(TWO));
       start(3);
       run(5000);
@@ -84,7 +84,7 @@ for (const [name, connect] of Object.entries(networks)) {
       send(one.transport, 2, 1);
       send(one.transport, 3, 2);
       expect(run(100).sort()).toEqual(["2 hears 1 from 1", "3 hears 2 from 1"]);
-      // They change places.
+      // The two nodes swap addresses.
       network.place(TWO, homeOf(TWO));
       network.place(THREE, elsewhere);
       one.transport.setPeers([peerAt(2), peerAt(3, elsewhere)]);

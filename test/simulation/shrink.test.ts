@@ -1,4 +1,3 @@
-/** A failing scenario becomes one that a person can read. */
 import { describe, expect, test } from "bun:test";
 import { drawScenario } from "./draw-scenario";
 import type { Scenario } from "./scenario";

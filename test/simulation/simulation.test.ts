@@ -1,4 +1,4 @@
-/** The kit: what it does, and what it does not let pass. */
+/** Tests the public test kit. */
 import { describe, expect, test } from "bun:test";
 import { RequestError } from "../../src/model/errors";
 import { NobodyAnswersError, simulate } from "../../src/simulation";

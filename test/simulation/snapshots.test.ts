@@ -1,4 +1,4 @@
-/** The kit's snapshots: taken when asked and by themselves, and sent to whoever lags behind. */
+/** Manual and automatic snapshots in the test kit, and their transfer to lagging nodes. */
 import { describe, expect, test } from "bun:test";
 import { type Simulation, simulate } from "../../src/simulation";
 import { trusted } from "../../src/simulation/asked";
@@ -14,7 +14,7 @@ describe("snapshots", () => {
     write(sim, 3);
     const { lastIndex } = sim.takeSnapshot(leader).wait();
     expect(lastIndex).toBe(leader.witness.lastIndex);
-    // Of the same state there is nothing new to hold.
+    // The state is unchanged, so no new snapshot is taken.
     expect(sim.takeSnapshot(leader).wait().lastIndex).toBe(lastIndex);
     expect(leader.running?.snapshots.published).toHaveLength(1);
   });

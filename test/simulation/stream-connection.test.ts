@@ -20,7 +20,7 @@ class TestWire extends Reachability implements Wire {
   }
 }
 
-/** A connection that node 1 has dialled, and what its two ends heard. */
+/** Opens a connection from node 1 and records the events at both ends. */
 function connected(faults: Partial<NetworkFaults> = {}) {
   const clock = new VirtualClock(new Seeded("clock"));
   const wire = new TestWire(clock);
@@ -104,7 +104,7 @@ describe("a simulated stream", () => {
 
   test("delays data on a clogged or lossy direction", () => {
     const { dialler, wire, run } = connected({ dropProbability: 0.5 });
-    // A moment that the clock has no tick for.
+    // A duration that is not a whole number of clock ticks.
     wire.clog(ONE, TWO, 300.0004);
     dialler.write(numbers(10));
     expect(run(290).bytes).toEqual([]);

@@ -45,7 +45,7 @@ describe("the stream network", () => {
     const { network, one, run } = pair();
     network.cut(ONE, TWO);
     send(one.transport, 2, 1);
-    // Its own pings, or the answers to the other's, stay away.
+    // Each side loses either its pings or their replies.
     expect(run(6000).sort()).toEqual(["1 loses 2: silent for 3 s", "2 loses 1: silent for 3 s"]);
     expect(network.linkOf(ONE, TWO)).toBeNull();
     expect(send(one.transport, 2, 2)).toBe(false);
@@ -72,7 +72,7 @@ describe("the stream network", () => {
     two.life.end();
     network.onProcessGone(TWO, "powerLost");
     expect(run(1000)).toEqual([]);
-    // One does not know yet; what it says into the half-open connection is answered by a reset.
+    // Node 1 still has a half-open connection, and its next write triggers a reset.
     start(2);
     expect(send(one.transport, 2, 9)).toBe(true);
     expect(network.linkOf(ONE, TWO)).toBeNull();
@@ -85,7 +85,7 @@ describe("the stream network", () => {
   test("detects a half-open link after a one-sided reset", () => {
     for (let attempt = 0; attempt < 6; attempt++) {
       const { network, one, run } = pair();
-      // Chance is drawn per pair: other draws before give other ends.
+      // Consume random numbers to vary which ends are reset.
       for (let draws = 0; draws < attempt; draws++) network.reset(ONE, TWO);
       network.reset(ONE, TWO);
       run(10_000);
@@ -119,7 +119,7 @@ describe("the stream network", () => {
     network.knock(TWO, helloOf(1, 99), (answer) => answers.push(answer));
     const seen = run(100);
     expect(answers).toEqual([refusal, null]);
-    // Only whoever was let in was heard.
+    // Only messages from accepted callers were delivered.
     expect(seen.filter((line) => line.includes("hears"))).toHaveLength(1);
   });
 });

@@ -2,18 +2,18 @@ import { OPERATOR_TIMEOUTS_MS } from "../operators";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params {
-  /** Who is asked. */
+  /** The node that receives the request. */
   readonly node: Target;
-  /** Another than those who have come and are no members yet. */
+  /** Whether to create a new node instead of reusing a non-member. */
   readonly isNew: boolean;
   readonly stays: boolean;
-  /** When the newcomer starts, seen from when it is added. */
+  /** When the new node starts, relative to the request. */
   readonly starts: "before" | "after" | "never";
   readonly startMs: number;
   readonly timeoutMs: number;
 }
 
-/** An operator adds a node that has started with a blank disk, is about to, or never does. */
+/** An operator adds a node with an empty disk, which may start early, late or never. */
 export const addMember: ActionKind<Params> = {
   name: "addMember",
   group: "churn",

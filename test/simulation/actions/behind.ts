@@ -3,18 +3,18 @@ import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 import { takeSnapshot } from "./snapshot";
 
-/** How often it is looked at whether the node lags far enough. Units: ms. */
+/** Interval for checking whether the node lags far enough. */
 const LOOK_MS = 50;
 
 interface Params {
   readonly node: Target;
   readonly how: "isDown" | "isCutOff";
-  /** Whether clients have the leader take snapshots all the while. */
+  /** Whether clients keep requesting snapshots on the leader. */
   readonly isHurried: boolean;
   readonly msMax: number;
 }
 
-/** A node is away until the leader has cut off what it lacks: it must be sent a snapshot. */
+/** A node stays away until the leader has truncated entries it needs, which forces a snapshot. */
 export const behind: ActionKind<Params> = {
   name: "behind",
   group: "fault",

@@ -8,7 +8,7 @@ interface Params {
   readonly timeoutMs: number;
 }
 
-/** A leader that is just cut off changes who takes part, in its own log alone. */
+/** A newly isolated leader appends a membership change that it cannot commit. */
 export const changeInVain: ActionKind<Params> = {
   name: "changeInVain",
   group: "churn",

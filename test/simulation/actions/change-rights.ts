@@ -7,7 +7,7 @@ interface Params extends RightsWish {
 
 const PREFIXES = [["acl/"], ["acl/a"], ["acl/b"], ["acl/a1", "acl/b"], []];
 
-/** The administrator gives an account other rights, or ends it. */
+/** The administrator changes an account's rights or removes it. */
 export const changeRights: ActionKind<Params> = {
   name: "change rights",
   group: "access",

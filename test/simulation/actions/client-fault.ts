@@ -9,7 +9,7 @@ interface Params {
   readonly ms: number;
 }
 
-/** A client's process, its machine, or the way to the node that it uses fails. */
+/** A client's process, machine or network path fails. */
 export const clientFault: ActionKind<Params> = {
   name: "client fault",
   group: "client",

@@ -7,7 +7,7 @@ interface Params {
   readonly ms: number;
 }
 
-/** One direction gathers what is sent and delivers all of it at once. */
+/** One direction holds back messages and then delivers them all at once. */
 export const clog: ActionKind<Params> = {
   name: "clog",
   group: "fault",

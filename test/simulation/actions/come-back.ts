@@ -1,12 +1,12 @@
 import type { ActionKind } from "../scenario";
 
 interface Params {
-  /** Which of those who were removed, counted round. */
+  /** Index into the removed nodes, modulo their number. */
   readonly which: number;
   readonly isWiped: boolean;
 }
 
-/** A node that was removed starts again, perhaps on a blank disk: it must be told, and stop. */
+/** A removed node restarts, possibly with an empty disk. It must be notified and stop. */
 export const comeBack: ActionKind<Params> = {
   name: "comeBack",
   group: "churn",

@@ -3,12 +3,12 @@ import { CLIENT_TIMEOUTS_MS } from "./write";
 
 interface Params {
   readonly node: Target;
-  /** Of the revisions that are kept. */
+  /** The fraction of retained revisions to compact. */
   readonly part: number;
   readonly timeoutMs: number;
 }
 
-/** A client has a part of the history forgotten. */
+/** A client compacts part of the history. */
 export const compactHistory: ActionKind<Params> = {
   name: "compactHistory",
   group: "command",

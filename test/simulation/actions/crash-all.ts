@@ -5,7 +5,7 @@ interface Params {
   readonly downMs: number;
 }
 
-/** Everybody dies at once: what was answered must be on the disks. */
+/** All nodes crash at once. Acknowledged writes must survive. */
 export const crashAll: ActionKind<Params> = {
   name: "crashAll",
   group: "fault",

@@ -2,7 +2,7 @@ import type { DiskOperation } from "../../../src/simulation/disk-faults";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 import { isMarkLoose } from "../stored-log";
 
-/** The places of one effect after which the next one never comes. */
+/** The kinds of operation before which a node can crash. */
 const places = [
   { kind: "write", file: "log-" },
   { kind: "sync", file: "log-" },
@@ -22,15 +22,15 @@ const places = [
 interface Params {
   readonly node: Target;
   readonly place: { readonly kind: DiskOperation["kind"] | "send"; readonly file: string };
-  /** At the how-manieth such operation from now. */
+  /** Selects the nth such operation from now. */
   readonly after: number;
   readonly downMs: number;
 }
 
 /**
- * The machine dies between two effects of one step: before a write, a sync, a message. A node whose
- * log was damaged may know that by a mark in the cache alone. It makes the mark durable before it
- * changes the log, so only from there on the power fails: before, nobody could notice.
+ * The power fails between two effects of one step: before a write, a sync or a message. A node with
+ * a damaged log may have detected that through an unsynced mark. It syncs the mark before it
+ * changes the log, and the crash waits until then, because an earlier one would be undetectable.
  */
 export const crashWithin: ActionKind<Params> = {
   name: "crashWithin",

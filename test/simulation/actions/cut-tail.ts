@@ -7,23 +7,21 @@ interface Params {
   readonly node: Target;
   /** How much of the newest segment is kept, from 0 to 1. */
   readonly kept: number;
-  /** Whether the cut goes between two records, or through whatever stands there. */
+  /** Whether the cut falls on a record boundary. */
   readonly isBetweenRecords: boolean;
   readonly downMs: number;
 }
 
 /**
- * A disk loses the end of its log, acknowledged entries with it. A log that ends early looks like a
- * log that ended there: only the mark beside the hard state can tell. So the fault model is this:
+ * A disk loses the end of its log, including acknowledged entries. Only the mark in the hard state
+ * file reveals such a loss, so the fault model is:
+ * - If the mark covers all acknowledged entries, the node detects the loss. It does not vote or
+ *   acknowledge until it has caught up.
+ * - If entries were acknowledged after the mark, or the mark is unsynced (see `crashWithin`), the
+ *   loss is undetectable, like a disk that fakes syncs. This is not tested.
  *
- *   the mark covers all that was acknowledged   the loss is noticed; the node comes back without
- *                                               vote or acknowledgement until it has caught up
- *   something was acknowledged after the mark   nobody can notice; it is a lost promise, as a disk
- *                                               is that lies about its syncs, and not tried here
- *   the power fails before the mark is synced   the same: see `crashWithin`
- *
- * A start writes the mark anew. Where the mark lags behind, the node therefore starts once more and
- * dies before it has heard anybody, and its disk loses the tail then.
+ * Startup rewrites the mark. If the mark lags, the node is therefore restarted and killed before it
+ * receives a message, and only then loses the tail.
  */
 export const cutTail: ActionKind<Params> = {
   name: "cutTail",
@@ -36,7 +34,7 @@ export const cutTail: ActionKind<Params> = {
   }),
   perform(run, { node, kept, isBetweenRecords, downMs }) {
     const victim = run.target(node);
-    // What else has gone wrong with a disk may have taken the very marks.
+    // An earlier disk fault may have destroyed the marks.
     if (run.mayForget(victim) && !run.mustCatchUp(victim)) return;
     if (victim.witness.durableIndex === 0 || !run.allowForgetting(victim, "tail")) return;
     victim.kill();
@@ -59,7 +57,7 @@ function cut({ disk }: SimulatedNode, kept: number, isBetweenRecords: boolean): 
   const { borders, name } = newest;
   const border = borders[Math.floor(kept * borders.length)] ?? 0;
   const size = isBetweenRecords ? border : Math.floor(kept * (borders.at(-1) ?? 0));
-  // Without the head of its first segment a log has lost its beginning, not its end.
+  // Keep the first segment's header, or the log would lose its start rather than its end.
   const isOnly = disk.list().filter(isSegment).length === 1;
   disk.cut(name, isOnly ? Math.max(size, FIRST_BATCH_OFFSET) : size);
 }

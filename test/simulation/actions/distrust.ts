@@ -6,8 +6,8 @@ interface Params {
 }
 
 /**
- * A node is told by a majority that its state is wrong, and stops: its next start discards state
- * and log, which the others must give it again.
+ * A majority reports that a node's state has diverged. The node stops, discards its state and log
+ * at the next start, and receives them again.
  */
 export const distrust: ActionKind<Params> = {
   name: "distrust",
@@ -22,9 +22,9 @@ export const distrust: ActionKind<Params> = {
     if (victim.witness.lastIndex === 0 || !run.allowForgetting(victim, "tail")) return;
     const { log, snapshots } = victim.running;
     const distrust = { upTo: log.lastIndex, reason: "a majority has another state" };
-    // A disk that is full to the last byte has no room for the note, and ends it for that reason.
+    // On a completely full disk, writing the marker fails and stops the node for that reason.
     if (victim.disk.capacityBytes < Number.POSITIVE_INFINITY) run.allowStop(victim);
-    // As the process itself: it may die in the middle.
+    // Run as the process, because it may crash partway through.
     victim.life.run(() => snapshots.distrust(distrust));
     victim.kill();
     run.later(downMs, () => victim.boot());

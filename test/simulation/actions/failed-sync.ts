@@ -7,8 +7,8 @@ interface Params {
 }
 
 /**
- * A sync fails once, and every later one succeeds over the lost pages. The node must stop; it is
- * started again.
+ * One sync fails, and later ones succeed despite the lost pages. The node must stop, and is then
+ * restarted.
  */
 export const failedSync: ActionKind<Params> = {
   name: "failedSync",

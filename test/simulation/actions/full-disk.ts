@@ -4,12 +4,12 @@ import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params {
   readonly node: Target;
-  /** Room that is left. Units: bytes. */
+  /** Remaining free space in bytes. */
   readonly room: number;
   readonly ms: number;
 }
 
-/** A disk is full for a while: nothing may break, and it comes back by itself. */
+/** A disk is full for a while. The node must recover by itself. */
 export const fullDisk: ActionKind<Params> = {
   name: "fullDisk",
   group: "fault",
@@ -21,7 +21,7 @@ export const fullDisk: ActionKind<Params> = {
   perform(run, { node, room, ms }) {
     const victim = run.target(node);
     const { disk } = victim;
-    // One that has put nothing by, or has spent it, may find no room to start.
+    // A node without a disk reserve may be unable to start.
     const isSpent = victim.running === null && !disk.has(RESERVE_FILE);
     if (!disk.has(IDENTITY_FILE) || isSpent) run.allowStop(victim);
     disk.capacityBytes = Number.POSITIVE_INFINITY;

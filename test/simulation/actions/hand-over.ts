@@ -8,7 +8,7 @@ interface Params {
   readonly timeoutMs: number;
 }
 
-/** An operator wants another to lead, who may be a learner, or gone. */
+/** An operator requests a leadership transfer, possibly to a learner or a dead node. */
 export const handOver: ActionKind<Params> = {
   name: "handOver",
   group: "churn",

@@ -5,7 +5,7 @@ interface Params {
   readonly ms: number;
 }
 
-/** Syncs begin and never end, until somebody pulls the plug. */
+/** Syncs hang until the node is power-cycled. */
 export const hungDisk: ActionKind<Params> = {
   name: "hungDisk",
   group: "fault",

@@ -1,14 +1,14 @@
 import type { ActionKind } from "../scenario";
 
 interface Params {
-  /** From the election on. Units: ms. */
+  /** Delay after the election. */
   readonly afterMs: number;
   readonly ms: number;
 }
 
 /**
- * Whoever is elected next is cut off from all others at once, with its first entry, which is a
- * configuration in a young cluster: they elect another, and the entry must go.
+ * The next leader is isolated right after its election. Its first entry, which is a configuration
+ * in a new cluster, must be overwritten by its successor.
  */
 export const isolateElected: ActionKind<Params> = {
   name: "isolateElected",

@@ -5,7 +5,7 @@ interface Params extends LeaseWish {
   readonly node: Target;
 }
 
-/** A client holds a lease for a while, and keys with it. */
+/** A client holds a lease with attached keys for a while. */
 export const lease: ActionKind<Params> = {
   name: "lease",
   group: "coordination",

@@ -7,7 +7,7 @@ interface Params {
   readonly prefix: string;
   readonly after: string | null;
   readonly limit: number;
-  /** Of keys and values on one page. */
+  /** Maximum size of the keys and values in one page. */
   readonly bytesMax: number;
   readonly timeoutMs: number;
 }

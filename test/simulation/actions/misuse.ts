@@ -4,19 +4,19 @@ import type { Condition, WriteCall } from "../../../src/simulation/write-call";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 import { CLIENT_TIMEOUTS_MS } from "./write";
 
-/** How far back it may reach. Units: actions. */
+/** How many actions back the earlier write can be. */
 const REACH = 30;
 
 interface Params {
   readonly of: number;
   readonly node: Target;
-  /** What is not as it was under the same retry key. */
+  /** The part of the request that differs. */
   readonly other: "operation" | "key" | "value" | "condition";
   readonly key: string;
   readonly timeoutMs: number;
 }
 
-/** A client uses the retry key of an earlier write for something else, by mistake. */
+/** A client mistakenly reuses an idempotency key for a different request. */
 export const misuse: ActionKind<Params> = {
   name: "misuse",
   group: "command",
@@ -31,7 +31,7 @@ export const misuse: ActionKind<Params> = {
     const earlier = run.clients.keyedWrite(of);
     if (earlier === null) return;
     const command = differing(earlier, other, { key, text: `v${id}` });
-    // The same request under the same key is no mistake but a retry.
+    // An identical request would be a valid retry.
     if (run.clients.hasAsked(command)) return;
     run.clients.write(id, run.target(node), command, timeoutMs);
   },
@@ -58,7 +58,7 @@ function differing(
   }
 }
 
-/** Another condition than this one. */
+/** Returns a different condition. */
 function next(condition: Condition | null): Condition {
   if (condition === null) return { kind: "keyIsAbsent" };
   const isFirst = condition.kind === "revisionIs" && condition.revision === 1;

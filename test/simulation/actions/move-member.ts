@@ -10,8 +10,8 @@ interface Params {
 }
 
 /**
- * A member starts elsewhere, on its old disk, and tells the others where. Two that move at once
- * could lose each other for good, so it must know where everybody is, and they where it was.
+ * A member restarts at a new address with the same disk and announces it. Two nodes that move at
+ * once could lose each other permanently, so all known addresses must be current first.
  */
 export const moveMember: ActionKind<Params> = {
   name: "moveMember",
@@ -32,7 +32,7 @@ export const moveMember: ActionKind<Params> = {
   },
 };
 
-/** Whether everybody is where it says, and nobody is missing in it. */
+/** Whether the configuration lists every member at its current address. */
 function isRight({ cluster, configuration }: Run, known: Configuration): boolean {
   const isThere = ({ id }: Pick<SimulatedNode, "id">) =>
     membersOf(known).some(

@@ -8,12 +8,12 @@ type Shape = (typeof shapes)[number];
 
 interface Params {
   readonly shape: Shape;
-  /** The nodes in a drawn order, from which the shape takes its parts. */
+  /** A random order of the nodes, from which the groups are taken. */
   readonly order: readonly number[];
   readonly ms: number;
 }
 
-/** Parts of the network cannot reach each other, in one of the ways that are known to hurt. */
+/** Partitions the network in one of the shapes that are known to cause bugs. */
 export const partition: ActionKind<Params> = {
   name: "partition",
   group: "fault",
@@ -48,7 +48,7 @@ function cutsOf(run: Run, shape: Shape, ids: readonly NodeId[]): readonly Cut[] 
     case "split":
       return all.filter(([a, b]) => place(a) < half !== place(b) < half);
     case "bridge":
-      // Two sides that only the first node can reach both of.
+      // Two sides that are bridged only by the first node.
       return all.filter(
         ([a, b]) => a !== first && b !== first && place(a) <= half - 1 !== place(b) <= half - 1,
       );

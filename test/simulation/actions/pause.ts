@@ -5,7 +5,7 @@ interface Params {
   readonly ms: number;
 }
 
-/** SIGSTOP, and SIGCONT a while later: a process that does not know that time went by. */
+/** Pauses a process with SIGSTOP and resumes it later. */
 export const pause: ActionKind<Params> = {
   name: "pause",
   group: "fault",

@@ -6,7 +6,7 @@ interface Params {
   readonly timeoutMs: number;
 }
 
-/** An operator makes a voter of a learner, whether it stays one or was about to become one. */
+/** An operator promotes a learner, whether or not it is permanent. */
 export const promoteMember: ActionKind<Params> = {
   name: "promoteMember",
   group: "churn",

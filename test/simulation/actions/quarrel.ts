@@ -4,7 +4,7 @@ import { handOver } from "./hand-over";
 import { promoteMember } from "./promote-member";
 import { removeMember } from "./remove-member";
 
-/** How many act at once, at most. */
+/** Maximum number of concurrent operators. */
 const OPERATORS_MAX = 4;
 
 const wishes: readonly ActionKind[] = [addMember, removeMember, promoteMember, handOver];
@@ -13,7 +13,7 @@ interface Params {
   readonly wishes: readonly { readonly kind: string; readonly params: object }[];
 }
 
-/** Several operators want different things of several nodes in the same moment. */
+/** Several operators send conflicting requests to different nodes at once. */
 export const quarrel: ActionKind<Params> = {
   name: "quarrel",
   group: "churn",

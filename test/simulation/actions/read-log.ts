@@ -15,8 +15,8 @@ interface Params {
 const NAME = "I8 committed entries only";
 
 /**
- * A client looks at a node's log: it is shown the committed entries, and nothing else; and is told
- * so where they are compacted.
+ * A client reads a node's log. It must get only committed entries, or an error if they are
+ * compacted.
  */
 export const readLog: ActionKind<Params> = {
   name: "readLog",

@@ -5,7 +5,7 @@ interface Params {
   readonly ms: number;
 }
 
-/** The file system turns read-only, as one does that has met an error. The node must stop. */
+/** The file system becomes read-only, as after an I/O error. The node must stop. */
 export const readOnlyDisk: ActionKind<Params> = {
   name: "readOnlyDisk",
   group: "fault",

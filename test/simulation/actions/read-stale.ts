@@ -5,7 +5,7 @@ interface Params {
   readonly key: string;
 }
 
-/** A client is content with what a node has, if it is told how old that is at most. */
+/** A client makes a stale read, which reports an upper bound on its age. */
 export const readStale: ActionKind<Params> = {
   name: "readStale",
   group: "command",

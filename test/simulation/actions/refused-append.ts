@@ -2,16 +2,15 @@ import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params {
   readonly node: Target;
-  /** At the how-manieth write to the log from now. */
+  /** Selects the nth log write from now. */
   readonly after: number;
-  /** What the disk takes before it says that it is full. Units: bytes. */
+  /** Bytes written before the disk reports ENOSPC. */
   readonly bytesTaken: number;
 }
 
 /**
- * A disk that seemed to have room is full in the middle of one write, as a quota or a file system
- * that copies on write can be. Nothing of what it took may be left. A start writes no entries: it
- * is left alone.
+ * One write fails partway with ENOSPC, as can happen with quotas or copy-on-write file systems. No
+ * part of it may remain. Startup is exempt, because it appends no entries.
  */
 export const refusedAppend: ActionKind<Params> = {
   name: "refusedAppend",

@@ -1,7 +1,7 @@
 import { OPERATOR_TIMEOUTS_MS } from "../operators";
 import type { ActionKind } from "../scenario";
 
-/** By then the leader counts nobody any more who is down. Units: election timeouts. */
+/** Election timeouts until the leader considers a dead node unreachable. */
 const NOTICED_TIMEOUTS = 3;
 
 interface Params {
@@ -10,8 +10,8 @@ interface Params {
 }
 
 /**
- * As many voters are down as a cluster can bear, and an operator removes one of the others: those
- * who are left would be no majority, so the leader must refuse.
+ * With the maximum tolerable number of voters down, an operator removes a live one. The leader must
+ * refuse, because no quorum would remain.
  */
 export const removeAtEdge: ActionKind<Params> = {
   name: "removeAtEdge",

@@ -4,15 +4,15 @@ import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params {
-  /** Who is asked. */
+  /** The node that receives the request. */
   readonly node: Target;
-  /** Who is to go; `down`: one that does not run, as operators mostly wish. */
+  /** The member to remove. `down` selects a stopped one, which is the common case. */
   readonly who: Target | "learner" | "down";
   readonly force: boolean;
   readonly timeoutMs: number;
 }
 
-/** An operator removes a member, the leader and whoever is asked included. */
+/** An operator removes a member, possibly the leader or the node that receives the request. */
 export const removeMember: ActionKind<Params> = {
   name: "removeMember",
   group: "churn",

@@ -6,7 +6,7 @@ interface Params {
   readonly to: number;
 }
 
-/** One connection breaks, with whatever was on its way. */
+/** One connection is reset, losing its data in flight. */
 export const resetLink: ActionKind<Params> = {
   name: "resetLink",
   group: "fault",

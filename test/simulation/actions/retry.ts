@@ -1,7 +1,7 @@
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 import { CLIENT_TIMEOUTS_MS } from "./write";
 
-/** How far back a retry may reach. Units: actions. */
+/** How many actions back the retried write can be. */
 const REACH = 60;
 
 interface Params {
@@ -10,7 +10,7 @@ interface Params {
   readonly timeoutMs: number;
 }
 
-/** A client asks once more for an earlier write, perhaps of another node, perhaps needlessly. */
+/** A client retries an earlier write, possibly on another node or after it succeeded. */
 export const retry: ActionKind<Params> = {
   name: "retry",
   group: "command",

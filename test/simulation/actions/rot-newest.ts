@@ -10,9 +10,8 @@ import type { ActionKind } from "../scenario";
 import { markedBatchOf, newestSegment } from "../stored-log";
 
 /**
- * A bit flips in the newest segment, in a batch that some mark calls durable: the header of a later
- * batch, or the mark beside the hard state. However much it looks like a torn tail, the node must
- * stop, or know that it has forgotten.
+ * A bit flips in a batch of the newest segment that a later batch or the hard state mark proves
+ * durable. The node must stop or detect the data loss, and not treat it as a torn tail.
  */
 export const rotNewest: ActionKind<BitFlip> = {
   name: "rotNewest",
@@ -30,7 +29,7 @@ export const rotNewest: ActionKind<BitFlip> = {
   },
 };
 
-/** Where, in a segment, the first batch begins that no mark covers. Units: bytes. */
+/** Returns the offset of the first batch that no mark covers. */
 function coveredEnd({ disk }: SimulatedNode, name: string): number {
   const file = disk.file(name);
   const reader = new ByteReader("log", file.read(0, file.size));

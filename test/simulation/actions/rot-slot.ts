@@ -5,18 +5,18 @@ interface Params {
   readonly node: Target;
   /** Which of the two copies of term and vote. */
   readonly place: number;
-  /** Where within it. Units: bytes. */
+  /** Byte offset within the slot. */
   readonly offset: number;
   readonly bit: number;
   readonly downMs: number;
 }
 
-/** A hard state that nobody writes for so long has been copied. Units: ms. */
+/** After this long without a write, both slots hold the same hard state. */
 const QUIET_MS = 500;
-/** Length, checksum and fields. Units: bytes. */
+/** Size of a slot's length, checksum and fields. */
 const SLOT_BYTES = 64;
 
-/** A bit flips at rest in one of the two copies of term and vote: the other one has both. */
+/** A bit flips in one of the two hard state slots. The node must use the other. */
 export const rotSlot: ActionKind<Params> = {
   name: "rotSlot",
   group: "fault",

@@ -4,8 +4,8 @@ import { type BitFlip, drawBitFlip } from "../bit-flip";
 import type { ActionKind } from "../scenario";
 
 /**
- * A bit flips in a node's newest snapshot while it is down. Where an older one and the log make up
- * for it the node comes back unharmed; else it says what is wrong and stays away.
+ * A bit flips in a stopped node's newest snapshot. The node recovers from an older snapshot and the
+ * log if it can. Otherwise it reports the damage and refuses to start.
  */
 export const rotSnapshot: ActionKind<BitFlip> = {
   name: "rotSnapshot",

@@ -2,8 +2,8 @@ import { type BitFlip, drawBitFlip } from "../bit-flip";
 import type { ActionKind } from "../scenario";
 
 /**
- * A bit flips in a segment that others have followed: all of it was durable long ago. The node
- * comes back with its whole log, or says what is wrong and stays away.
+ * A bit flips in an older, fully durable segment. The node must recover its whole log, or report
+ * the damage and refuse to start.
  */
 export const rot: ActionKind<BitFlip> = {
   name: "rot",

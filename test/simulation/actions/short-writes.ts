@@ -2,7 +2,7 @@ import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params {
   readonly node: Target;
-  /** A write takes no more. Units: bytes. */
+  /** Maximum bytes per write. */
   readonly bytesTaken: number;
   readonly ms: number;
 }

@@ -6,7 +6,7 @@ interface Params {
   readonly ms: number;
 }
 
-/** One that began before a disk was healed still takes so long. Units: ms. */
+/** A sync that started before a disk was healed can still take this long. */
 export const SLOW_SYNC_MS_MAX = 3000;
 
 /** A disk takes long over every sync. */

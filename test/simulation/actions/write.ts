@@ -15,9 +15,9 @@ interface Params {
   readonly onlyIf: "always" | "absent" | "unchanged";
   readonly isKeyed: boolean;
   readonly timeoutMs: number;
-  /** Of the value. Units: characters. */
+  /** Length of the value in characters. */
   readonly length: number;
-  /** Of the value; text where nothing is said. */
+  /** Defaults to text. */
   readonly valueKind?: Value["kind"];
 }
 
@@ -32,7 +32,7 @@ export const write: ActionKind<Params> = {
       node: drawTarget(random, plan),
       key: random.pick(plan.setup.keys),
       onlyIf: random.pick(["always", "always", "always", "absent", "unchanged"] as const),
-      // Deletes look all alike: only a retry key tells them apart.
+      // Only an idempotency key distinguishes one delete from another.
       isKeyed: op === "delete" || random.chance(0.5),
       timeoutMs: random.pick(CLIENT_TIMEOUTS_MS),
       length: random.chance(0.1) ? random.whole(100, 4000) : random.whole(1, 40),

@@ -5,21 +5,21 @@ import type { Invariant } from "../invariant";
 
 const isPlain = ({ voters }: Configuration) => voters.every(({ diskId }) => diskId === null);
 
-/** Who decides: every voter of a cluster without bindings, else those that are bound. */
+/** Returns the voters that count: the bound ones, or all if none is bound. */
 function decidersOf(configuration: Configuration, byDisk: boolean): ReadonlySet<string> {
   const { voters } = configuration;
   const deciders = isPlain(configuration) ? voters : voters.filter(({ diskId }) => diskId !== null);
   return new Set(deciders.map(({ diskId, id }) => (byDisk ? `${id} on ${diskId}` : `${id}`)));
 }
 
-/** Whether every majority of the one meets every majority of the other, disk by disk. */
+/** Whether every quorum of `a` intersects every quorum of `b`, comparing disk IDs. */
 function quorumsMeet(a: Configuration, b: Configuration): boolean {
-  // Where nobody is bound yet, one id is one voter.
+  // Before any binding, voters are identified by node ID.
   const byDisk = !isPlain(a) && !isPlain(b);
   const [deciders, others] = [decidersOf(a, byDisk), decidersOf(b, byDisk)];
   const common = [...deciders].filter((decider) => others.has(decider)).length;
   const [needed, needed2] = [majority(a.voters.length), majority(b.voters.length)];
-  // The two that share the least: each made of those that the other has not, as far as they go.
+  // The smallest overlap occurs when each quorum uses its non-shared voters first.
   const shared = Math.max(0, needed - (deciders.size - common));
   const shared2 = Math.max(0, needed2 - (others.size - common));
   return shared + shared2 > common;
@@ -31,7 +31,7 @@ const isSame = (a: ReadonlySet<string>, b: ReadonlySet<string>): boolean =>
 const haveSameVoters = (a: Configuration, b: Configuration): boolean =>
   isSame(decidersOf(a, true), decidersOf(b, true));
 
-/** Whether nothing has changed but that founders were bound to their disks for the first time. */
+/** Whether the only change is the first binding of the founders' disk IDs. */
 const isFirstBinding = (after: Configuration, before: Configuration): boolean =>
   isPlain(before) && !isPlain(after) && isSame(idsOf(after), idsOf(before));
 
@@ -46,7 +46,7 @@ const idsOf = (configuration: Configuration): ReadonlySet<string> =>
 const isEstablished = ({ commitIndex, leadership }: RaftContext): boolean =>
   leadership !== null && commitIndex >= leadership.firstIndex;
 
-/** What is wrong with the second of two configurations in a row; null where nothing is. */
+/** Describes what is invalid about a configuration change, or returns null. */
 function faultOf(before: Configuration, after: Configuration): string | null {
   if (after.voters.length === 0) return "leaves nobody to vote";
   const members = membersOf(after).map(({ id }) => id);
@@ -71,10 +71,10 @@ function faultOf(before: Configuration, after: Configuration): string | null {
 }
 
 /**
- * I12: one change of configuration at a time, each with quorums that meet the one's before, and
- * none before the leader has committed in its own term (Ongaro 2015) but the first bindings. Ids
- * and disks are never used again. A new server catches up before it is promoted (Thesis §4.2.1): it
- * has what the leader's term began with.
+ * I12: configurations change one at a time, with intersecting quorums. Except for the first
+ * bindings, a leader changes none before it has committed in its own term (Ongaro 2015). Node and
+ * disk IDs are never reused. A learner is promoted only after it has caught up to the start of the
+ * leader's term (Thesis §4.2.1).
  */
 export const configurations: Invariant = {
   name: "I12 configurations",

@@ -4,18 +4,18 @@ import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Invariant } from "../invariant";
 import { roundOf } from "../places";
 
-/** Ages are told in whole ms. */
+/** Ages are reported in whole milliseconds. */
 const ROUNDING_MS = 1;
 
 /**
- * I15: an age that a leader tells is the truth: a round that a majority has answered is so old, and
- * so long ago nothing was committed that lies behind the commit index told with it. By it stale
- * reads say how stale they are.
+ * I15: the age that a leader reports is accurate. A majority confirmed a round of that age, and
+ * nothing beyond the accompanying commit index was committed at that time. Stale reads derive their
+ * age from it.
  */
 export const confirmedAge: Invariant = {
   name: "I15 confirmed age",
   watch: ({ cluster, ghost }, violate) => {
-    /** When more was committed than before; ascending. */
+    /** Each advance of the commit index, in time order. */
     const history: { readonly atMs: number; readonly committed: LogIndex }[] = [];
     const committedAt = (ms: number) => history.findLast(({ atMs }) => atMs <= ms)?.committed ?? 0;
     /** When each leader sent each of its rounds first, by term. */

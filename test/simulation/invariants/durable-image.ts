@@ -7,9 +7,9 @@ import { openStore } from "../../../src/store/directory/open-store";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import type { Invariant } from "../invariant";
 
-/** A start takes a while, so only some moments are looked at. */
+/** Recovery is slow, so only a sample of operations is checked. */
 const LOOK_CHANCE = 0.02;
-/** What changes which files there are: between two of these a crash hurts most. */
+/** Operations that change the set of files, around which a crash is most dangerous. */
 const turns: ReadonlySet<DiskOperation["kind"]> = new Set([
   "create",
   "rename",
@@ -18,9 +18,8 @@ const turns: ReadonlySet<DiskOperation["kind"]> = new Set([
 ]);
 
 /**
- * I17: whenever the power fails, what the disk holds for certain is enough to go on from: a
- * snapshot and a log that goes on from it, with every entry that was durable, and nothing to
- * complain about.
+ * I17: after a power loss at any moment, the durable image recovers without errors to a snapshot
+ * and a contiguous log that contain every durable entry.
  */
 export const durableImage: Invariant = {
   name: "I17 durable image",

@@ -6,12 +6,12 @@ import type { SimulatedNode } from "../../../src/simulation/node";
 import { isRaftMessage } from "../../../src/simulation/observer";
 import type { Invariant } from "../invariant";
 
-/** Of one peer: the newest life that a process has met, and the disk it came with. */
+/** The newest incarnation and disk ID that a process has seen of a peer. */
 type Met = Pick<Hello, "nodeId" | "diskId" | "incarnation">;
 
 /**
- * I18: what a peer said in an earlier life, or on a disk that is not its own, changes nothing in a
- * node that knows better. It knows a peer's present life for as long as its own link to it is open.
+ * I18: a node ignores messages from a peer's earlier incarnation or from a wrong disk. It knows the
+ * current incarnation while its own link to the peer is open.
  */
 export const earlierLives: Invariant = {
   name: "I18 earlier lives change nothing",

@@ -4,7 +4,7 @@ import { encodePreamble } from "../../../src/store/directory/data-files";
 import { formatOf } from "../../../src/store/snapshots/snapshot-format";
 import type { Invariant } from "../invariant";
 
-/** What 30e57bf knows of the lists that have grown since. */
+/** The message types that 30e57bf supports. */
 const REQUESTS: readonly string[] = ["propose", "readIndex", "report", "changeMembers", "transfer"];
 const RESULTS: readonly string[] = ["set", "deleted", "preconditionFailed", "idempotencyMismatch"];
 const COMMANDS: readonly string[] = ["set", "delete"];
@@ -12,7 +12,7 @@ const LATER_ERRORS: readonly string[] = ["not_enabled"];
 
 const SNAPSHOT_PREAMBLE = encodePreamble(formatOf(0));
 
-/** What that version does not understand of a message, and ends the link for, or stops. */
+/** Returns the part of a message that would make that version disconnect or stop. */
 function foreignPartOf(sent: PeerMessage): string | null {
   if (sent.kind === "raft") return foreignPartOfRaft(sent.message);
   if (sent.kind === "request") {

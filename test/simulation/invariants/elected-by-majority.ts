@@ -4,9 +4,8 @@ import type { NodeId, Term } from "../../../src/model/types";
 import type { Invariant } from "../invariant";
 
 /**
- * I1: "a candidate wins an election if it receives votes from a majority of the servers in the full
- * cluster for the same term" (Raft §5.2): votes that voters have given, not what it has counted;
- * its own is given when it is durable.
+ * I1: a leader was elected by a majority of voters in its term (Raft §5.2). This counts the votes
+ * really sent, and the candidate's own only once it is durable.
  */
 export const electedByMajority: Invariant = {
   name: "I1 elected by a majority",
