@@ -19,7 +19,7 @@ test("a refusal without a clear outcome counts as unknown", () => {
   expect(fateOfSet({ ...refusal, outcome: null }).kind).toBe("unknown");
 });
 
-test("a failed condition is an answer, which the checker holds the store to", () => {
+test("a failed condition is recorded as a response and checked", () => {
   const code = "precondition_failed";
   const fate = fateOfSet({
     ...refusal,
@@ -32,7 +32,7 @@ test("a failed condition is an answer, which the checker holds the store to", ()
   expect(fate).toEqual({ kind: "answered", answer: told });
 });
 
-test("a read of nothing is an answer, a lost read is none", () => {
+test("a read of an absent key is a response, but a lost read is not", () => {
   expect(fateOfGet({ ...answer, body: {} })).toMatchObject({ answer: { kind: "absent" } });
   expect(fateOfGet({ ...refusal, outcome: null })).toEqual({ kind: "failed", code: "timeout" });
 });
@@ -53,7 +53,7 @@ async function historyOf(read: number): Promise<LoadHistory> {
   return history;
 }
 
-test("the verdict passes a true history and fails one with a stale read", async () => {
+test("the check accepts a valid history and rejects a stale read", async () => {
   const sound = await historyOf(200);
   expect(sound.written).toBe(200);
   expectSound(sound);
@@ -61,11 +61,11 @@ test("the verdict passes a true history and fails one with a stale read", async 
   expect(() => expectSound(stale)).toThrow("not linearizable");
 });
 
-test("the verdict fails a history in which hardly anything was written", () => {
+test("the check rejects a history with too few writes", () => {
   expect(() => expectSound(new LoadHistory())).toThrow();
 });
 
-test("mishaps are kept with their reason", async () => {
+test("unexpected failures are recorded with their reason", async () => {
   const history = new LoadHistory();
   const call = { kind: "set", value: "v", condition: null } as const;
   await history.record({ ...asked, call }, async () => ({ kind: "unknown", code: "timeout" }));

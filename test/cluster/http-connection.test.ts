@@ -31,7 +31,7 @@ const port = server.port ?? 0;
 afterAll(() => server.stop(true));
 const timeoutMs = EVENT_MS_MAX;
 
-test("requests follow each other on one connection, large bodies included", async () => {
+test("reuses one connection for sequential requests, including large ones", async () => {
   const connection = new HttpConnection(port);
   for (const body of ["a", "é".repeat(1_000_000)]) {
     const answer = await connection.request("POST", "/echo", { body, timeoutMs });
@@ -41,7 +41,7 @@ test("requests follow each other on one connection, large bodies included", asyn
   connection.close();
 });
 
-test("an answer in chunks is read whole", async () => {
+test("reads a chunked response completely", async () => {
   const connection = new HttpConnection(port);
   for (let time = 0; time < 2; time++) {
     const answer = await connection.request("GET", "/chunks", { timeoutMs });
@@ -51,12 +51,12 @@ test("an answer in chunks is read whole", async () => {
   connection.close();
 });
 
-test("a refused connection is known to have sent nothing", async () => {
+test("reports a refused connection as not sent", async () => {
   const connection = new HttpConnection(freePort());
   expect(connection.request("GET", "/echo", { timeoutMs })).rejects.toBeInstanceOf(NotSentError);
 });
 
-test("no answer in time is an unknown outcome, and the next request starts anew", async () => {
+test("reports a timeout as an unknown outcome and reconnects", async () => {
   const connection = new HttpConnection(port);
   const late = connection.request("GET", "/never", { timeoutMs: 30 });
   expect(late).rejects.toBeInstanceOf(NoAnswerError);

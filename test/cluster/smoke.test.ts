@@ -7,7 +7,7 @@ import { eventually } from "./harness/deadline";
 /** Longer than by default: a machine that has other work is no reason for an election. */
 const flags = ["--election-timeout", "2s"];
 
-test("write on one node, read on another, kill -9 the leader, nothing is lost, it comes back", () =>
+test("a write is readable on another node and survives a leader kill and restart", () =>
   withCluster({ flags }, async (cluster) => {
     const leader = await cluster.leader();
     const [one, other] = cluster.others(leader);

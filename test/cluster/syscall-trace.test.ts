@@ -15,14 +15,14 @@ const trace = parseTrace(
   ].join("\n"),
 );
 
-test("a sync that began before the write had ended does not count for it", () => {
+test("a sync that starts before a write completes does not cover it", () => {
   // needle-1's write ended at .000150, the first sync had begun at .000120.
   expect(durableAt(trace, "needle-1")).toBeCloseTo(100.0012, 6);
   expect(durableAt(trace, "needle-2")).toBeCloseTo(100.0012, 6);
   expect(durableAt(trace, "needle-3")).toBeNull();
 });
 
-test("an answer is found by what it names", () => {
+test("a response is found by its content", () => {
   expect(answeredAt(trace, "needle-1")).toBeCloseTo(100.0006, 6);
   expect(answeredAt(trace, "needle-2")).toBeNull();
 });

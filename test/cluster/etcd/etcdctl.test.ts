@@ -210,7 +210,7 @@ const findings = ({ output }: Outcome) =>
 
 describe.skipIf(!isPossible)("etcdctl", () => {
   for (const [command, all] of Object.entries(steps)) {
-    test(`${command}: as with etcd`, async () => {
+    test(`${command} behaves as on etcd`, async () => {
       const [expected, outcomes]: Outcome[][] = [[], []];
       for (const given of all) {
         const step = typeof given === "string" ? { arguments: given } : given;
@@ -222,7 +222,7 @@ describe.skipIf(!isPossible)("etcdctl", () => {
   }
   // How much they write depends on the time that it takes, so they come last.
   for (const check of ["check datascale", "check perf"]) {
-    test(`${check}: as with etcd`, async () => {
+    test(`${check} behaves as on etcd`, async () => {
       // Each of them lasts a minute by itself.
       const step = { arguments: check, msMax: 120_000 };
       const [expected, outcome] = await Promise.all([run(etcdPort, step), run(balsaPort, step)]);

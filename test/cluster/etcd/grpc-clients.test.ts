@@ -83,10 +83,10 @@ const addressOf = (how: string) => addresses.get(how) ?? [];
 
 for (const how of [plain, secured]) {
   describe(how, () => {
-    test.skipIf(!hasPython)("gRPC's library in C is answered", async () => {
+    test.skipIf(!hasPython)("serves the gRPC C library", async () => {
       await run(["/usr/bin/python3", client("grpc-client.py"), ...addressOf(how)]);
     });
-    test.skipIf(!hasNode)("gRPC's library for Node is answered", async () => {
+    test.skipIf(!hasNode)("serves the gRPC Node library", async () => {
       await run(["node", client("grpc-client.mjs"), ...addressOf(how)]);
     });
     test.skipIf(!hasCurl)("curl reaches the gateway", async () => {
@@ -98,12 +98,12 @@ for (const how of [plain, secured]) {
   });
 }
 
-test("a stream of the gateway may be quiet for longer than Bun waits by itself", async () => {
+test("an idle gateway stream outlives Bun's idle timeout", async () => {
   const answer = await fetch(`http://${addressOf(plain)[0]}/quiet`);
   expect(await answer.text()).toBe("before and after");
 });
 
-test.skipIf(!hasH2load)("h2load has all its calls answered", async () => {
+test.skipIf(!hasH2load)("serves every h2load call", async () => {
   const body = join(folder, "put");
   await Bun.write(body, Buffer.from("\0\0\0\0\x08\x0a\x01k\x12\x03abc", "latin1"));
   const output = await run([

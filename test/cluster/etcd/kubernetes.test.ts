@@ -120,4 +120,6 @@ test.skipIf(!hasKubernetes)(
   () => onBalsa(playOn),
 );
 
-test.skipIf(!hasKubernetes || !hasEtcd)("the same on etcd", () => onEtcd(playOn));
+test.skipIf(!hasKubernetes || !hasEtcd)("Kubernetes passes the same test on etcd", () =>
+  onEtcd(playOn),
+);

@@ -88,6 +88,6 @@ async function answersOf(port: number) {
   return answers;
 }
 
-test.skipIf(!isPossible)("locks and elections: as with etcd", async () => {
+test.skipIf(!isPossible)("locks and elections behave as on etcd", async () => {
   expect(await answersOf(balsaPort)).toEqual(await answersOf(etcdPort));
 });

@@ -35,7 +35,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.dispose());
 
-test("10,000 watches hear of their keys, and are gone with their clients", async () => {
+test("10,000 watches get their events and close with their clients", async () => {
   const clients = await Promise.all(Array.from({ length: 10 }, () => connect()));
   const keys = Array.from({ length: 1000 }, (_, at) => `watched-${at}`);
   const streams = clients.map((client) =>
@@ -66,7 +66,7 @@ test("10,000 watches hear of their keys, and are gone with their clients", async
   expect(mebibytes() - before).toBeLessThan(100);
 });
 
-test("a client that reads nothing costs little, and others are served", async () => {
+test("a client that never reads uses little memory and blocks no others", async () => {
   const silent = await connect(false);
   for (let at = 0; at < 100; at++) silent.call("Watch/Watch", watch("large"), { ends: false });
   const writer = await connect();
@@ -79,7 +79,7 @@ test("a client that reads nothing costs little, and others are served", async ()
   silent.vanish();
 });
 
-test("requests of 1.5 MiB are answered, many at a time", async () => {
+test("serves many concurrent requests of 1.5 MiB", async () => {
   const writer = await connect();
   for (let at = 0; at < 100; at++) {
     writer.call("KV/Put", put(`large-${at % 10}`, 1_500_000), { ends: true });

@@ -63,4 +63,4 @@ test.skipIf(!hasPatroni)(
   () => onBalsa(playOn),
 );
 
-test.skipIf(!hasPatroni || !hasEtcd)("the same on etcd", () => onEtcd(playOn));
+test.skipIf(!hasPatroni || !hasEtcd)("Patroni passes the same test on etcd", () => onEtcd(playOn));

@@ -35,7 +35,7 @@ async function run(url: string, ...modules: readonly string[]): Promise<readonly
 
 const TOOZ = "tooz.tests.test_coordination";
 
-test.skipIf(!isPossible)("etcd3gw and tooz find what they expect", () =>
+test.skipIf(!isPossible)("etcd3gw and tooz work with Balsa", () =>
   withCluster({ size: 1, flags: ["--etcd", `127.0.0.1:${PORT}`] }, async () => {
     const gateway = ["etcd3gw.tests.test_etcd3gw", "etcd3gw.tests.test_client"];
     expect(await run("", ...gateway)).toEqual([]);

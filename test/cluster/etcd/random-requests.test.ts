@@ -167,7 +167,7 @@ async function answerAt(port: number, path: MethodPath, body: string) {
   return { ...answer, revision: Number(header?.revision ?? 0) };
 }
 
-test.skipIf(!isPossible)("random requests are answered as by etcd", async () => {
+test.skipIf(!isPossible)("random requests get the same responses as from etcd", async () => {
   const requests = new Requests(seededRandom("random requests"));
   for (let count = 0; count < REQUESTS; count++) {
     const { path, request } = requests.next();

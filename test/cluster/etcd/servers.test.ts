@@ -118,7 +118,7 @@ async function keepSecrets(cluster: Cluster): Promise<void> {
   );
 }
 
-test.skipIf(!hasAll)("CoreDNS, Traefik and Vault find in Balsa what they keep in etcd", () =>
+test.skipIf(!hasAll)("CoreDNS, Traefik and Vault work with Balsa in place of etcd", () =>
   withCluster({ flagsOf: (id) => ["--etcd", addresses[id - 1] ?? ""] }, async (cluster) => {
     await resolveNames(cluster);
     await route(cluster);

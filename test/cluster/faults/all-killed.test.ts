@@ -10,7 +10,7 @@ const LOAD_BEFORE_KILL_MS = 700;
 /** How long the leader is left to itself: less than it takes to notice. */
 const ALONE_MS = 150;
 
-test("all three are killed at once and come back: every acknowledged write is there", () =>
+test("acknowledged writes survive killing all three nodes at once", () =>
   withCluster({}, async (cluster) => {
     const history = await underLoad(cluster, async () => {
       for (let round = 0; round < ROUNDS; round++) {
@@ -25,7 +25,7 @@ test("all three are killed at once and come back: every acknowledged write is th
     expectSound(history);
   }));
 
-test("the leader dies last and returns last: what it alone held was never acknowledged", () =>
+test("no acknowledged write is lost if the leader dies last and restarts last", () =>
   withCluster({}, async (cluster) => {
     const history = await underLoad(cluster, async () => {
       for (let round = 0; round < ROUNDS; round++) {

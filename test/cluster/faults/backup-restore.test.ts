@@ -94,7 +94,7 @@ async function withBackup(
   });
 }
 
-test("the same keys at one revision, in a cluster of its own that goes on far above", () =>
+test("a restore creates a new cluster with the same keys and higher revisions", () =>
   withBackup(async ({ cluster, path, revision, writes }) => {
     const oldId = (await cluster.status(cluster.node(1))).cluster_id;
     const lastWrite = writes.at(-1);
@@ -133,7 +133,7 @@ test("the same keys at one revision, in a cluster of its own that goes on far ab
     });
   }));
 
-test("a founder that starts without the backup is not let in; with it, it is", () =>
+test("a founder is rejected until it is started with the backup", () =>
   withBackup(async ({ path, revision, writes }) => {
     const restored = new Cluster({ flags: ["--restore", path] });
     const [one, two, three] = restored.nodes;
@@ -168,7 +168,7 @@ test("a founder that starts without the backup is not let in; with it, it is", (
     }
   }));
 
-test("what --restore refuses: exit code 2, one line, and nothing is spoiled", () =>
+test("an invalid --restore exits with code 2 and one line, and changes nothing", () =>
   withBackup(async ({ cluster, path }) => {
     const used = cluster.node(1);
     await used.stop();

@@ -129,7 +129,7 @@ class Bank {
 
 const balanceOf = (value: unknown): number => Number(`${value}`.split(" ")[0]);
 
-test(`a bank holds the same sum at each revision while ${KILLS} leaders are killed`, () =>
+test(`bank transfers preserve the total while ${KILLS} leaders are killed`, () =>
   withCluster({}, async (cluster) => {
     const endpoints = cluster.nodes.map(({ apiPort }) => `127.0.0.1:${apiPort}`);
     const clients = endpoints.map((_, first) =>

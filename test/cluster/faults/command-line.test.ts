@@ -20,7 +20,7 @@ async function firstWords(child: ReturnType<typeof spawnBalsa>): Promise<string>
   return new TextDecoder().decode(value);
 }
 
-test("what is set is got from the others when the leader is killed; bytes through pipes", () =>
+test("the CLI pipes binary values and reads them after a leader kill", () =>
   withCluster({}, async (cluster) => {
     const bytes = new Uint8Array(randomBytes(100_000));
     const set = await balsa(cluster.nodes, ["set", "img/logo", "-", "--as", "bytes"], bytes);
@@ -38,7 +38,7 @@ test("what is set is got from the others when the leader is killed; bytes throug
     expect(story.out).toMatch(/leader\.serving in term \d+: won term \d+ with 2 of 3 votes/);
   }));
 
-test("without a majority: 1 where nothing happened, 4 where it may have, and why", () =>
+test("without a quorum, the CLI exits 1 if nothing happened and 4 if unknown", () =>
   withCluster({}, async (cluster) => {
     const [survivor, ...others] = cluster.nodes;
     if (survivor === undefined) throw new Error("three nodes were asked for");
@@ -62,7 +62,7 @@ test("without a majority: 1 where nothing happened, 4 where it may have, and why
     expect(unknown.err).toContain("--idempotency-key");
   }));
 
-test("a reader that has enough, and Ctrl-C, are no failures", () =>
+test("a closed pipe and Ctrl-C are not reported as failures", () =>
   withCluster({ size: 1 }, async (cluster) => {
     const long = new Uint8Array(500_000).fill(0x78);
     for (const key of ["a", "b", "c"]) await balsa(cluster.nodes, ["set", key, "-"], long);
@@ -84,7 +84,7 @@ test("a reader that has enough, and Ctrl-C, are no failures", () =>
     expect(await reading.exited).toBe(0);
   }));
 
-test("an answer that there is no room for is a failure, which is said", async () => {
+test("the CLI reports a failure if its output cannot be written", async () => {
   const full = Bun.spawn(
     ["bash", "-c", `${process.execPath} src/balsa.ts --version > /dev/full; echo $?`],
     { cwd: projectRoot, stdout: "pipe", stderr: "pipe" },
@@ -93,7 +93,7 @@ test("an answer that there is no room for is a failure, which is said", async ()
   expect(await new Response(full.stderr).text()).toMatch(/^balsa: cannot write .*no space left/);
 });
 
-test("a backup by the one command is what the other founds a cluster from", () =>
+test("the CLI restores a cluster from its own backup", () =>
   withCluster({ size: 1 }, async (cluster) => {
     await run(cluster, "set", "name", "balsa");
     const file = join(cluster.folder, "balsa.backup");
@@ -117,7 +117,7 @@ test("a backup by the one command is what the other founds a cluster from", () =
     }
   }));
 
-test("the node's own flags, its errors and completion come through the one program", async () => {
+test("the main command provides the node's flags, errors and completion", async () => {
   expect(await balsa([], ["serve", "--nope"])).toMatchObject({
     code: 2,
     err: expect.stringContaining("there is no flag --nope"),

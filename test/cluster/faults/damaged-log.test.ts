@@ -50,7 +50,7 @@ function flipBit({ path, offset }: Place): void {
   writeFileSync(path, bytes);
 }
 
-test("a flipped bit in the middle of a follower's log: it refuses to start, the rest go on", () =>
+test("a follower with a corrupt log refuses to start, and the others continue", () =>
   withCluster({}, async (cluster) => {
     await writeValues(cluster);
     await cluster.caughtUp();
@@ -69,7 +69,7 @@ test("a flipped bit in the middle of a follower's log: it refuses to start, the 
     await expectValues(cluster, cluster.inTurn(), VALUES);
   }));
 
-test("a flipped bit in the newest write, killed right after its answer, is not trimmed", () =>
+test("a corrupt acknowledged last write is not trimmed as a torn tail", () =>
   withCluster({ size: 1 }, async (cluster) => {
     const node = cluster.inTurn();
     const reply = await cluster.ask(node, (client) => client.set("0", textOf(0)));
@@ -82,7 +82,7 @@ test("a flipped bit in the newest write, killed right after its answer, is not t
     expect(node.logTail()).toContain("log_corrupted");
   }));
 
-test("a follower's cut tail: until it has caught up it elects nobody who lacks the lost part", () =>
+test("a follower that lost its log tail elects no node that lacks those entries", () =>
   withCluster({}, async (cluster) => {
     const leader = await cluster.leader();
     const [cut, absent] = cluster.others(leader);

@@ -49,7 +49,7 @@ for (const [where, part] of [
   ["the middle", 0.5],
   ["the end", 0.99999],
 ] as const) {
-  test(`a bit flipped in ${where} of the newest snapshot: said, and the one before is used`, () =>
+  test(`a bit flip in ${where} of a snapshot is logged, and the older one used`, () =>
     withCluster({ size: 1 }, async (cluster) => {
       const node = cluster.node(1);
       await fill(cluster);
@@ -80,7 +80,7 @@ for (const [where, part] of [
     }));
 }
 
-test("both snapshots damaged: exit code 1, one line that names them; the others carry on", () =>
+test("a node with two damaged snapshots names them and exits with code 1", () =>
   withCluster({}, async (cluster) => {
     await fill(cluster);
     const [node] = cluster.others(await cluster.leader());

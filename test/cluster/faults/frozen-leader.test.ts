@@ -9,7 +9,7 @@ import { expectSound } from "../harness/verdict";
 const FROZEN_MS = 5_000;
 const READ_TIMEOUT_MS = 10_000;
 
-test("SIGSTOP of the leader for 5 s: no stale read, no lost write, one leader", () =>
+test("pausing the leader for 5 s causes no stale read or lost write", () =>
   withCluster({}, async (cluster) => {
     const frozen = await cluster.leader();
     const others = cluster.others(frozen);

@@ -33,7 +33,7 @@ test.skipIf(!mayMount)("one full follower does not stop the cluster", () =>
   }),
 );
 
-test.skipIf(!mayMount)("a leader whose disk fills up hands over, and no set is refused", () =>
+test.skipIf(!mayMount)("a leader with a full disk hands over and rejects no set", () =>
   withSmallDisks({ ids: [1, 2, 3], size: LARGE_DISK }, async (cluster) => {
     await cluster.writable();
     const full = await cluster.leader();
@@ -58,7 +58,7 @@ test.skipIf(!mayMount)("a leader whose disk fills up hands over, and no set is r
 );
 
 test.skipIf(!mayMount)(
-  "a full quorum: 507 for sets, deletes still work, back once there is room",
+  "with a quorum of full disks, sets get 507 and deletes work until space is freed",
   () =>
     withSmallDisks({ ids: [1, 2, 3], size: SMALL_DISK }, async (cluster) => {
       const { taken, refusal } = await fill(cluster);

@@ -49,7 +49,7 @@ test("SIGTERM of the leader under load hands leadership over", () =>
     }
   }));
 
-test("all nodes get SIGTERM at once, under load: exit code 0 within 5 s, nothing is lost", () =>
+test("SIGTERM on all nodes under load exits 0 within 5 s and loses nothing", () =>
   withCluster({}, async (cluster) => {
     const history = await underLoad(cluster, async () => {
       await pause(LOAD_BETWEEN_MS);

@@ -7,7 +7,7 @@ import { peerAddressOf } from "../harness/members";
 
 const JOIN_MS_MAX = 30_000;
 
-test("a newcomer joins with any account's token, and lets nobody else in", () =>
+test("a node joins with any account's token and enforces authentication", () =>
   withCluster({ size: 1 }, async (cluster) => {
     const founder = cluster.node(1);
     await cluster.ask(founder, (client) => client.set("before", "kept"));

@@ -18,7 +18,7 @@ for (const [how, end] of [
   ["kill -9", "kill"],
   ["SIGTERM", "stop"],
 ] as const) {
-  test(`${KEYS} keys in a snapshot and ${ENTRIES} entries, after ${how}: soon serving again`, () =>
+  test(`restarts quickly with ${KEYS} keys and ${ENTRIES} entries after ${how}`, () =>
     withCluster({ size: 1, ...founded }, async (cluster) => {
       const node = cluster.node(1);
       await writeBulk(cluster, { writes: ENTRIES, keys: KEYS, valueBytes: 100 });

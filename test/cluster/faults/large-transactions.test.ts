@@ -30,7 +30,7 @@ async function longestSilenceMs(cluster: Cluster, isOver: () => boolean): Promis
 }
 
 test(
-  `${A_SECOND} transactions a second of ${OPERATIONS} KiB each disturb no heartbeat`,
+  `${A_SECOND} transactions per second of ${OPERATIONS} KiB each do not delay heartbeats`,
   () =>
     withCluster({ flags }, async (cluster) => {
       const clients = cluster.nodes.map(({ apiPort }) =>

@@ -18,7 +18,7 @@ function bash(script) {
 }
 
 test.if(Bun.which("flock") !== null)(
-  "the command inherits what it would under flock, whatever the folder configures",
+  "the locked command inherits the same environment as under flock",
   () =>
     withCluster({ size: 1 }, async ({ nodes }) => {
       const files = {

@@ -22,7 +22,7 @@ const READINGS_BETWEEN_PAUSES = sized(40, 300);
 const TEST_MS_MAX = 300_000;
 
 test(
-  `${CLIENTS} clients lose no increment of a number under one lock`,
+  `${CLIENTS} clients increment a counter under one lock without lost updates`,
   () =>
     withCluster({}, async (cluster) => {
       const endpoints = cluster.nodes.map(({ apiPort }) => `127.0.0.1:${apiPort}`);

@@ -7,7 +7,7 @@ const TTL_MS = 2_000;
 /** What a node takes to notice and end a lease, and a busy machine to start a program. */
 const SLACK_MS = 4_000;
 
-test("a command holds the lock alone, gets signals, and the next one follows a crash in time", () =>
+test("balsa lock is exclusive, forwards signals and is released after a crash", () =>
   withCluster({}, async ({ nodes }) => {
     const run = (...command: readonly string[]) =>
       spawnBalsa(nodes, ["lock", "job", "--ttl", `${TTL_MS}ms`, "--", "sh", "-c", ...command]);

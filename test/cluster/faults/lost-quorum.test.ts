@@ -45,7 +45,7 @@ async function expectHonestSolitude(cluster: Cluster, last: NodeProcess) {
 }
 
 for (const survivor of ["leader", "follower"] as const) {
-  test(`the ${survivor} is left alone: true outcomes in time, and it serves again by itself`, () =>
+  test(`a lone ${survivor} reports correct outcomes in time and later recovers`, () =>
     withCluster({}, async (cluster) => {
       const leader = await cluster.leader();
       const last = survivor === "leader" ? leader : cluster.others(leader)[0];

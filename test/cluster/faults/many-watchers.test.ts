@@ -16,7 +16,7 @@ const LAST = "last";
 const TEST_MS_MAX = 300_000;
 
 test(
-  `${WATCHERS} watchers hear every change once, in order, while ${KILLS} leaders are killed`,
+  `${WATCHERS} watchers get each change once, in order, through ${KILLS} leader kills`,
   () =>
     withCluster({}, async (cluster) => {
       const endpoints = cluster.nodes.map(({ apiPort }) => `127.0.0.1:${apiPort}`);

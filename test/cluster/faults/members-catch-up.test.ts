@@ -66,7 +66,7 @@ class Writers {
   }
 }
 
-test(`nodes join ${KEYS} keys behind, are promoted by themselves, and writes go on`, () =>
+test(`nodes join a store of ${KEYS} keys and are promoted while writes continue`, () =>
   withCluster(foundedWith({ keys: KEYS, valueBytes: 100 }, flags), async (cluster) => {
     const via = await cluster.leader();
     const { term } = await cluster.status(via);

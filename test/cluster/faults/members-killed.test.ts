@@ -28,7 +28,7 @@ const add = (cluster: Cluster, via: NodeProcess, node: NodeProcess) =>
     body: { id: node.id, peer_address: peerAddressOf(node) },
   });
 
-test("a newcomer killed in the middle of its snapshot goes on without a flag, and is equal", () =>
+test("a joining node killed during its snapshot restarts and converges", () =>
   withCluster(
     foundedWith({ keys: sized(100_000, 1_000_000), valueBytes: 100 }),
     async (cluster) => {
@@ -63,7 +63,7 @@ const FIRST_CALLS: readonly (readonly [call: DiskCall, times: number])[] = [
   ["fsync", 4],
 ];
 
-test.skipIf(!hasStrace)("a newcomer killed at each step of its first start just starts again", () =>
+test.skipIf(!hasStrace)("a joining node survives a kill at each step of its first start", () =>
   withCluster({}, async (cluster) => {
     const via = cluster.inTurn();
     const seen = new Set<string>();
@@ -100,7 +100,7 @@ const ROUNDS = sized(12, 60);
 /** Long enough for a change to be committed and answered, now and then. */
 const DELAY_MS_MAX = 25;
 
-test(`the leader is killed just after a change was asked for, ${ROUNDS} times: true outcomes`, () =>
+test(`membership outcomes stay correct through ${ROUNDS} leader kills`, () =>
   withCluster({}, async (cluster) => {
     const { below } = seededRandom("changes");
     const told = { applied: 0, not_applied: 0, unknown: 0 };
@@ -134,7 +134,7 @@ test(`the leader is killed just after a change was asked for, ${ROUNDS} times: t
     await cluster.writable();
   }));
 
-test("a leader killed as it removes itself is gone all the same, or is still a member", () =>
+test("a leader killed while removing itself ends up removed or still a member", () =>
   withCluster({}, async (cluster) => {
     await grow(cluster, cluster.newcomer(4));
     const leader = await cluster.leader();
@@ -154,7 +154,7 @@ test("a leader killed as it removes itself is gone all the same, or is still a m
     await cluster.writable();
   }));
 
-test("one removed while it was down is told when it comes back, though only a snapshot knows", () =>
+test("a node removed while down is notified, even after log compaction", () =>
   withCluster({}, async (cluster) => {
     const leader = await cluster.leader();
     const [gone, via] = cluster.others(leader);

@@ -17,7 +17,7 @@ const noticesSilence = (cluster: Cluster, node: NodeProcess) =>
     (await cluster.status(node)).leader === null ? true : null,
   );
 
-test("five nodes: with two killed they serve, with three they say 503, and back they serve", () =>
+test("five nodes tolerate two kills, return 503 after three, and recover", () =>
   withCluster({ size: 5 }, async (cluster) => {
     const history = await underLoad(
       cluster,
@@ -60,7 +60,7 @@ const remove = (cluster: Cluster, node: NodeProcess, via: NodeProcess, force = "
   operate<RemovedBody>(cluster, via, "DELETE", `members/${node.id}${force}`);
 
 for (const who of ["a follower", "the leader"] as const) {
-  test(`with one of three dead, ${who} is removed only by force; the two left serve later`, () =>
+  test(`with one of three dead, removing ${who} requires force`, () =>
     withCluster({}, async (cluster) => {
       const leader = await cluster.leader();
       const [follower, dead] = cluster.others(leader);
@@ -105,7 +105,7 @@ for (const who of ["a follower", "the leader"] as const) {
     }));
 }
 
-test("a dead one of three is removed without force, and the last two bear no other", () =>
+test("a dead node of three is removed without force, leaving a quorum of two", () =>
   withCluster({}, async (cluster) => {
     const leader = await cluster.leader();
     const [dead, follower] = cluster.others(leader);

@@ -31,7 +31,7 @@ async function isFound(cluster: Cluster, { id }: NodeProcess, peerAddress: strin
 }
 
 for (const who of ["a follower", "the leader"] as const) {
-  test(`${who} comes back at another port, and is found; and again where it was at first`, () =>
+  test(`${who} is reachable after moving to another port and back`, () =>
     withCluster({}, async (cluster) => {
       const leader = await cluster.leader();
       const node = who === "the leader" ? leader : cluster.others(leader)[0];
@@ -56,7 +56,7 @@ for (const who of ["a follower", "the leader"] as const) {
     }));
 }
 
-test("all move, one after the other, under load: each is found, and nothing is lost", () =>
+test("all nodes move one by one under load without losing writes", () =>
   withCluster({}, async (cluster) => {
     const history = await underLoad(
       cluster,
@@ -77,7 +77,7 @@ test("all move, one after the other, under load: each is found, and nothing is l
     expectSound(history);
   }));
 
-test("all move at once: a new --cluster says where, and later starts need none", () =>
+test("all nodes move at once with a new --cluster, which they remember", () =>
   withCluster({}, async (cluster) => {
     await cluster.writable();
     const moves = cluster.nodes.map((node) => ({ node, port: freePort() }));
@@ -100,7 +100,7 @@ test("all move at once: a new --cluster says where, and later starts need none",
     await sameContents(cluster);
   }));
 
-test("one that listens everywhere is found once an operator says where it is", () =>
+test("a node on a wildcard address is reachable once its address is set", () =>
   withCluster({}, async (cluster) => {
     const [node] = cluster.others(await cluster.leader());
     if (!node) throw new Error("three nodes");
@@ -136,7 +136,7 @@ async function relayTo(port: number) {
 }
 
 for (const who of ["a follower", "the leader"] as const) {
-  test(`an operator moves ${who} behind a relay: all dial it there, and nobody moves it back`, () =>
+  test(`an operator moves ${who} behind a relay, and the address persists`, () =>
     withCluster({}, async (cluster) => {
       const leader = await cluster.leader();
       const [follower, via] = cluster.others(leader);

@@ -36,7 +36,7 @@ const conflict = (detail: string) => ({ status: 409, code: "membership_conflict"
 const unknown = (detail: string) => ({ status: 404, code: "not_found", detail });
 const invalid = (detail: string) => ({ status: 400, code: "invalid_request", detail });
 
-test("ids and addresses that are unknown, in use, removed or malformed", () =>
+test("rejects unknown, duplicate, removed and malformed IDs and addresses", () =>
   withCluster({}, async (cluster) => {
     const [one, two] = cluster.nodes;
     if (!one || !two) throw new Error("three nodes");
@@ -95,7 +95,7 @@ test("ids and addresses that are unknown, in use, removed or malformed", () =>
     await cluster.writable();
   }));
 
-test("a node that lags is not promoted, and one that was never there may be given up", () =>
+test("a lagging learner is not promoted, and an absent one can be removed", () =>
   withCluster({}, async (cluster) => {
     const via = cluster.inTurn();
     const leader = await cluster.leader();
@@ -129,7 +129,7 @@ test("a node that lags is not promoted, and one that was never there may be give
     await change(cluster, via, "POST", "members", { body: neverThere });
   }));
 
-test("of two changes at once the second is told of the first, whose outcome is true", () =>
+test("a concurrent membership change is rejected and names the pending one", () =>
   // Without followers it leads for so long.
   withCluster({ flags: ["--election-timeout", "3s"] }, async (cluster) => {
     const leader = await cluster.leader();
@@ -154,7 +154,7 @@ test("of two changes at once the second is told of the first, whose outcome is t
     else expect(told.outcome).toBe("unknown");
   }));
 
-test("an operator is told so who would leave nobody", () =>
+test("rejects a change that would leave no voter", () =>
   withCluster({ size: 1 }, async (cluster) => {
     await expectRefusals(
       cluster,
@@ -172,7 +172,7 @@ function wiped(node: NodeProcess): NodeProcess {
   return node;
 }
 
-test("starts that cannot be: at itself, with an empty disk, under an id that is gone", () =>
+test("a node cannot join itself, or start with an empty disk or a removed ID", () =>
   withCluster({}, async (cluster) => {
     const node = cluster.newcomer(4);
     const own = `127.0.0.1:${node.apiPort}`;

@@ -45,7 +45,7 @@ async function aFollower(cluster: Cluster): Promise<NodeProcess> {
   return follower;
 }
 
-test(`3 → 5 → 3, ${ROUNDS} times, the leader removed each time: nothing lost, nobody waits`, () =>
+test(`resizing 3 → 5 → 3 ${ROUNDS} times loses no write and stalls no client`, () =>
   withCluster({ flags }, async (cluster) => {
     const joining = ["--snapshot-entries", "2000", ...flags];
     const history = await underLoad(
@@ -82,7 +82,7 @@ test(`3 → 5 → 3, ${ROUNDS} times, the leader removed each time: nothing lost
     expectSound(history);
   }));
 
-test("each may be asked to remove itself, and answers before it ends", () =>
+test("a node can remove itself and responds before it exits", () =>
   withCluster({ size: 5, flags }, async (cluster) => {
     for (const who of ["a follower", "the leader", "a follower", "the leader"] as const) {
       const node = who === "the leader" ? await cluster.leader() : await aFollower(cluster);
@@ -94,7 +94,7 @@ test("each may be asked to remove itself, and answers before it ends", () =>
     expect(await votersBy(cluster, last)).toEqual([last.id]);
   }));
 
-test("a leader that is removed under load hands over: nobody waits out an election timeout", () =>
+test("a leader removed under load hands over without an election timeout", () =>
   withCluster(
     { size: 5, flags: ["--election-timeout", "5s"], readyMs: 60_000 },
     async (cluster) => {

@@ -58,7 +58,7 @@ class Past {
   }
 }
 
-test("a read at a revision never changes: through restarts, snapshots and installs", () =>
+test("a read at a revision is stable across restarts, snapshots and installs", () =>
   withCluster({ flags: ["--snapshot-entries", "150"] }, async (cluster) => {
     await eventually("history", EVENT_MS_MAX, async () =>
       (await clientOf(cluster.nodes).status()).level ? true : null,

@@ -20,7 +20,7 @@ function recover(dataDirectory: string, ...flags: string[]) {
 const listed = async (cluster: Cluster, node: NodeProcess) =>
   (await cluster.status(node)).nodes.map(({ id }) => id);
 
-test("one survivor of three is recovered, keeps everything, and refuses the lost ones", () =>
+test("recovering one survivor of three keeps its data and rejects the lost nodes", () =>
   withCluster({}, async (cluster) => {
     const leader = await cluster.leader();
     const [survivor, ...rest] = cluster.others(leader);
@@ -62,7 +62,7 @@ test("one survivor of three is recovered, keeps everything, and refuses the lost
     await cluster.writable([survivor]);
   }));
 
-test("a directory that holds no node is refused, and not made", () => {
+test("recover rejects a directory without node data and does not create it", () => {
   const { complaint, exitCode } = recover("/nowhere/at/all", "--yes");
   expect(exitCode).toBe(2);
   expect(complaint).toContain("balsa: data_unreadable: /nowhere/at/all holds no node");

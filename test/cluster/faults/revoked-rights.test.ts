@@ -12,7 +12,7 @@ const TEST_MS_MAX = 60_000;
 const STREAM_MS_MAX = 1_000;
 
 test(
-  "a removed account neither writes nor reads, also by a node that was frozen meanwhile",
+  "a removed account cannot read or write, even through a node that was paused",
   () =>
     withCluster({}, async (cluster) => {
       const leader = await cluster.leader();
@@ -66,7 +66,7 @@ test(
 );
 
 test(
-  "a start with --disable-accounts lets everybody in again, which the audit log tells",
+  "--disable-accounts turns authentication off and is recorded in the audit log",
   () =>
     withCluster({}, async (cluster) => {
       const leader = await cluster.leader();

@@ -78,7 +78,7 @@ function nthInStage(deeds: readonly string[], call: DiskCall, stage: string): nu
   return within[Math.floor(within.length / 2)] ?? null;
 }
 
-test.skipIf(!hasStrace)("killed wherever it snapshots, a node loses nothing, doubles nothing", () =>
+test.skipIf(!hasStrace)("a kill at any snapshot step loses and repeats nothing", () =>
   withCluster({ size: 1, flags }, async (cluster) => {
     const node = cluster.node(1);
     const counters = Array.from({ length: CLIENTS }, (_, at) => new Counter(`counter-${at}`));

@@ -41,7 +41,7 @@ const allCut = (cluster: Cluster, entries: number) =>
     return isCut ? true : null;
   });
 
-test("256-byte values: the directory and the memory stay flat over ten times as many writes", () =>
+test("disk and memory usage stay flat over ten times as many 256-byte writes", () =>
   withCluster({ flags }, async (cluster) => {
     const valueBytes = 256;
     // A heap takes some 100,000 writes to find its size.
@@ -61,7 +61,7 @@ test("256-byte values: the directory and the memory stay flat over ten times as 
     expect((await sameContents(cluster)).keys).toBeGreaterThanOrEqual(KEYS);
   }));
 
-test("10 KiB values: four times the data and three segments are room enough", () =>
+test("10 KiB values need at most four times their size plus three segments", () =>
   withCluster({ flags }, async (cluster) => {
     const valueBytes = 10 * 1024;
     const writes = sized(8_000, 200_000);

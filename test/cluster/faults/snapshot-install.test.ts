@@ -20,7 +20,7 @@ async function aFollower(cluster: Cluster): Promise<NodeProcess> {
   return follower;
 }
 
-test("down for many writes: back by one snapshot, under load, and equal", () =>
+test("a lagging node catches up under load with one snapshot", () =>
   withCluster({ flags: ["--snapshot-entries", "2000"] }, async (cluster) => {
     const follower = await aFollower(cluster);
     await follower.kill();
@@ -41,7 +41,7 @@ test("down for many writes: back by one snapshot, under load, and equal", () =>
     expectSound(history);
   }));
 
-test("killed in the middle of a long install, again and again: it recovers, and is equal", () =>
+test("a node converges after repeated kills during a long snapshot install", () =>
   withCluster(
     foundedWith({ keys: sized(100_000, 1_000_000), valueBytes: 100 }),
     async (cluster) => {
@@ -80,7 +80,7 @@ const STAGES: readonly (readonly [stage: string, call: DiskCall, firstNth: numbe
 ];
 const TRIES_MAX = 20;
 
-test.skipIf(!hasStrace)("killed at each step of the install, it is equal in the end", () =>
+test.skipIf(!hasStrace)("a node converges after a kill at each install step", () =>
   withCluster({ flags: ["--snapshot-entries", "100000"] }, async (cluster) => {
     const follower = await aFollower(cluster);
     await writeBulk(cluster, { writes: 200, keys: 200, valueBytes: 5_000 });

@@ -72,7 +72,7 @@ async function snapshotsFor(cluster: Cluster, ms: number): Promise<number> {
   return taken;
 }
 
-test(`while snapshots of ${KEYS} keys are taken under load nobody waits, and nobody votes`, () =>
+test(`snapshots of ${KEYS} keys under load cause no stall or election`, () =>
   withCluster(foundedWith({ keys: KEYS, valueBytes: 100 }, flags), async (cluster) => {
     const { below } = seededRandom("latency");
     const { term } = await cluster.status(await cluster.leader());

@@ -28,7 +28,7 @@ async function metric(node: NodeProcess, name: string): Promise<number> {
 const temporaryFiles = (node: NodeProcess) =>
   readdirSync(node.options.dataDirectory).filter((name) => name.endsWith(".tmp"));
 
-test("each node takes one, twice; the second is the first where nothing was written since", () =>
+test("a repeated snapshot request returns the same snapshot if nothing changed", () =>
   withCluster({}, async (cluster) => {
     await writeBulk(cluster, ROUND);
     await cluster.caughtUp();
@@ -45,7 +45,7 @@ test("each node takes one, twice; the second is the first where nothing was writ
     }
   }));
 
-test("many ask at once while one is being written: each gets one that holds what it wrote", () =>
+test("concurrent snapshot requests each include the caller's earlier writes", () =>
   withCluster({}, async (cluster) => {
     await writeBulk(cluster, ROUND);
     const node = await cluster.leader();
@@ -60,7 +60,7 @@ test("many ask at once while one is being written: each gets one that holds what
     for (const { taken, written } of ends) expect(taken.index).toBeGreaterThanOrEqual(written);
   }));
 
-test("the log after compaction: it begins later, says so with 410, and the node is ready", () =>
+test("a node stays ready after log compaction and returns 410 for old entries", () =>
   withCluster({}, async (cluster) => {
     for (let round = 0; round < 3; round++) {
       await writeBulk(cluster, ROUND);
@@ -85,7 +85,7 @@ test("the log after compaction: it begins later, says so with 410, and the node 
     await sameContents(cluster);
   }));
 
-test("a node without a quorum takes one of what it has applied, or says that it has nothing", () =>
+test("a node without a quorum snapshots its applied state, if it has any", () =>
   withCluster({}, async (cluster) => {
     const [one, two, three] = cluster.nodes;
     await Promise.all([two?.stop(), three?.stop()]);
@@ -108,7 +108,7 @@ test("a node without a quorum takes one of what it has applied, or says that it 
     }
   }));
 
-test("SIGTERM while a snapshot is written: exit code 0 within 5 s, no half file is used", () =>
+test("SIGTERM during a snapshot exits 0 within 5 s and uses no partial file", () =>
   withCluster({ size: 1, ...foundedWith({ keys: 100_000, valueBytes: 100 }) }, async (cluster) => {
     const node = cluster.node(1);
     const asked = cluster.ask(node, (client) => client.snapshot());
@@ -122,7 +122,7 @@ test("SIGTERM while a snapshot is written: exit code 0 within 5 s, no half file 
     expect(temporaryFiles(node)).toEqual([]);
   }));
 
-test.skipIf(!mayMount)("a full disk: 507, nothing is left behind, and the node goes on", () =>
+test.skipIf(!mayMount)("a snapshot on a full disk returns 507 and leaves no file", () =>
   withSmallDisks({ ids: [1, 2, 3], size: "size=128m" }, async (cluster) => {
     const value = { writes: 40, keys: 40, valueBytes: 200 * 1024 };
     await writeBulk(cluster, value);

@@ -23,24 +23,24 @@ const badFlags: readonly (readonly [what: string, flags: readonly string[], name
   ["an unknown log level", ["--log-level", "loud"], "--log-level"],
 ];
 for (const [what, flags, named] of badFlags) {
-  test(`${what}: the line names ${named}`, () =>
+  test(`${what}: the error names ${named}`, () =>
     withNode(async (options) => {
       expect(await refusal({ ...options, flags })).toContain(named);
     }));
 }
 
-test("an id that is not in --cluster", () =>
+test("refuses to start with an ID that is not in --cluster", () =>
   withNode(async (options) => {
     expect(await refusal({ ...options, id: 9 })).toContain("9");
   }));
 
-test("a data directory that cannot be written", () =>
+test("refuses to start with an unwritable data directory", () =>
   withNode(async (options) => {
     const dataDirectory = "/proc/balsa";
     expect(await refusal({ ...options, dataDirectory })).toContain(dataDirectory);
   }));
 
-test("what a running cluster's neighbours must not do", () =>
+test("refuses to start a node that conflicts with a running cluster", () =>
   withCluster({}, async (cluster) => {
     const { options } = cluster.node(1);
     const apiPort = freePort();

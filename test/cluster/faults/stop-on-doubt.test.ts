@@ -13,7 +13,7 @@ const faults = [
 ] as const;
 
 for (const { fault, reason } of faults) {
-  test(`a failed ${fault} stops the leader with the reason, and the others serve on`, () =>
+  test(`a failed ${fault} stops the leader with a reason, and the others continue`, () =>
     withCluster({ wrapper: () => faulty(fault) }, async (cluster) => {
       const leader = await cluster.leader();
       const history = await underLoad(cluster, async () => {

@@ -44,7 +44,7 @@ test("garbage on the peer port closes that connection and nothing else", () =>
     });
   }));
 
-test("a node of another cluster is refused, and both sides say why", () =>
+test("a node of another cluster is rejected, and both sides log the reason", () =>
   withCluster({}, async (cluster) => {
     await undisturbed(cluster, async (leader) => {
       const [victim] = cluster.others(leader);
@@ -72,7 +72,7 @@ test("a node of another cluster is refused, and both sides say why", () =>
     });
   }));
 
-test("a body cut short changes nothing", () =>
+test("a truncated request body changes nothing", () =>
   withCluster({}, async (cluster) => {
     const [node] = cluster.nodes;
     if (!node) throw new Error("a cluster of none");

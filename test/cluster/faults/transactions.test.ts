@@ -67,7 +67,7 @@ test("a revision reads the same on every node, through restarts, until it is com
     }
   }));
 
-test("a transaction that is refused at its last operation has changed nothing on any node", () =>
+test("a transaction that fails at its last operation changes nothing", () =>
   withCluster({}, async (cluster) => {
     const client = clientOf(cluster);
     const first = await client.txn({ then: [{ set: "account/from", value: 10 }] });

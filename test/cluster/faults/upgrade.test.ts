@@ -225,7 +225,7 @@ test.skipIf(!canRun)("every node is upgraded, the leader too, without a failed c
   }),
 );
 
-test.skipIf(!canRun)("a node goes back before the last is upgraded, with what it wrote", () =>
+test.skipIf(!canRun)("a node can roll back with its data during an upgrade", () =>
   withCluster({ flags, version }, async (cluster) => {
     await whileServing(cluster, async () => {
       await restartAs(cluster, 2);
@@ -260,7 +260,7 @@ async function exchangeSnapshots(cluster: Cluster): Promise<void> {
   }
 }
 
-test.skipIf(!canRun)("nodes of both versions take over each other's snapshots", () =>
+test.skipIf(!canRun)("nodes of both versions install each other's snapshots", () =>
   withCluster({ flags, version }, exchangeSnapshots),
 );
 

@@ -41,7 +41,7 @@ async function watch(node: NodeProcess, query: string, heard?: number) {
 
 const valuesIn = ({ data }: Heard) => data.events?.map(({ value }) => value);
 
-test("what is written on one node is told on another, and on a third behind the last event", () =>
+test("a watch gets writes from another node and resumes on a third", () =>
   withCluster({}, async (cluster) => {
     const leader = await cluster.leader();
     const [one, other] = cluster.others(leader);
@@ -86,7 +86,7 @@ for await (const { events } of client.watch({ key: "count", progress: true })) {
 }
 `;
 
-test("a program on Node hears of every change once, through the death of its node", () =>
+test("a Node program gets every change once when its server dies", () =>
   withCluster({}, async (cluster) => {
     const leader = await cluster.leader();
     const [other] = cluster.others(leader);

@@ -15,7 +15,7 @@ const faults = [
 
 for (const { fault, reason } of faults) {
   test(
-    `a follower with a wrong ${fault} stops within a minute, and comes back right`,
+    `a follower with a corrupt ${fault} stops within a minute and recovers`,
     () =>
       withCluster({ wrapper: () => faulty(fault) }, async (cluster) => {
         const leader = await cluster.leader();

@@ -7,7 +7,7 @@ import { withCluster } from "../harness/cluster";
 import { rolesOf, sees, show, urlOf } from "./visit";
 
 test.if(browserPath !== null)(
-  "changes show as they happen, leases with their keys, and who holds a lock and who waits",
+  "the dashboard shows live changes, leases with their keys, and lock holders and waiters",
   () =>
     withCluster({}, (cluster) =>
       withBrowser(async (browser) => {
@@ -45,7 +45,7 @@ test.if(browserPath !== null)(
 );
 
 test.if(browserPath !== null)(
-  "without a majority every view says so, and nobody is said to hold no lock",
+  "without a quorum, every view shows a warning instead of an empty lock list",
   () =>
     withCluster({}, (cluster) =>
       withBrowser(async (browser) => {

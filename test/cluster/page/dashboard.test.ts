@@ -53,7 +53,7 @@ const withoutDeadLines = (complaints: readonly string[], dead: readonly NodeProc
   );
 
 test.if(browserPath !== null)(
-  "a visitor sees the cluster, its election when the leader dies, and goes on when its node dies",
+  "the dashboard shows the cluster and an election, and fails over when its node dies",
   () =>
     withCluster({}, (cluster) =>
       withBrowser(async (browser) => {
@@ -106,7 +106,7 @@ test.if(browserPath !== null)(
 );
 
 test.if(browserPath !== null)(
-  "a node that is frozen shows as lost within two seconds, and comes back",
+  "a paused node shows as lost within two seconds and then recovers",
   () =>
     withCluster({}, (cluster) =>
       withBrowser(async (browser) => {
@@ -125,7 +125,7 @@ test.if(browserPath !== null)(
 );
 
 test.if(browserPath !== null)(
-  "a page opened as localhost finds the other nodes, fits a phone, and shuts nobody out",
+  "the dashboard works on localhost, finds the other nodes and fits a phone",
   () =>
     withCluster({}, (cluster) =>
       withBrowser(async (browser) => {
@@ -151,7 +151,7 @@ test.if(browserPath !== null)(
 );
 
 test.if(browserPath !== null)(
-  "leadership is handed over and a snapshot is taken, each after a question",
+  "leadership transfer and snapshot each ask for confirmation",
   () =>
     withCluster({}, (cluster) =>
       withBrowser(async (browser) => {
@@ -182,7 +182,7 @@ test.if(browserPath !== null)(
 );
 
 test.if(shotsDirectory !== undefined && browserPath !== null)(
-  "the screenshots of the documentation",
+  "captures the documentation's screenshots",
   () =>
     withCluster({}, (cluster) =>
       withBrowser(async (browser) => {

@@ -27,7 +27,7 @@ test.if(browserPath !== null)(
 );
 
 test.if(browserPath !== null)(
-  "keys are a tree with their values, are found by any part, and keep what is typed for them",
+  "keys appear as a searchable tree with values, and edits are preserved",
   () =>
     withCluster({}, (cluster) =>
       withBrowser(async (browser) => {
@@ -67,7 +67,7 @@ test.if(browserPath !== null)(
 );
 
 test.if(browserPath !== null)(
-  "a key shows what it held before, from which it can be set again, also after a delete",
+  "a key's history is shown and can be restored, even after a delete",
   () =>
     withCluster({}, (cluster) =>
       withBrowser(async (browser) => {

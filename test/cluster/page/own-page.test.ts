@@ -37,7 +37,7 @@ async function servePage() {
 }
 
 test.if(browserPath !== null)(
-  "a page is told at once that its origin is not allowed, and served when it is",
+  "a web page gets an immediate error unless its origin is allowed",
   () =>
     withCluster({ size: 1 }, (cluster) =>
       withBrowser(async (browser) => {

@@ -7,7 +7,7 @@ import { withCluster } from "../harness/cluster";
 import { expectEveryPanelFilled, rolesOf, sees, urlOf, writeSome } from "./visit";
 
 test.if(browserPath !== null)(
-  "asks for a token, shows all nodes with it, and nothing after signing out",
+  "the dashboard requires a token and shows nothing after signing out",
   () =>
     withCluster({}, (cluster) =>
       withBrowser(async (browser) => {
