@@ -1,4 +1,4 @@
-/** Accounts and their rights as bytes: the same in commands and snapshots. */
+/** Encoding of accounts and their rights, shared by commands and snapshots. */
 import { type Access, type Account, CLUSTER_RIGHTS, type Proof } from "../model/account";
 import { ACCOUNT_NAME_MAX, KEY_BYTES_MAX } from "../model/limits";
 import type { AccountId, Key } from "../model/types";
@@ -17,7 +17,7 @@ import {
   word,
 } from "./field-types";
 
-/** Of a token or password. Units: UTF-16 units. */
+/** Maximum length of a token or password hash, in UTF-16 code units. */
 const HASH_MAX = 512;
 
 const hash = text(HASH_MAX);
@@ -47,7 +47,7 @@ export function encodeAccess(access: Access): Uint8Array {
   return packFields(fields);
 }
 
-/** Errors: `MalformedError`. */
+/** Throws `MalformedError`. */
 export function decodeAccess(bytes: Uint8Array): Access {
   const reader = unpackFields(bytes, "accounts");
   const access = accessType.read(reader);

@@ -1,4 +1,4 @@
-/** Reads what `ByteWriter` has written. Nothing is copied unless a method says so. */
+/** Decodes the output of `ByteWriter`. Nothing is copied unless a method says so. */
 import { readLatin1, readUtf8 } from "../base/bytes";
 import { crc32 } from "../base/crc32";
 import type { Key } from "../model/types";
@@ -12,8 +12,8 @@ import {
 } from "./byte-writer";
 
 /**
- * Bytes that are not what they claim to be. From a peer it closes that link; from our own log,
- * whose checksum held, it means that we wrote it wrongly, and the node stops.
+ * Thrown when bytes cannot be decoded. A malformed message closes the link to its peer. A malformed
+ * log record with a valid checksum indicates a bug, and stops the node.
  */
 export class MalformedError extends Error {
   override readonly name = "MalformedError";
@@ -21,7 +21,7 @@ export class MalformedError extends Error {
   constructor(
     /** What was being read, such as "command" or "hello". */
     readonly subject: string,
-    /** What is wrong with it, for people; carries no user data. */
+    /** A description of the problem. It contains no user data. */
     readonly detail: string,
   ) {
     super(`malformed ${subject}: ${detail}`);
@@ -29,35 +29,35 @@ export class MalformedError extends Error {
 }
 
 /**
- * What stands at a position: a whole record, zeros or the end of the bytes, a record that reaches
- * beyond the end of the bytes, or something whose checksum does not hold.
+ * The state of a record: `intact`, `absent` (zeros or end of input), `cut` (extends past the end of
+ * the input) or `damaged` (invalid length or checksum).
  */
 export type RecordCheck = "intact" | "absent" | "cut" | "damaged";
 
 /**
- * The same whole number. The runtime may hold one that it has read as a float, and discards
- * optimized code again and again that uses such a float as a position.
+ * Forces an integer representation. The runtime may store a decoded integer as a float, and
+ * repeatedly deoptimizes code that uses such a float as an offset.
  */
 export const asInteger: (whole: number) => number = Math.trunc;
 
-const NOTHING = new Uint8Array(0);
+const EMPTY = new Uint8Array(0);
 
-/** Reads one field after another. Each method throws `MalformedError` where another one stands. */
+/** Reads fields in sequence. Each method throws `MalformedError` if the type does not match. */
 export class ByteReader {
   bytes: Uint8Array;
-  /** Where the next field begins. */
+  /** Offset of the next field. */
   position = 0;
   #view: DataView | null = null;
 
   constructor(
-    /** What is read, for messages. */
+    /** Names the input in error messages. */
     private readonly subject: string,
-    bytes: Uint8Array = NOTHING,
+    bytes: Uint8Array = EMPTY,
   ) {
     this.bytes = bytes;
   }
 
-  /** Begins with other bytes, from `start` on. */
+  /** Switches to a new input and starts reading at `start`. */
   open(bytes: Uint8Array, start = 0): this {
     if (bytes !== this.bytes) this.#view = null;
     this.bytes = bytes;
@@ -65,7 +65,7 @@ export class ByteReader {
     return this;
   }
 
-  /** Of the same memory as `bytes`. Made when it is needed, because that takes long. */
+  /** A view of `bytes`. It is created lazily because that is expensive. */
   get view(): DataView {
     this.#view ??= viewOf(this.bytes);
     return this.#view;
@@ -79,13 +79,13 @@ export class ByteReader {
     throw new MalformedError(this.subject, detail);
   }
 
-  /** Checks that nothing follows, and lets the bytes go. */
+  /** Checks that there are no trailing bytes, and releases the input. */
   end(): void {
     if (!this.isAtEnd) this.fail("more follows its last field");
-    this.open(NOTHING);
+    this.open(EMPTY);
   }
 
-  /** Passes `count` bytes and returns where they begin. */
+  /** Skips `count` bytes and returns their offset. */
   skip(count: number): number {
     const start = this.position;
     if (count > this.bytes.length - start) this.fail("it ends within a field");
@@ -115,7 +115,7 @@ export class ByteReader {
     }
   }
 
-  /** The same for up to 64 bits; what has more than 49 is of type `bigint`. */
+  /** Reads a varint of up to 64 bits. Returns a `bigint` if it has more than 49 bits. */
   longVarint(): number | bigint {
     let last = this.position;
     while ((this.bytes[last] ?? 0) >= 0x80) last++;
@@ -129,25 +129,25 @@ export class ByteReader {
     return BigInt.asUintN(64, value);
   }
 
-  /** msgpack: the length of the list that begins here; `due`, if it has to have so many items. */
-  list(due?: number): number {
+  /** Reads a msgpack array header and returns the length, which must equal `expected` if given. */
+  list(expected?: number): number {
     const mark = this.u8();
     const length =
       (mark & ~SHORT_LIST_MAX) === MARK.shortList ? mark & SHORT_LIST_MAX : this.#longList(mark);
-    return length === (due ?? length) ? length : this.fail(`${length} fields`);
+    return length === (expected ?? length) ? length : this.fail(`${length} fields`);
   }
-  /** Reads `length` items, by default those of the list that begins here. */
+  /** Reads `length` items. Without `length`, reads an array header first. */
   items<Item>(read: (reader: this) => Item, length = this.list()): Item[] {
     const items: Item[] = [];
-    // A length that lies ends where the bytes do.
+    // A corrupt length fails at the end of the input, so nothing is allocated in advance.
     for (let left = length; left > 0; left--) items.push(read(this));
     return items;
   }
-  /** Passes nil, if that comes. */
+  /** Consumes the next field if it is nil. */
   nil(): boolean {
     return this.passes(MARK.nil);
   }
-  /** Passes a mark, if that comes. */
+  /** Consumes the next byte if it equals `mark`. */
   passes(mark: number): boolean {
     if (this.bytes[this.position] !== mark) return false;
     this.position++;
@@ -157,31 +157,31 @@ export class ByteReader {
     if (this.passes(MARK.true)) return true;
     return this.passes(MARK.false) ? false : this.fail("a field is not a boolean");
   }
-  /** A whole number from 0 to 2^53 - 1. */
+  /** Reads an integer from 0 to 2^53 - 1. */
   integer(): number {
     const mark = this.u8();
     if (mark <= SHORT_INTEGER_MAX) return mark;
     if (mark !== MARK.float) return this.#size(mark - MARK.integer, "a whole number");
     const value = this.f64();
-    return Number.isSafeInteger(value) && value >= 0 ? value : this.fail(NOT_WHOLE);
+    return Number.isSafeInteger(value) && value >= 0 ? value : this.fail(NOT_INTEGER);
   }
-  /** The same up to 2^64 - 1; a long one is of type `bigint`. */
+  /** Reads an integer up to 2^64 - 1. Returns a `bigint` for the 64-bit encodings. */
   longInteger(): number | bigint {
     if (this.passes(MARK.integer64)) return this.view.getBigUint64(this.skip(8));
     if (!this.passes(MARK.signed64)) return this.integer();
     // Leaders of earlier versions send numbers below 2^63 as signed integers.
     const value = this.view.getBigInt64(this.skip(8));
-    return value >= 0n ? value : this.fail(NOT_WHOLE);
+    return value >= 0n ? value : this.fail(NOT_INTEGER);
   }
-  /** A whole number that was written by `float`: it always has nine bytes. */
+  /** Reads an integer in the fixed nine-byte encoding of `ByteWriter.float`. */
   float(): number {
-    return this.bytes[this.position] === MARK.float ? this.integer() : this.fail(NOT_WHOLE);
+    return this.bytes[this.position] === MARK.float ? this.integer() : this.fail(NOT_INTEGER);
   }
-  /** An integer from 1: identities and incarnations start there. */
+  /** Reads a positive integer, such as an ID or an incarnation. */
   positive(): number {
     return this.integer() || this.fail("a field is 0");
   }
-  /** Text of at most `lengthMax` UTF-16 units. */
+  /** Reads a string of at most `lengthMax` UTF-16 code units. */
   text(lengthMax?: number): string {
     const start = this.skipText();
     const text = readUtf8(this.bytes, start, this.position);
@@ -190,28 +190,28 @@ export class ByteReader {
     }
     return text;
   }
-  /** One of `words`. */
+  /** Reads a string that must be one of `words`. */
   word<Word extends string>(words: readonly Word[]): Word {
     const text = this.text();
     return words.find((word) => word === text) ?? this.fail("a field is an unknown word");
   }
-  /** Text as the key of its bytes. */
+  /** Reads a string and returns its bytes as a key. */
   textAsKey(): Key {
     const start = this.skipText();
     return readLatin1(this.bytes, start, this.position) as Key;
   }
-  /** A view of the bytes. */
+  /** Reads a binary field and returns a view of it. */
   bytesField(): Uint8Array {
     const start = this.skipBytes();
     return this.bytes.subarray(start, this.position);
   }
-  /** Passes text, whose UTF-8 ends at `position`, and returns where it begins. */
+  /** Skips a string and returns the offset of its UTF-8 bytes, which end at `position`. */
   skipText(): number {
     const mark = this.u8();
     const isShort = (mark & ~SHORT_TEXT_MAX) === MARK.shortText;
     return this.skip(isShort ? mark & SHORT_TEXT_MAX : this.#size(mark - MARK.text, "text"));
   }
-  /** Passes bytes, which end at `position`, and returns where they begin. */
+  /** Skips a binary field and returns the offset of its bytes, which end at `position`. */
   skipBytes(): number {
     return this.skip(this.#size(this.u8() - MARK.bytes, "bytes"));
   }
@@ -221,7 +221,7 @@ export class ByteReader {
     const remaining = this.bytes.length - offset;
     if (remaining < RECORD_HEADER_BYTES) return isZero(this.bytes, offset) ? "absent" : "cut";
     const length = this.view.getUint32(offset);
-    // Signed: see `crc32`.
+    // The checksum is compared as a signed integer; see `crc32`.
     const checksum = this.view.getInt32(offset + 4);
     if (length === 0) return checksum === 0 ? "absent" : "damaged";
     if (length > RECORD_PAYLOAD_BYTES_MAX) return "damaged";
@@ -230,7 +230,7 @@ export class ByteReader {
     const actual = crc32(this.bytes.subarray(payload, payload + length)) | 0;
     return actual === checksum ? "intact" : "damaged";
   }
-  /** Where the record at `offset` ends, by its own claim: exclusive. */
+  /** Returns the exclusive end of the record at `offset`, according to its header. */
   recordEnd(offset: number): number {
     return offset + RECORD_HEADER_BYTES + this.view.getUint32(offset);
   }
@@ -240,7 +240,7 @@ export class ByteReader {
     return mark === MARK.list32 ? this.u32() : this.fail("a field is not a list");
   }
 
-  /** The size behind a mark, whose distance from the first of its three marks is `width`. */
+  /** Reads the size that follows a type marker. `width` is 0, 1 or 2 for 8, 16 or 32 bits. */
   #size(width: number, kind: string): number {
     if (width === 0) return this.u8();
     if (width === 1) return this.u16();
@@ -248,12 +248,12 @@ export class ByteReader {
   }
 }
 
-const NOT_WHOLE = "a field is not a whole number";
+const NOT_INTEGER = "a field is not a whole number";
 
 export const viewOf = ({ buffer, byteOffset, length }: Uint8Array): DataView =>
   new DataView(buffer, byteOffset, length);
 
-/** Whether nothing but zeros follows from `offset` on. */
+/** Whether all bytes from `offset` on are zero. */
 export function isZero(bytes: Uint8Array, offset: number): boolean {
   for (let position = offset; position < bytes.length; position++) {
     if (bytes[position] !== 0) return false;

@@ -1,18 +1,18 @@
 /**
- * Writes fields one behind the other: everything on disk and on the wire is encoded here.
+ * The encoder for all data on disk and on the wire. `ByteReader` is its counterpart.
  *
- * There are three kinds of fields, and `ByteReader` reads them all. Those of msgpack, which any
- * decoder reads, make up commands, log entries and messages. Numbers of a fixed width stand in
- * headers. Varints keep items and remembered answers short, because there are millions of them.
+ * It writes three kinds of fields. Commands, log entries and messages use standard msgpack. Headers
+ * use fixed-width numbers. Items and cached results use varints to save space, because there can be
+ * millions of them.
  *
- * Source of msgpack: https://github.com/msgpack/msgpack/blob/master/spec.md
+ * msgpack specification: https://github.com/msgpack/msgpack/blob/master/spec.md
  */
 import { assert } from "../base/assert";
 import { bunBuffer } from "../base/bun";
 import { crc32 } from "../base/crc32";
 import type { Key } from "../model/types";
 
-/** The bytes from `start` up to, excluding, `end`. */
+/** A range of bytes from `start` (inclusive) to `end` (exclusive). */
 export interface Extent {
   readonly bytes: Uint8Array;
   readonly start: number;
@@ -20,12 +20,12 @@ export interface Extent {
 }
 
 /**
- * A value that `ByteWriter.value` writes as msgpack. Numbers are whole, from 0 to 2^53 - 1, or of
- * type `bigint` up to 2^64 - 1.
+ * A value that `ByteWriter.value` encodes as msgpack. A number must be an integer from 0 to 2^53 -
+ * 1, or a `bigint` up to 2^64 - 1.
  */
 export type Field = number | bigint | string | boolean | null | Uint8Array | readonly Field[];
 
-/** msgpack's marks. `bytes`, `integer` and `text` are followed by those for 16 and 32 bits. */
+/** msgpack type markers. For `bytes`, `integer` and `text`, add 1 for 16 bits and 2 for 32 bits. */
 export const MARK = {
   shortList: 0x90,
   shortText: 0xa0,
@@ -45,19 +45,19 @@ export const SHORT_LIST_MAX = 0x0f;
 export const SHORT_TEXT_MAX = 0x1f;
 export const SHORT_INTEGER_MAX = 0x7f;
 
-/** Length and checksum before each record's payload. Units: bytes. */
+/** Size of the length and checksum that precede each record's payload. */
 export const RECORD_HEADER_BYTES = 8;
-/** No payload is longer; a longer claim is damage. Units: bytes. */
+/** Maximum payload size. A header with a larger length is corrupt. */
 export const RECORD_PAYLOAD_BYTES_MAX = 16 * 1024 * 1024;
 
 export const UTF8_BYTES_PER_UNIT_MAX = 3;
-/** What a writer's memory starts with, and is given back down to. Units: bytes. */
+/** Initial buffer size in bytes. A buffer above `CAPACITY_KEPT` shrinks to it when emptied. */
 const CAPACITY_MIN = 4 * 1024;
 const CAPACITY_KEPT = 1024 * 1024;
 
 const encoder = new TextEncoder();
 
-/** Collects bytes in memory that grows and is used again. */
+/** Appends bytes to a growable, reusable buffer. */
 export class ByteWriter {
   #bytes: Uint8Array;
   #view: DataView;
@@ -72,7 +72,7 @@ export class ByteWriter {
   get length(): number {
     return this.#length;
   }
-  /** The memory that is written to, until it has to grow. */
+  /** The underlying buffer. It is replaced when it grows. */
   get bytes(): Uint8Array {
     return this.#bytes;
   }
@@ -80,20 +80,20 @@ export class ByteWriter {
     return this.#view;
   }
 
-  /** What was written since the last call, in an array of its own. */
+  /** Returns a copy of the written bytes and resets the writer. */
   take(): Uint8Array {
     const taken = this.#bytes.slice(0, this.#length);
     this.#length = 0;
     if (this.#bytes.length > CAPACITY_KEPT) this.#resize(CAPACITY_MIN);
     return taken;
   }
-  /** The same where it stands, for use until the next field is written. */
+  /** Like `take`, but without copying. The result is valid until the next write. */
   lend(): Extent {
-    const lent = { bytes: this.#bytes, start: 0, end: this.#length };
+    const extent = { bytes: this.#bytes, start: 0, end: this.#length };
     this.discard(this.#length);
-    return lent;
+    return extent;
   }
-  /** Forgets the first `count` bytes; those behind them move to the front. */
+  /** Drops the first `count` bytes and moves the rest to the front. */
   discard(count: number): void {
     if (count < this.#length) this.#bytes.copyWithin(0, count, this.#length);
     this.#length -= count;
@@ -123,20 +123,20 @@ export class ByteWriter {
   append(bytes: Uint8Array): this {
     return this.copy({ bytes, start: 0, end: bytes.length });
   }
-  /** A key's bytes, without their number. */
+  /** Writes a key's bytes without a length prefix. */
   key(key: Key): this {
     const start = this.#extend(key.length);
     for (let at = 0; at < key.length; at++) this.#bytes[start + at] = key.charCodeAt(at);
     return this;
   }
 
-  /** A whole number from 0 to 2^53 - 1 in groups of seven bits, the lowest first. */
+  /** Writes an integer from 0 to 2^53 - 1 in groups of seven bits, least significant first. */
   varint(value: number): this {
     let rest = value;
     for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) this.u8((rest % 0x80) | 0x80);
     return this.u8(rest);
   }
-  /** The same for up to 64 bits. */
+  /** Writes a varint of up to 64 bits. */
   longVarint(value: number | bigint): this {
     if (typeof value === "number") return this.varint(value);
     let rest = value;
@@ -144,7 +144,7 @@ export class ByteWriter {
     return this.u8(Number(rest));
   }
 
-  /** msgpack: the head of a list of `length` values, which follow. */
+  /** Writes a msgpack array header. The caller then writes `length` values. */
   list(length: number): this {
     if (length <= SHORT_LIST_MAX) return this.u8(MARK.shortList | length);
     if (length >= 2 ** 16) return this.u8(MARK.list32).u32(length);
@@ -161,7 +161,8 @@ export class ByteWriter {
   integer(value: number): this {
     if (value <= SHORT_INTEGER_MAX) return this.u8(value);
     if (value < 2 ** 32) return this.#sized(MARK.integer, value);
-    // Readers refuse any other number, so a log entry with one would end every node at each start.
+    // Readers reject unsafe integers, so a log entry with one would crash every node on every
+    // start.
     assert(Number.isSafeInteger(value), "a whole number is written as it will be read");
     return this.float(value);
   }
@@ -170,17 +171,17 @@ export class ByteWriter {
     this.#view.setBigUint64(at, value);
     return this;
   }
-  /** Any number, always in nine bytes. */
+  /** Writes a number as a float64, which always takes nine bytes. */
   float(value: number): this {
     return this.u8(MARK.float).f64(value);
   }
-  /** Well-formed text. */
+  /** Writes a string, which must be well-formed Unicode. */
   text(text: string): this {
     const bytes = encoder.encode(text);
     this.#textHead(bytes.length);
     return this.append(bytes);
   }
-  /** A key whose bytes are text. */
+  /** Writes a key as a string. Its bytes must be valid UTF-8. */
   textOfKey(key: Key): this {
     this.#textHead(key.length);
     return this.key(key);
@@ -188,7 +189,7 @@ export class ByteWriter {
   bytesField(bytes: Uint8Array): this {
     return this.#sized(MARK.bytes, bytes.length).append(bytes);
   }
-  /** Any of these, and lists of them. */
+  /** Writes any `Field`, including nested arrays. */
   value(value: Field): this {
     if (value === null) return this.nil();
     if (typeof value === "number") return this.integer(value);
@@ -202,8 +203,8 @@ export class ByteWriter {
   }
 
   /**
-   * Begins a record, `u32 length | u32 CRC-32 | payload`, and returns where it stands. A payload is
-   * never empty, so eight zero bytes are no record: a scan of a zero-filled file ends by itself.
+   * Begins a record, `u32 length | u32 CRC-32 | payload`, and returns its offset. A payload is
+   * never empty, so a scan of a zero-filled file stops at the first header of eight zero bytes.
    */
   beginRecord(): number {
     return this.#extend(RECORD_HEADER_BYTES);
@@ -224,7 +225,7 @@ export class ByteWriter {
     else this.#sized(MARK.text, length);
   }
 
-  /** The narrowest of the three marks that begin with `mark8`, and the size. */
+  /** Writes `size` in the narrowest of the 8-, 16- and 32-bit encodings that start at `mark8`. */
   #sized(mark8: number, size: number): this {
     if (size < 2 ** 8) return this.u8(mark8).u8(size);
     if (size < 2 ** 16)
@@ -234,7 +235,7 @@ export class ByteWriter {
     return this.u8(mark8 + 2).u32(size);
   }
 
-  /** Adds room for `count` bytes, and returns where they begin. */
+  /** Reserves `count` bytes and returns their offset. */
   #extend(count: number): number {
     const start = this.#length;
     this.#length += count;
@@ -249,16 +250,16 @@ export class ByteWriter {
   }
 }
 
-/** Used again for each record, because nothing else runs meanwhile. */
+/** Shared between calls, which is safe because encoding is synchronous. */
 const writer = new ByteWriter();
 
-/** A record with this payload. */
+/** Wraps a payload in a record. */
 export function recordOf(payload: Uint8Array): Uint8Array {
   const start = writer.beginRecord();
   return writer.append(payload).endRecord(start).take();
 }
 
-/** A record of numbers, each as a float64: exact up to 2^53. */
+/** Encodes a record of float64 numbers. Integers up to 2^53 are exact. */
 export function recordOfNumbers(numbers: readonly number[]): Uint8Array {
   const start = writer.beginRecord();
   for (const number of numbers) writer.f64(number);
@@ -266,12 +267,12 @@ export function recordOfNumbers(numbers: readonly number[]): Uint8Array {
 }
 
 type CopyBytes = (source: Extent, target: Uint8Array, at: number) => void;
-/** As browsers do it. Bun's `Buffer` needs no view of the bytes and takes half the time. */
+/** The portable implementation. Bun's `Buffer.copy` needs no view and takes half the time. */
 export const copyBytesByView: CopyBytes = ({ bytes, end, start }, target, at) =>
   target.set(bytes.subarray(start, end), at);
 const nativeCopy = bunBuffer?.prototype.copy;
 
-/** Copies an extent to a place where there is room. */
+/** Copies an extent into `target`, which must be large enough. */
 export const copyBytes: CopyBytes = nativeCopy
   ? ({ bytes, end, start }, target, at) => nativeCopy.call(bytes, target, at, start, end)
   : copyBytesByView;

@@ -1,6 +1,6 @@
 /**
- * Commands of version 2, which only a state of the right level has; `commands.ts` has version 1.
- * Plain msgpack arrays, a key and a compared value as binary:
+ * Encoding of version 2 commands, which require level 4 or higher. Version 1 is in `commands.ts`.
+ * Each command is a msgpack array. Keys and compared values are binary.
  *
  *     [2, 0, level]                                                       raise the level to 4
  *     [2, 1, idempotencyKey | nil, [compares, success, failure]]          transaction
@@ -16,10 +16,10 @@
  *     operation  [0, key, end | nil, limit, revision, keysOnly, countOnly]     range
  *                [1, key, valueKind | nil, payload | nil, lease | nil, wantsPrevious]     put
  *                [2, key, end | nil, wantsPrevious]                            delete
- *                [3, compares, success, failure]                              txn within
+ *                [3, compares, success, failure]                              nested txn
  *
- * Targets, relations and kinds of value are numbers: their places in the lists of `txn.ts` and
- * `types.ts`, which never change.
+ * Targets, relations and kinds of value are encoded as their indexes in the lists in `txn.ts` and
+ * `types.ts`, so those lists must never be reordered.
  */
 
 import { readLatin1 } from "../base/bytes";
@@ -57,27 +57,29 @@ const RENEW = 4;
 const COMPACT = 5;
 const ACCESS = 6;
 const FINISH_RESTORE = 7;
-/** A level 4 release accepts any level in `RAISE_LEVEL`. Here it stops instead of diverging. */
+/**
+ * A level 4 release accepts any level in `RAISE_LEVEL`. This opcode stops it before it diverges.
+ */
 const RAISE_FURTHER = 8;
-/** How many fields each of them has, with version and operation. */
+/** Number of fields by opcode, including the version and the opcode. */
 const COMMAND_FIELDS = [3, 4, 5, 4, 3, 4, 5, 4, 3];
 
 const RANGE = 0;
 const PUT = 1;
 const DELETE = 2;
-const WITHIN = 3;
-/** How many fields each of them has. */
+const NESTED_TXN = 3;
+/** Number of fields by operation code. */
 const OPERATION_FIELDS = [7, 6, 4, 4];
 
-/** No txn is nested deeper; the limit that clients are told is lower. */
+/** The decoder's nesting limit. The limit for clients, `TXN_DEPTH_MAX`, is lower. */
 const DEPTH_MAX = 16;
 
 const writer = new ByteWriter();
 
 export const encodeCommandV2 = (command: Command): Uint8Array =>
-  writer.value(fieldsOf(command)).take();
+  writer.value(commandFields(command)).take();
 
-function fieldsOf(command: Command): Field {
+function commandFields(command: Command): Field {
   switch (command.op) {
     case "raiseLevel":
       return [
@@ -133,7 +135,7 @@ function operationFields(operation: Operation): Field {
     case "delete":
       return [DELETE, bytesOfKey(operation.key), endField(operation.end), operation.wantsPrevious];
     case "txn":
-      return [WITHIN, ...txnFields(operation)];
+      return [NESTED_TXN, ...txnFields(operation)];
   }
 }
 
@@ -145,7 +147,7 @@ function payloadOf(value: Value | null): string | Uint8Array | null {
   return value.kind === "json" ? value.json : value.bytes;
 }
 
-/** Reads what follows the version, to the end, of `fields` in all. Errors: `MalformedError`. */
+/** Decodes the rest of a command of `fields` fields after its version. Throws `MalformedError`. */
 export function decodeCommandV2(reader: ByteReader, fields: number): Command {
   const command = readCommand(reader, fields);
   reader.end();
@@ -239,7 +241,7 @@ function readOperation(reader: ByteReader, depth: number): Operation {
     }
     case DELETE:
       return { op: "delete", ...readSpan(reader), wantsPrevious: reader.boolean() };
-    case WITHIN:
+    case NESTED_TXN:
       if (depth === DEPTH_MAX) reader.fail("transactions within transactions without end");
       return { op: "txn", ...readTxn(reader, depth + 1) };
     default:
@@ -262,7 +264,7 @@ function readValue(reader: ByteReader): Value | null {
   return readPayload(reader, VALUE_KINDS[reader.integer()] ?? reader.fail("unknown kind of value"));
 }
 
-/** A value without its kind. Bytes are copied: they must not keep all of the others in memory. */
+/** Reads a value of a known kind. Bytes are copied so that they do not retain the whole input. */
 function readPayload(reader: ByteReader, kind: Value["kind"]): Value {
   if (kind === "bytes") return { kind, bytes: new Uint8Array(reader.bytesField()) };
   return kind === "text" ? { kind, text: reader.text() } : { kind, json: reader.text() };

@@ -1,6 +1,6 @@
 /**
- * Commands as bytes. A command is encoded once, by the node that the client asked, and decoded by
- * every node that applies it; wire and log carry the bytes as they are.
+ * Encoding of commands. The node that receives a request encodes its command once, and every node
+ * decodes it to apply it. The bytes are replicated and stored unchanged.
  *
  * A set or delete of one key that works at level 0 has a short form, version 1. It is one msgpack
  * array, and decodes to the same transaction again:
@@ -12,8 +12,8 @@
  * `payload` is a msgpack string (kinds 0 text, 1 json) or binary (kind 2 bytes). The same command
  * always has the same bytes. Text must be well-formed: a lone surrogate would become U+FFFD.
  *
- * Commands of version 2 are in `commands-v2.ts`. A command of an account stands in a list of its
- * own, behind the account's number: `[3, account, command]`.
+ * Version 2 is in `commands-v2.ts`. A command that an account issued is wrapped in an array with
+ * the account ID: `[3, account, command]`.
  */
 
 import { readUtf8 } from "../base/bytes";
@@ -44,8 +44,8 @@ import { decodeCommandV2, encodeCommandV2, VERSION_2 } from "./commands-v2";
 import { fromLongForm, toLongForm } from "./single-key";
 
 const VERSION = 1;
-const OF_ACCOUNT_VERSION = 3;
-const OF_ACCOUNT_FIELDS = 3;
+const WITH_ACCOUNT_VERSION = 3;
+const WITH_ACCOUNT_FIELDS = 3;
 
 const SET = 0;
 const DELETE = 1;
@@ -53,14 +53,14 @@ const DELETE = 1;
 const SET_FIELDS = 7;
 const DELETE_FIELDS = 5;
 
-/** A value where it stands among other bytes; text and JSON as their UTF-8. */
+/** A value stored inside a larger buffer. Text and JSON are in UTF-8. */
 export interface ValueInPlace extends Extent {
   readonly kind: Value["kind"];
 }
 
 const encoder = new TextEncoder();
 
-/** A value's bytes, as they stand where it is stored. */
+/** Encodes a value as it is stored. */
 export function valueInPlace(value: Value): ValueInPlace {
   const bytes =
     value.kind === "bytes"
@@ -76,14 +76,14 @@ interface ShortFields {
 }
 export type ShortSet = ShortFields & { readonly op: "set"; readonly value: ValueInPlace };
 export type ShortCommand = ShortSet | (ShortFields & { readonly op: "delete" });
-/** A command in its stored form, which only the store sees. It applies a short one directly. */
+/** A command in its stored form, used only by the store, which applies short commands directly. */
 export type StoredCommand = ShortCommand | Command;
 
-/** Used again for each command, because nothing else runs meanwhile. */
+/** Shared between calls, which is safe because encoding and decoding are synchronous. */
 const writer = new ByteWriter();
 const reader = new ByteReader("command");
 
-/** A command's bytes, in an array of their own, signed with the account that wants it. */
+/** Encodes a command together with the account that issued it. Returns a new array. */
 export function encodeCommandOf(account: AccountId, command: Command): Uint8Array {
   if (command.op !== "txn") return encodeLong(account, command);
   const write = singleWriteOf(command);
@@ -117,23 +117,22 @@ function encodeShort(
   return writer.take();
 }
 
-/** The same for a command of no account. */
+/** Encodes a command without an account. */
 export const encodeCommand = (command: Command): Uint8Array => encodeCommandOf(NOBODY, command);
 
 const writeAccount = (account: AccountId): ByteWriter =>
-  writer.list(OF_ACCOUNT_FIELDS).integer(OF_ACCOUNT_VERSION).integer(account);
+  writer.list(WITH_ACCOUNT_FIELDS).integer(WITH_ACCOUNT_VERSION).integer(account);
 
-/** Whose command begins at `start`; `NOBODY` for one of no account. Errors: `MalformedError`. */
+/** Returns the account of the command at `start`, or `NO_ACCOUNT`. Throws `MalformedError`. */
 export function accountIn(bytes: Uint8Array, start = 0): AccountId {
   reader.open(bytes, start);
   reader.list();
-  return reader.integer() === OF_ACCOUNT_VERSION ? accountId(reader.positive()) : NOBODY;
+  return reader.integer() === WITH_ACCOUNT_VERSION ? accountId(reader.positive()) : NOBODY;
 }
 
 /**
- * The command that fills `bytes` from `start` on; it shares no memory with them.
- *
- * Errors: `MalformedError` for anything that `encodeCommand` could not have written.
+ * Decodes the command from `start` to the end of `bytes`. The result shares no memory with `bytes`.
+ * Throws `MalformedError` for any input that `encodeCommand` could not have produced.
  */
 export function decodeCommand(bytes: Uint8Array, start = 0): Command {
   const stored = decodeStored(bytes, start);
@@ -143,7 +142,8 @@ export function decodeCommand(bytes: Uint8Array, start = 0): Command {
   if (stored.op !== "set" && stored.op !== "delete") return stored;
   const { condition, idempotencyKey, key } = stored;
   const when = preconditionOf(condition);
-  const txn = stored.op === "set" ? setTxn(key, copyOf(stored.value), when) : deleteTxn(key, when);
+  const txn =
+    stored.op === "set" ? setTxn(key, copyValue(stored.value), when) : deleteTxn(key, when);
   return { op: "txn", idempotencyKey, ...txn };
 }
 
@@ -157,7 +157,7 @@ export function decodeStored(bytes: Uint8Array, start = 0): StoredCommand {
   reader.open(bytes, start);
   let fields = reader.list();
   let version = reader.integer();
-  if (version === OF_ACCOUNT_VERSION && fields === OF_ACCOUNT_FIELDS) {
+  if (version === WITH_ACCOUNT_VERSION && fields === WITH_ACCOUNT_FIELDS) {
     reader.positive();
     fields = reader.list();
     version = reader.integer();
@@ -195,7 +195,7 @@ function readValue(): ValueInPlace {
   return { kind, bytes: reader.bytes, start, end: reader.position };
 }
 
-function copyOf({ bytes, end, kind, start }: ValueInPlace): Value {
+function copyValue({ bytes, end, kind, start }: ValueInPlace): Value {
   if (kind === "bytes") return { kind, bytes: new Uint8Array(bytes.subarray(start, end)) };
   const text = readUtf8(bytes, start, end);
   return kind === "text" ? { kind, text } : { kind, json: text };

@@ -1,4 +1,4 @@
-/** Members as msgpack, in configuration entries and in the heads of snapshots. */
+/** Encoding of cluster members, used in configuration entries and snapshot headers. */
 import {
   type Configuration,
   type DiskId,
@@ -32,25 +32,25 @@ export const readRemoved = (reader: ByteReader): RemovedMember => ({
 const readDisk = (reader: ByteReader): DiskId | null =>
   reader.nil() ? null : diskId(reader.text());
 
-/** The body of an entry: a list for each kind of member. */
+/** The body of a configuration entry: lists of voters, learners and removed members. */
 export const configurationField = ({ learners, removed, voters }: Configuration): Field => [
   voters.map(memberFields),
   learners.map(learnerFields),
   removed.map(removedFields),
 ];
 
-/** Reads what `configurationField` says. Errors: `MalformedError`. */
+/** The inverse of `configurationField`. Throws `MalformedError`. */
 export function readConfiguration(reader: ByteReader): Configuration {
-  const listOf = <Item>(fields: number, read: (reader: ByteReader) => Item) =>
+  const readList = <Item>(fields: number, read: (reader: ByteReader) => Item) =>
     reader.items(() => {
       reader.list(fields);
       return read(reader);
     });
   reader.list(3);
   const configuration = {
-    voters: listOf(3, readMember),
-    learners: listOf(4, readLearner),
-    removed: listOf(2, readRemoved),
+    voters: readList(3, readMember),
+    learners: readList(4, readLearner),
+    removed: readList(2, readRemoved),
   };
   const ids = Object.values(configuration).flatMap((list) => list.map(({ id }) => id));
   if (new Set(ids).size !== ids.length) reader.fail("a member is named twice");

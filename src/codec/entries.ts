@@ -1,10 +1,10 @@
 /**
- * Log entries to and from their one encoding: the same bytes on disk and on the wire.
+ * Encoding of log entries. The same bytes are used on disk and on the wire.
  *
- * An entry is a record (see `ByteWriter.beginRecord`) whose payload is a plain msgpack array:
- * `[version, index, term, kind, timeMs, body]`. `body` is the opaque command, the configuration as
- * arrays, or nil. Index, term, time and a command's length have fixed widths, so that a command
- * begins at the same place in each record.
+ * An entry is a record (see `ByteWriter.beginRecord`) whose payload is the msgpack array `[version,
+ * index, term, kind, timeMs, body]`. `body` is an encoded command, a configuration or nil. Index,
+ * term, time and command length have fixed widths, so the command starts at the same offset in
+ * every record.
  */
 
 import type { Command } from "../model/command";
@@ -27,24 +27,24 @@ import { configurationField, readConfiguration } from "./configurations";
 const ENTRY_VERSION = 1;
 const ENTRY_FIELDS = 6;
 const KINDS: readonly EntryKind[] = ["noop", "configuration", "command"];
-/** msgpack's mark of bytes whose length takes 32 bits. */
+/** The msgpack marker for binary data with a 32-bit length. */
 const BYTES_32 = 0xc6;
 
-/** How much longer a command's record is than the command. Units: bytes. */
+/** The number of bytes that precede the command in its record. */
 export const COMMAND_OVERHEAD_BYTES = RECORD_HEADER_BYTES + 35;
 
-/** Where and when a draft enters the log. */
+/** The index, term and time that the leader assigns to a new entry. */
 export interface EntryPlace {
   readonly index: LogIndex;
   readonly term: Term;
   readonly timeMs: number;
 }
 
-/** Used again for each entry, because nothing else runs meanwhile. */
+/** Shared between calls, which is safe because encoding and decoding are synchronous. */
 const writer = new ByteWriter();
 const reader = new ByteReader("log entry");
 
-/** Gives a draft its place in the log and its bytes. */
+/** Encodes a draft as the log entry at the given index, term and time. */
 export function encodeEntry(draft: EntryDraft, { index, term, timeMs }: EntryPlace): LogEntry {
   const start = writer.beginRecord();
   writer
@@ -62,27 +62,27 @@ export function encodeEntry(draft: EntryDraft, { index, term, timeMs }: EntryPla
   return { index, term, kind: draft.kind, timeMs, configuration, record };
 }
 
-/** The command of an entry of that kind. Errors: `MalformedError`. */
+/** Decodes the command of a command entry. Throws `MalformedError`. */
 export const decodeCommandIn = ({ record }: LogEntry): Command =>
   decodeCommand(record, COMMAND_OVERHEAD_BYTES);
 
-/** Its stored form, for the store alone. Errors: `MalformedError`. */
+/** Decodes an entry's command to its stored form. Throws `MalformedError`. */
 export const openCommandIn = ({ record }: LogEntry): StoredCommand =>
   decodeStored(record, COMMAND_OVERHEAD_BYTES);
 
-/** Whose command it is; `NOBODY` for one of no account. Errors: `MalformedError`. */
+/** Returns the account that issued an entry's command, or `NO_ACCOUNT`. Throws `MalformedError`. */
 export const accountOf = ({ record }: LogEntry): AccountId =>
   accountIn(record, COMMAND_OVERHEAD_BYTES);
 
-/** The records of consecutive entries, one behind the other. */
+/** Concatenates the records of consecutive entries. */
 export function joinRecords(entries: readonly LogEntry[]): Uint8Array {
   for (const { record } of entries) writer.append(record);
   return writer.take();
 }
 
 /**
- * Reads the records that fill `bytes`, with consecutive indexes. Nothing is copied: the entries
- * share `bytes`. Errors: `MalformedError`.
+ * Decodes concatenated records with consecutive indexes. The entries share memory with `bytes`.
+ * Throws `MalformedError`.
  */
 export function decodeEntries(bytes: Uint8Array): LogEntry[] {
   reader.open(bytes);
@@ -100,7 +100,7 @@ export function decodeEntries(bytes: Uint8Array): LogEntry[] {
   return entries;
 }
 
-/** Reads the record at `offset`, known to be intact. Errors: `MalformedError`. */
+/** Decodes the record at `offset`, which must be intact. Throws `MalformedError`. */
 export function decodeEntryAt(reader: ByteReader, offset: number): LogEntry {
   const end = reader.recordEnd(offset);
   reader.position = offset + RECORD_HEADER_BYTES;

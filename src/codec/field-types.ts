@@ -1,26 +1,26 @@
 /**
- * Types of fields, of which the tables of `messages.ts` are made: each knows how a value is written
- * and how it is read again. Reading throws `MalformedError`.
+ * Composable field codecs for the message tables in `messages.ts`. Each one writes and reads one
+ * type of value. Reading throws `MalformedError`.
  */
 import { leaseId } from "../model/types";
 import { ByteReader } from "./byte-reader";
 import { ByteWriter, type Field } from "./byte-writer";
 
-/** The version that begins each list of fields. */
+/** The format version, which is the first element of every field list. */
 export const FIELDS_VERSION = 1;
 
-/** Used again for each list, because nothing else runs meanwhile. */
+/** Shared between calls, which is safe because encoding is synchronous. */
 const writer = new ByteWriter();
 
-/** One msgpack list: the version, then `fields`. */
+/** Encodes the version and `fields` as one msgpack array. */
 export const packFields = (fields: readonly Field[]): Uint8Array =>
   writer.value([FIELDS_VERSION, ...fields]).take();
 
-/** Opens what `packFields` wrote. Errors: `MalformedError`. */
+/** Returns a reader for the output of `packFields`. Throws `MalformedError`. */
 export const unpackFields = (bytes: Uint8Array, subject: string): ByteReader =>
   openFields(new ByteReader(subject, bytes));
 
-/** Passes the version of the list at which `reader` stands. Errors: `MalformedError`. */
+/** Reads the array header and checks the version. Throws `MalformedError`. */
 export function openFields(reader: ByteReader): ByteReader {
   reader.list();
   const version = reader.integer();
@@ -39,17 +39,17 @@ const single = <T extends Field>(read: (reader: ByteReader) => T): FieldType<T> 
   read,
 });
 
-/** A whole number from 0 to 2^53 - 1. */
+/** An integer from 0 to 2^53 - 1. */
 export const integer = <T extends number = number>() => single((reader) => reader.integer() as T);
-/** A lease's number. */
+/** A lease ID. */
 export const lease = single((reader) => leaseId(reader.longInteger()));
-/** A whole number from 1. */
+/** A positive integer. */
 export const positive = <T extends number = number>() => single((reader) => reader.positive() as T);
-/** Text of at most `lengthMax` UTF-16 units. */
+/** A string of at most `lengthMax` UTF-16 code units. */
 export const text = <T extends string = string>(lengthMax: number) =>
   single((reader) => reader.text(lengthMax) as T);
 export const boolean = single((reader) => reader.boolean());
-/** A view of the bytes that are read from. */
+/** Binary data. Reading returns a view of the input. */
 export const bytes = single((reader) => reader.bytesField());
 export const word = <Word extends string>(words: readonly Word[]) =>
   single((reader) => reader.word(words));
@@ -59,7 +59,7 @@ export const orNull = <T>(type: FieldType<T>): FieldType<T | null> => ({
   write: (fields, value) => (value === null ? fields.push(null) : type.write(fields, value)),
   read: (reader) => (reader.nil() ? null : type.read(reader)),
 });
-/** A single field, or null for a property that is left out. */
+/** An optional property, encoded as nil when it is absent. */
 export const optional = <T>(type: FieldType<T>): FieldType<T | undefined> => ({
   write: (fields, value) => (value === undefined ? fields.push(null) : type.write(fields, value)),
   read: (reader) => (reader.nil() ? undefined : type.read(reader)),
@@ -69,7 +69,7 @@ export const appended = <T, Absent>(type: FieldType<T>, absent: Absent): FieldTy
   write: (fields, value) => value !== undefined && type.write(fields, value as T),
   read: (reader) => (reader.isAtEnd ? absent : type.read(reader)),
 });
-/** Any number of values, after their count. */
+/** A count followed by that many values. */
 export const list = <T>(type: FieldType<T>): FieldType<readonly T[]> => ({
   write(fields, values) {
     fields.push(values.length);
@@ -77,7 +77,7 @@ export const list = <T>(type: FieldType<T>): FieldType<readonly T[]> => ({
   },
   read: (reader) => reader.items(() => type.read(reader), reader.integer()),
 });
-/** Text that is cut where it is too long. */
+/** A string that is truncated to `lengthMax` when written. */
 export const cutText = (lengthMax: number): FieldType<string> => ({
   write: (fields, value) => fields.push(value.slice(0, lengthMax).toWellFormed()),
   read: (reader) => reader.text(lengthMax),
@@ -103,26 +103,26 @@ export function object<T extends object>(properties: Properties<T>): FieldType<T
   };
 }
 
-/** The same value, but malformed where `whyNot` names a reason. */
+/** Adds validation to a field type. `validate` returns an error message, or false if valid. */
 export const checked = <T>(
   { read, write }: FieldType<T>,
-  whyNot: (value: T) => string | false,
+  validate: (value: T) => string | false,
 ): FieldType<T> => ({
   write,
   read(reader) {
     const value = read(reader);
-    const reason = whyNot(value);
+    const reason = validate(value);
     return reason === false ? value : reader.fail(reason);
   },
 });
 
 type Without<T, Name extends PropertyKey> = T extends unknown ? Omit<T, Name> : never;
-type Of<T, Tag extends keyof T, Name> = Without<Extract<T, Readonly<Record<Tag, Name>>>, Tag>;
+type Variant<T, Tag extends keyof T, Name> = Without<Extract<T, Readonly<Record<Tag, Name>>>, Tag>;
 
-/** One of several objects, behind the word for its kind. */
+/** A tagged union, encoded as its `kind` followed by the fields of that variant. */
 export function oneOf<T extends { readonly kind: string }>(
   kinds: {
-    readonly [Kind in T["kind"]]: Properties<Of<T, "kind", Kind>>;
+    readonly [Kind in T["kind"]]: Properties<Variant<T, "kind", Kind>>;
   },
 ): FieldType<T> {
   const words = Object.keys(kinds) as T["kind"][];
@@ -141,14 +141,17 @@ export function oneOf<T extends { readonly kind: string }>(
   };
 }
 
-/** For each type of message its number, which is never given to another, and its fields. */
+/** Maps each message type to its numeric kind and its fields. Kinds are never reused. */
 export type MessageTable<T extends { readonly type: string }> = {
-  readonly [Type in T["type"]]: readonly [kind: number, fields: FieldType<Of<T, "type", Type>>];
+  readonly [Type in T["type"]]: readonly [
+    kind: number,
+    fields: FieldType<Variant<T, "type", Type>>,
+  ];
 };
 
-/** Messages of several types, told apart by numbers. */
+/** Codec for a set of message types that are identified by numeric kinds. */
 export class MessageTypes<T extends { readonly type: string }> {
-  /** By the names of the types. */
+  /** The numeric kind of each message type. */
   readonly kinds: Readonly<Record<T["type"], number>>;
   readonly #byType = new Map<string, FieldType<object>>();
   readonly #byKind = new Map<number, T["type"]>();

@@ -1,14 +1,14 @@
 /**
- * Frames: how messages lie on a byte stream.
+ * Framing of messages on a byte stream.
  *
  * ```
  * 0       2         3        7      8        12
  * | magic | version | CRC-32 | type | length | body …
  * ```
  *
- * Numbers are big-endian; `length` counts the body; the checksum covers all that follows it, so a
- * flipped type or length is seen as well as a flipped body. A frame that is not exactly this ends
- * the link that carried it: behind a bad length nothing can be trusted to be the start of a frame.
+ * Numbers are big-endian, and `length` is the size of the body. The checksum covers the type, the
+ * length and the body. An invalid frame closes the link, because the start of the next frame cannot
+ * be found after a corrupt length.
  */
 import { crc32 } from "../base/crc32";
 import { ByteReader, MalformedError } from "./byte-reader";
@@ -16,9 +16,8 @@ import { ByteWriter } from "./byte-writer";
 
 export const frameMagic = 0xba15;
 export const frameVersion = 1;
-/** Units: bytes. */
 export const frameHeaderBytes = 12;
-const at = { checksum: 3, type: 7 } as const;
+const headerOffsets = { checksum: 3, type: 7 } as const;
 
 export const frameTypes = {
   hello: 1,
@@ -30,14 +29,14 @@ export const frameTypes = {
 } as const;
 export type FrameType = keyof typeof frameTypes;
 
-/** Bounds on what a stream may make us hold. Units: bytes. */
+/** Limits on the memory that one stream can use. */
 export interface FrameLimits {
   /** Largest body of one frame. */
   readonly frameBytesMax: number;
-  /** Most that messages may wait to be written to one peer. */
+  /** Maximum size of the send queue for one peer. */
   readonly queueBytesMax: number;
 }
-/** What greetings, pings and pongs may queue beyond it: a full queue must not look like death. */
+/** Extra queue space for handshakes, pings and pongs, so that a busy peer does not appear dead. */
 export const controlBytesReserve = 64 * 1024;
 export const defaultFrameLimits: FrameLimits = {
   frameBytesMax: 8 * 1024 * 1024,
@@ -48,39 +47,37 @@ const typeNames = new Map(
   Object.entries(frameTypes).map(([name, type]) => [type, name]),
 ) as ReadonlyMap<number, FrameType>;
 
-/** What a header says of the frame it stands before. */
 interface FrameHeader {
   readonly type: FrameType;
   readonly bodyBytes: number;
   readonly checksum: number;
 }
 
-/** Called for each whole frame; false stops the reading of this chunk. */
+/** Called for each complete frame. Returning false discards the rest of the chunk. */
 export type FrameListener = (type: FrameType, body: Uint8Array) => boolean;
 
 /**
- * Queues frames until a stream takes them. Invariant: what waits is bounded by `queueBytesMax` and
- * the reserve.
+ * Queues frames until the stream accepts them. The queue never exceeds `queueBytesMax` plus
+ * `controlBytesReserve`.
  */
 export class FrameWriter {
   readonly #writer = new ByteWriter();
-  /** How many bytes of what the writer holds the stream has taken. */
+  /** The number of buffered bytes that the stream has already accepted. */
   #taken = 0;
 
   constructor(private readonly limits: FrameLimits = defaultFrameLimits) {}
 
-  /** Units: bytes. */
   get pendingBytes(): number {
     return this.#writer.length - this.#taken;
   }
 
-  /** Queues one frame, or answers false where a limit forbids it. The body is copied. */
+  /** Queues a copy of one frame. Returns false if that would exceed a limit. */
   append(type: FrameType, body: Uint8Array = noBody): boolean {
     const frameBytes = frameHeaderBytes + body.length;
     if (body.length > this.limits.frameBytesMax) return false;
     const reserve = type === "message" ? 0 : controlBytesReserve;
     if (this.pendingBytes + frameBytes > this.limits.queueBytesMax + reserve) return false;
-    // Moving the rest to the front is worth it only where that frees at least half.
+    // Compact the buffer only if that frees at least half of it.
     if (this.#taken > this.pendingBytes) this.#discardTaken();
     const writer = this.#writer;
     const start = writer.length;
@@ -92,14 +89,14 @@ export class FrameWriter {
       .u8(frameTypes[type])
       .u32(body.length)
       .append(body);
-    const checksum = crc32(writer.bytes.subarray(start + at.type, writer.length));
-    writer.view.setInt32(start + at.checksum, checksum | 0);
+    const checksum = crc32(writer.bytes.subarray(start + headerOffsets.type, writer.length));
+    writer.view.setInt32(start + headerOffsets.checksum, checksum | 0);
     return true;
   }
 
   /**
-   * Offers what waits to `write`, which answers how many bytes it took; the rest stays queued.
-   * True when nothing waits any more.
+   * Passes the queued bytes to `write`, which returns how many it accepted. The rest stays queued.
+   * Returns true if the queue is now empty.
    */
   flush(write: (bytes: Uint8Array) => number): boolean {
     const { bytes, length } = this.#writer;
@@ -116,20 +113,20 @@ export class FrameWriter {
 }
 
 /**
- * Cuts a stream of chunks back into frames. A frame that lies whole in one chunk is a view on that
- * chunk; only one that spans chunks is gathered, in a buffer that grows with what has really
- * arrived, never with what a header claims.
+ * Splits a stream of chunks into frames. A frame within a single chunk is a view of that chunk. A
+ * frame that spans chunks is copied into a buffer, which grows with the bytes received, never with
+ * the length in the header.
  */
 export class FrameReader {
   private gathered = new Uint8Array(0);
   private gatheredBytes = 0;
 
-  /** `bodyBytesMax` may be changed between chunks: strangers get little. */
+  /** `bodyBytesMax` may change between chunks. It is small until the handshake completes. */
   constructor(public bodyBytesMax: number = defaultFrameLimits.frameBytesMax) {}
 
   /**
-   * Reads all frames that `chunk` completes. Bodies are views that live as long as their owner
-   * keeps them. Errors: `MalformedError`; the reader is of no use after.
+   * Emits every frame that `chunk` completes. The listener may keep the bodies. Throws
+   * `MalformedError`, after which the reader must not be used.
    */
   read(chunk: Uint8Array, onFrame: FrameListener): void {
     let rest = chunk;
@@ -138,7 +135,7 @@ export class FrameReader {
       if (taken === null) return;
       rest = rest.subarray(taken);
       const frame = this.gathered.subarray(0, this.gatheredBytes);
-      // The frame's views own the buffer now: the next spanning frame gets a new one.
+      // The listener may keep views of this buffer, so the next partial frame needs a new one.
       this.gathered = new Uint8Array(0);
       this.gatheredBytes = 0;
       if (!deliver(this.header(frame), frame, onFrame)) return;
@@ -153,7 +150,7 @@ export class FrameReader {
     if (rest.length > 0) this.keep(rest);
   }
 
-  /** Adds from `chunk` to the gathered frame; how much it took to complete it, else null. */
+  /** Adds `chunk` to the partial frame. Returns the bytes consumed, or null if still incomplete. */
   private gather(chunk: Uint8Array): number | null {
     let taken = 0;
     if (this.gatheredBytes < frameHeaderBytes) {
@@ -196,10 +193,10 @@ export class FrameReader {
   }
 }
 
-/** Checks the frame with which `bytes` begin, and hands it on. */
+/** Verifies the checksum of the frame at the start of `bytes` and passes it to the listener. */
 function deliver(header: FrameHeader, bytes: Uint8Array, onFrame: FrameListener): boolean {
   const end = frameHeaderBytes + header.bodyBytes;
-  if (crc32(bytes.subarray(at.type, end)) !== header.checksum) {
+  if (crc32(bytes.subarray(headerOffsets.type, end)) !== header.checksum) {
     throw new MalformedError("frame", "wrong checksum");
   }
   return onFrame(header.type, bytes.subarray(frameHeaderBytes, end));

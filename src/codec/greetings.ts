@@ -1,4 +1,4 @@
-/** Hello and refusal as bytes: the two greetings that open, or end, every connection. */
+/** Encoding of the handshake messages: `Hello` opens a connection and `Refusal` rejects it. */
 import type { Hello, Refusal, RefusalCode } from "../model/messages";
 import type {
   ClusterId,
@@ -25,9 +25,9 @@ import {
   word,
 } from "./field-types";
 
-/** Longest identity or address in a greeting. Units: UTF-16 units. */
+/** Maximum length of an ID or address in a handshake, in UTF-16 code units. */
 export const GREETING_TEXT_MAX = 512;
-/** Longest explanation of a refusal; a longer one is cut. Units: UTF-16 units. */
+/** The detail of a refusal is truncated to this many UTF-16 code units. */
 const REFUSAL_DETAIL_MAX = 2_048;
 
 const address = text(GREETING_TEXT_MAX);
@@ -73,16 +73,15 @@ function encode<T>(type: FieldType<T>, value: T): Uint8Array {
 export const encodeHello = (hello: Hello): Uint8Array => encode(helloType, hello);
 
 /**
- * Reads a greeting of any protocol version: its first fields never change, and later versions may
- * only append, so that a stranger's version can be read and refused by name.
- * Errors: `MalformedError`.
+ * Decodes a hello of any protocol version. Later versions may only append fields, so an unsupported
+ * version can still be read and named in the refusal. Throws `MalformedError`.
  */
 export const decodeHello = (bytes: Uint8Array): Hello =>
   helloType.read(unpackFields(bytes, "hello"));
 
 export const encodeRefusal = (refusal: Refusal): Uint8Array => encode(refusalType, refusal);
 
-/** Errors: `MalformedError`. */
+/** Throws `MalformedError`. */
 export function decodeRefusal(bytes: Uint8Array): Refusal {
   const reader = unpackFields(bytes, "refusal");
   const refusal = refusalType.read(reader);

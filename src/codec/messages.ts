@@ -1,8 +1,8 @@
 /**
- * Peer messages as bytes: everything that travels on a link after the greeting.
+ * Encoding of the messages that peers exchange after the handshake.
  *
- * A message is one plain msgpack array: version, kind, an envelope, then the fields of its kind, in
- * the order of the tables below. Log entries are carried as the bytes of their records.
+ * A message is one msgpack array: version, kind, envelope, and then the fields of its kind in the
+ * order of the tables below. Log entries are sent as their encoded records.
  */
 import { Packr, RESET_BUFFER_MODE } from "msgpackr";
 import {
@@ -60,9 +60,9 @@ import {
 import { GREETING_TEXT_MAX } from "./greetings";
 import { commandResult } from "./results";
 
-/** Longest id of a disk, and hash of a state. Units: UTF-16 units. */
+/** Maximum length of a disk ID or a state hash, in UTF-16 code units. */
 const ID_MAX = 512;
-/** Longest explanation in a failed answer; a longer one is cut. Units: UTF-16 units. */
+/** The detail of an error response is truncated to this many UTF-16 code units. */
 const FAILURE_DETAIL_MAX = 4_096;
 
 const term = integer<Term>();
@@ -71,7 +71,7 @@ const revision = integer<Revision>();
 const nodeId = positive<NodeId>();
 const address = text(GREETING_TEXT_MAX);
 
-const candidacy = {
+const voteRequestFields = {
   term,
   lastLogIndex: index,
   lastLogTerm: term,
@@ -84,12 +84,12 @@ const snapshot = object<SnapshotInfo>({
   checksum: integer(),
 });
 
-/** This and its reply are written out, because a table takes long for what each batch sends. */
+/** AppendEntries and its reply have handwritten codecs, because tables are too slow for them. */
 const appendEntries: MessageTable<RaftMessage>["AppendEntries"][1] = {
   write(fields, message) {
     const { confirmedAgeMs, entries, leaderCommit, prevLogIndex, prevLogTerm, timeMs } = message;
     fields.push(message.term, prevLogIndex, prevLogTerm, leaderCommit, message.round);
-    // An age is a promise of "at most", so it is rounded up.
+    // The age is an upper bound, so it is rounded up.
     fields.push(confirmedAgeMs === null ? null : Math.ceil(confirmedAgeMs), joinRecords(entries));
     if (timeMs !== undefined) fields.push(timeMs);
   },
@@ -101,7 +101,7 @@ const appendEntries: MessageTable<RaftMessage>["AppendEntries"][1] = {
       leaderCommit: index.read(reader),
       round: reader.integer(),
       confirmedAgeMs: reader.nil() ? null : reader.integer(),
-      // Entries are kept, so they are copied: views would keep the whole chunk that they came in.
+      // Copy the entries, because the log keeps them and views would retain the whole chunk.
       entries: decodeEntries(new Uint8Array(reader.bytesField())),
     };
     // The entries must follow `prevLogIndex`, or the consistency check (§5.3) is void.
@@ -151,9 +151,9 @@ const installSnapshotReply = checked(
 );
 
 const raft = new MessageTypes<RaftMessage>({
-  PreVote: [1, object(candidacy)],
+  PreVote: [1, object(voteRequestFields)],
   PreVoteReply: [2, object({ term, granted: boolean })],
-  RequestVote: [3, object({ ...candidacy, transfer: boolean })],
+  RequestVote: [3, object({ ...voteRequestFields, transfer: boolean })],
   RequestVoteReply: [4, object({ term, granted: boolean })],
   AppendEntries: [5, appendEntries],
   AppendEntriesReply: [6, appendEntriesReply],
@@ -181,7 +181,7 @@ const requests = new MessageTypes<PeerRequest>({
 });
 
 const progress = object({ snapshotIndex: index, receivedBytes: integer(), totalBytes: integer() });
-/** Three nulls where no snapshot is coming in. */
+/** Encoded as three nulls if no snapshot is being received. */
 const installing: FieldType<SnapshotProgress | null> = {
   write: (fields, installing) =>
     installing === null ? fields.push(null, null, null) : progress.write(fields, installing),
@@ -204,7 +204,7 @@ const outcome: FieldType<Outcome> = {
     return word === "none" ? null : word;
   },
 };
-/** Without what a leader never says to another node. */
+/** Omits the facts that never occur in a leader's response to another node. */
 const facts = object<Omit<RequestErrorFacts, "compactedRevision" | "holder" | "token">>({
   detail: cutText(FAILURE_DETAIL_MAX),
   outcome,
@@ -218,7 +218,7 @@ const facts = object<Omit<RequestErrorFacts, "compactedRevision" | "holder" | "t
 
 const stateMark = object<StateMark>({ index, hash: text(ID_MAX) });
 
-const answers = new MessageTypes<PeerAnswer>({
+const responses = new MessageTypes<PeerAnswer>({
   proposed: [48, object({ result: commandResult })],
   readIndex: [49, object({ index })],
   report: [50, object({ report })],
@@ -228,27 +228,27 @@ const answers = new MessageTypes<PeerAnswer>({
   stateMarks: [54, object({ marks: list(stateMark) })],
 });
 
-/** Numbers that are never given to another message. */
+/** The numeric kinds of Raft messages. They are never reused. */
 export const raftKinds = raft.kinds;
-/** Where a message has its kind: behind the list's mark and the version. */
+/** Offset of the kind in an encoded message, after the array header and the version. */
 const KIND_OFFSET = 2;
-/** No kind has a higher number. */
+/** The highest possible kind. */
 export const KIND_MAX = 63;
 
-/** The number of a message's kind, seen without decoding the message. */
+/** Returns the kind of an encoded message without decoding it. */
 export const kindOf = (bytes: Uint8Array): number => (bytes[KIND_OFFSET] ?? 0) & KIND_MAX;
 
-/** Whether a message is one of Raft's own, by its kind. */
+/** Whether a kind belongs to a Raft message. */
 export const isOfRaft = (kind: number): boolean => kind > 0 && kind < requests.kinds.propose;
 
-/** A name and the numbers of its kinds: Raft's messages one by one, requests and answers each. */
+/** Named groups of kinds: one for each Raft message, one for requests and one for responses. */
 export const kindNames: readonly (readonly [name: string, kinds: readonly number[]])[] = [
   ...Object.entries(raftKinds).map(([name, kind]) => [name, [kind]] as const),
   ["request", Object.values(requests.kinds)],
-  ["answer", Object.values(answers.kinds)],
+  ["answer", Object.values(responses.kinds)],
 ];
 
-/** Used again for each message, because nothing else runs meanwhile. */
+/** Shared between calls, which is safe because decoding is synchronous. */
 const reader = new ByteReader("peer message");
 /** Plain msgpack, readable by any decoder: no records, no shared structures. */
 const packr = new Packr({ useRecords: false, variableMapSize: true });
@@ -266,19 +266,16 @@ export function encodePeerMessage(peerMessage: PeerMessage): Uint8Array {
     requests.write(fields, request);
   } else {
     const { answer, id } = peerMessage;
-    fields.push(answers.kinds[answer.type], id);
-    answers.write(fields, answer);
+    fields.push(responses.kinds[answer.type], id);
+    responses.write(fields, answer);
   }
   // msgpackr writes a `bigint` below 2^63 as a signed integer, which earlier versions cannot read.
   if (fields.some((field) => typeof field === "bigint")) return writer.value(fields).take();
-  // Without the reset msgpackr allocates buffer after buffer, each as large as its largest so far.
+  // Without the reset, msgpackr keeps allocating new buffers of its largest size so far.
   return new Uint8Array(packr.pack(fields, RESET_BUFFER_MODE));
 }
 
-/**
- * Reads one message whole or not at all. Byte fields are views of `bytes`.
- * Errors: `MalformedError`.
- */
+/** Decodes one message. Binary fields are views of `bytes`. Throws `MalformedError`. */
 export function decodePeerMessage(bytes: Uint8Array): PeerMessage {
   openFields(reader.open(bytes));
   const message = readMessage(reader.integer());
@@ -292,8 +289,8 @@ function readMessage(kind: number): PeerMessage {
     return { kind: "raft", hasRoom, message: raft.read(reader, kind) };
   }
   const id = reader.integer();
-  if (kind >= answers.kinds.proposed) {
-    return { kind: "answer", id, answer: answers.read(reader, kind) };
+  if (kind >= responses.kinds.proposed) {
+    return { kind: "answer", id, answer: responses.read(reader, kind) };
   }
   const timeoutMs = reader.integer();
   return { kind: "request", id, timeoutMs, request: requests.read(reader, kind) };

@@ -1,11 +1,11 @@
-/** What applying a command answered, as fields of a message. */
+/** Encoding of a command's result in a peer message. */
 
 import type { CommandResult } from "../model/command";
 import { TXN_REFUSALS } from "../model/txn";
 import type { LogIndex, Revision, Term } from "../model/types";
 import { boolean, integer, lease, list, oneOf, text, word } from "./field-types";
 
-/** Transactions of one command at most. */
+/** Maximum number of transactions in one command, including nested ones. */
 const PATH_MAX = 65_536;
 
 const revision = integer<Revision>();

@@ -12,7 +12,7 @@ import type { Key } from "../model/types";
 
 const METADATA: RangeOptions = { limit: 0, revision: 0, keysOnly: true, countOnly: false };
 
-/** The transaction as a command of version 2 stores it. */
+/** Converts a transaction to the form that a version 2 command stores. */
 export function toLongForm(txn: Txn): Txn {
   const write = singleWriteOf(txn);
   if (write === null) return txn;

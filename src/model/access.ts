@@ -1,6 +1,6 @@
 /**
- * Who may do what. Accounts and their rights are one small value of the replicated state, replaced
- * as a whole by each change. They are no keys, so that no read, list or watch can meet them.
+ * Authorization rules. Accounts and their rights are a single value in the replicated state, and
+ * each change replaces it. They are not stored as keys, so no read, list or watch can expose them.
  */
 
 import {
@@ -16,7 +16,7 @@ import { isNowhere, type KeySpan } from "./txn";
 import type { TxnSummary } from "./txn-summary";
 import { type AccountId, accountId, type Key, type LogIndex, logIndex, NOBODY } from "./types";
 
-/** The accounts as of one entry in the log. Never changed in place. */
+/** An immutable, indexed view of the accounts as of one log entry. */
 export class AccessTable {
   readonly isEnabled: boolean;
   readonly #byId = new Map<AccountId, Account>();
@@ -24,7 +24,7 @@ export class AccessTable {
   readonly #byName = new Map<string, Account>();
 
   constructor(
-    /** The entry that the accounts are of; 0 before the first. */
+    /** The index of the entry that last changed the accounts, or 0 if none has. */
     readonly index: LogIndex,
     readonly access: Access,
   ) {
@@ -53,9 +53,12 @@ export const NO_ACCESS = new AccessTable(logIndex(0), {
   accounts: [],
 });
 
-/** The account number of commands that `--disable-accounts` sends; no account has it. */
+/** The reserved account ID of commands issued by `--disable-accounts`. */
 export const OPERATOR = accountId(Number.MAX_SAFE_INTEGER);
-/** Of commands that are to be refused if accounts are needed at their entry; no account has it. */
+/**
+ * The reserved account ID of commands that must be rejected if authentication is on when they are
+ * applied.
+ */
 export const ANONYMOUS = accountId(Number.MAX_SAFE_INTEGER - 1);
 
 export const isExpired = ({ proof }: Account, clock: { wallMs(): number }): boolean =>
@@ -68,12 +71,12 @@ export const mayRead = ({ read }: Rights, span: KeySpan): boolean => covers(read
 
 export const mayWrite = ({ write }: Rights, span: KeySpan): boolean => covers(write, span);
 
-/** Reading and writing: most writes tell something of what was there before. */
+/** Requires both read and write access, because most writes reveal the previous state. */
 export const mayChange = ({ read, write }: Rights, span: KeySpan): boolean =>
   covers(write, span) && covers(read, span);
 
 const covers = (prefixes: readonly Key[], { end, key }: KeySpan): boolean =>
-  // A span without any key tells nothing, and changes nothing.
+  // An empty span reveals nothing and changes nothing.
   isNowhere({ end, key }) ||
   prefixes.some((prefix) => {
     if (!key.startsWith(prefix)) return false;
@@ -87,8 +90,8 @@ export const areRelated = (one: Account, other: Account): boolean =>
   one.write.some((a) => other.write.some((b) => a.startsWith(b) || b.startsWith(a)));
 
 /**
- * Whether the owner of a lease allows the account to use it. A lease whose owner was removed has
- * none, so that the account which replaces it can keep the lease alive.
+ * Whether the lease's owner allows the account to use it. A lease whose owner was removed counts as
+ * unowned, so that a replacement account can keep it alive.
  */
 export function mayShareLease(access: AccessTable, account: Account, owner: Owner): boolean {
   const other = owner === null ? undefined : access.named(owner);
@@ -96,8 +99,8 @@ export function mayShareLease(access: AccessTable, account: Account, owner: Owne
 }
 
 /**
- * Whether the account may renew a lease or attach keys to it. Once the lease has keys, it also
- * needs the rights to one of them, so that a lock ends when its holder loses those rights.
+ * Whether the account may renew a lease or attach keys to it. Once the lease has keys, the account
+ * also needs rights to one of them, so that a lock expires when its holder loses those rights.
  */
 export function mayUseLease(
   access: AccessTable,

@@ -1,46 +1,46 @@
-/** Accounts and their rights, as the replicated state holds them. */
+/** Accounts and their rights, as stored in the replicated state. */
 import type { AccountId, Key, LogIndex } from "./types";
 
-/** What an account may do to the cluster; each includes those before it. */
+/** Rights to the cluster in ascending order. Each includes the previous ones. */
 export const CLUSTER_RIGHTS = ["none", "operate", "administer"] as const;
 
 export type ClusterRight = (typeof CLUSTER_RIGHTS)[number];
 
 export interface Rights {
-  /** Keys that begin with one of these may be read; the empty one stands for all keys. */
+  /** The readable key prefixes. The empty prefix matches all keys. */
   readonly read: readonly Key[];
   readonly write: readonly Key[];
   readonly cluster: ClusterRight;
 }
 
-/** How a caller shows that it is an account. Secrets are kept as hashes alone. */
+/** The authentication method of an account. Secrets are stored only as hashes. */
 export type Proof =
   | { readonly kind: "token"; readonly hash: string; readonly expiresMs: number | null }
   | { readonly kind: "password"; readonly hash: string }
-  /** A client certificate whose common name is the account's. */
+  /** A client certificate whose common name is the account name. */
   | { readonly kind: "certificate" };
 
 export interface Account extends Rights {
-  /** Never given twice: an account that gets another secret gets another number. */
+  /** IDs are never reused. An account gets a new ID when its secret changes. */
   readonly id: AccountId;
   readonly name: string;
   readonly proof: Proof;
 }
 
 /**
- * The name of the account that granted a lease or first used an idempotency key. It is a name
- * because a new secret gives an account a new ID. null without authentication, and before level 5.
+ * The name of the account that granted a lease or first used an idempotency key. It is not an ID,
+ * because the ID changes with the secret. It is null without authentication and below level 5.
  */
 export type Owner = string | null;
 
 export interface Access {
-  /** Whether every request needs an account. Accounts can be made before. */
+  /** Whether authentication is on. Accounts can be created while it is off. */
   readonly isEnabled: boolean;
   readonly lastId: AccountId;
   readonly accounts: readonly Account[];
 }
 
-/** All accounts, and the entry that they are of. */
+/** All accounts, with the index of the entry that last changed them. */
 export interface ReadAccess extends Access {
   readonly basis: LogIndex;
 }

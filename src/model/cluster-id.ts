@@ -1,7 +1,7 @@
 /**
- * Ids of restored clusters. The founders of a restore derive the same provisional id from their
- * flags and the backup, without talking to each other, so every restore of that backup has it. The
- * first leader then replaces the zeros at its start with random digits: see `restore.ts`.
+ * IDs of restored clusters. Each founding member derives the same provisional ID from its flags and
+ * the backup, so all restores of one backup share that ID. The first leader then replaces its
+ * leading zeros with random digits; see `restore.ts`.
  */
 import { type ClusterId, clusterId } from "./types";
 

@@ -1,8 +1,8 @@
-/** Who takes part and where each stands, as one node knows it. */
+/** Cluster membership and the status of each member, as seen by one node. */
 import type { SnapshotProgress } from "./messages";
 import type { Address, ClusterId, LogIndex, NodeId, Revision, Role, Term } from "./types";
 
-/** One node as some node knows it; null is "never heard". Matches `GET /cluster/status`. */
+/** One node in `GET /cluster/status`. A field is null if that node has never reported it. */
 export interface NodeStatus {
   readonly id: NodeId;
   readonly apiAddress: Address | null;
@@ -19,9 +19,9 @@ export interface NodeStatus {
   readonly lastContactMs: number | null;
 }
 export interface ClusterStatus {
-  /** What commands the cluster uses: see `Levels`. */
+  /** The cluster's command level; see `levels.ts`. */
   readonly level: number;
-  /** Members that hold the next level back, because they cannot apply its commands. */
+  /** Members that block the next level because they do not support it. */
   readonly levelHeldBackBy: readonly NodeId[];
   readonly clusterId: ClusterId;
   readonly term: Term;
@@ -30,45 +30,44 @@ export interface ClusterStatus {
   readonly nodes: readonly NodeStatus[];
 }
 
-/** One member of the configuration, and where it stands. */
 export interface MemberStatus {
   readonly id: NodeId;
   readonly peerAddress: Address;
-  /** As announced; null where it was never met. */
+  /** The address that the member announced, or null if it has never connected. */
   readonly apiAddress: Address | null;
-  /** Where etcd's clients find it; null where it serves none, or was never met. */
+  /** The URL of its etcd API, or null if it has none or has never connected. */
   readonly etcdUrl: string | null;
-  /** `joining`: a learner that the cluster has not met yet. */
+  /** `joining` is a learner that has not connected yet. */
   readonly state: "joining" | "learner" | "voter";
-  /** Of a learner: whether it stays one. */
+  /** Whether it is a permanent learner, which is not promoted automatically. */
   readonly stays: boolean;
   readonly healthy: boolean;
-  /** The last entry it is known to hold; null where it was never heard. */
+  /** Its last reported log index, or null if it has never reported one. */
   readonly lastLogIndex: LogIndex | null;
 }
 
-/** Who takes part, as this node's log has it. */
+/** The cluster membership according to this node's log. */
 export interface Members {
   readonly clusterId: ClusterId;
   readonly leaderId: NodeId | null;
-  /** The entry that says so; 0 for the founders. */
+  /** The index of the configuration entry, or 0 for the initial configuration. */
   readonly index: LogIndex;
   readonly isCommitted: boolean;
   readonly members: readonly MemberStatus[];
-  /** Ids that will never be used again. */
+  /** IDs of removed members. They are never reused. */
   readonly removed: readonly NodeId[];
-  /** The configuration that the log began with: a node that joins begins with it too. */
+  /** The initial configuration. A joining node also starts from it. */
   readonly founders: readonly { readonly id: NodeId; readonly peerAddress: Address }[];
 }
 
-/** A change that is in the leader's log. */
+/** The result of a membership change that the leader has appended to its log. */
 export interface ChangeAnswer {
   readonly index: LogIndex;
-  /** Too few of the members that will be left are connected now, so the change is not committed. */
+  /** True if the change is uncommitted because too few of the remaining members are connected. */
   readonly isPending: boolean;
 }
 
-/** Cheap facts that every response carries in its headers. */
+/** Basic node status that is included in the headers of every response. */
 export interface NodeVitals {
   readonly id: NodeId;
   readonly clusterId: ClusterId;

@@ -3,50 +3,50 @@ import type { Access } from "./account";
 import type { OperationResult, Txn, TxnRefusal } from "./txn";
 import type { ClusterId, LeaseId, LogIndex, Revision, Term } from "./types";
 
-/** Replaces all accounts, unless another change came between. */
+/** Replaces all accounts, unless they have changed since `basis`. */
 export interface AccessCommand {
   readonly op: "access";
   readonly idempotencyKey: string | null;
-  /** The entry of the accounts that this change was made of. */
+  /** The log index of the accounts that this change is based on. */
   readonly basis: LogIndex;
   readonly access: Access;
 }
 
-/** Every write of keys. All of its changes have one revision. */
+/** Any write of keys. All of its changes share one revision. */
 export interface TxnCommand extends Txn {
   readonly op: "txn";
   /** 1 to 128 bytes. A retry with the same key gets the first result. */
   readonly idempotencyKey: string | null;
 }
-/** Forgets what only reads before `revision` can see. */
+/** Deletes history older than `revision`. */
 export interface CompactCommand {
   readonly op: "compact";
   readonly idempotencyKey: string | null;
   readonly revision: number;
 }
-/** Grants a lease: keys attached to it are deleted when it ends. */
+/** Grants a lease. Its keys are deleted when it expires or is revoked. */
 export interface GrantCommand {
   readonly op: "grant";
   readonly idempotencyKey: string | null;
-  /** `NO_LEASE` for a number that is free. */
+  /** `NO_LEASE` lets the cluster choose the ID. */
   readonly lease: LeaseId;
   readonly ttlMs: number;
 }
-/** Gives leases their whole time again. */
+/** Resets the TTL of leases. */
 export interface RenewCommand {
   readonly op: "renew";
   readonly idempotencyKey: null;
   readonly leases: readonly LeaseId[];
 }
-/** Ends leases, and deletes their keys. */
+/** Revokes leases and deletes their keys. */
 export interface RevokeCommand {
   readonly op: "revoke";
   readonly idempotencyKey: null;
   readonly leases: readonly LeaseId[];
-  /** Only those whose time is up, because a renewal may have come first. */
+  /** If true, only expired leases are revoked, because a renewal may have been applied first. */
   readonly isExpiry: boolean;
 }
-/** Allows the commands of a level: a leader's own, once every member can apply them. */
+/** Raises the command level. The leader proposes it once all members support the level. */
 export interface LevelCommand {
   readonly op: "raiseLevel";
   readonly idempotencyKey: null;
@@ -59,7 +59,7 @@ export interface FinishRestoreCommand {
   readonly clusterId: ClusterId;
   readonly revision: Revision;
 }
-/** What changes the state, as it is carried opaque through log and wire. */
+/** A change to the replicated state. Raft treats its encoding as opaque bytes. */
 export type Command =
   | TxnCommand
   | CompactCommand
@@ -70,13 +70,13 @@ export type Command =
   | RevokeCommand
   | AccessCommand;
 
-/** Where an effective or replayed command was decided; the same for every replay of it. */
+/** The revision and log position at which a command was first applied. Retries get the same. */
 export interface Decision {
   readonly revision: Revision;
   readonly term: Term;
   readonly index: LogIndex;
 }
-/** Whether the conditions of a transaction held, and those of the nested ones that ran. */
+/** Whether the conditions of a transaction held, and likewise for each nested one that ran. */
 export interface TxnBranch {
   readonly succeeded: boolean;
   readonly nested: readonly TxnBranch[];
@@ -87,7 +87,9 @@ export interface TxnResult extends Decision, TxnBranch {
   readonly kind: "txn";
   /** The number of keys that were set or deleted. */
   readonly changes: number;
-  /** Empty for a single key. null if they are too large, compacted, or not applied here yet. */
+  /**
+   * Empty for a single key. null if the results are too large, compacted or not yet applied here.
+   */
   readonly results: readonly OperationResult[] | null;
   /** The size of the keys and values in `results`. */
   readonly resultsBytes: number;
@@ -107,14 +109,16 @@ export type CommandResult =
   | ({ readonly kind: "deleted"; readonly deleted: boolean } & Decision)
   | ({ readonly kind: "preconditionFailed"; readonly modRevision: Revision } & Decision)
   | ({ readonly kind: "idempotencyMismatch" } & Decision)
-  /** `path`: for each transaction, the outermost first, "1" where its conditions held, else "0". */
+  /**
+   * `path` has one digit per transaction, outermost first: "1" if its conditions held, else "0".
+   */
   | ({ readonly kind: "txn"; readonly path: string; readonly changes: number } & Decision)
   | ({ readonly kind: "refused"; readonly reason: TxnRefusal } & Decision)
   | ({ readonly kind: "compacted"; readonly compactedRevision: Revision } & Decision)
   | ({ readonly kind: "levelRaised"; readonly level: number } & Decision)
   | ({ readonly kind: "granted"; readonly lease: LeaseId } & Decision)
-  /** Of each lease its whole time, 0 where there is none. Units: ms. */
+  /** The TTL of each lease, or 0 if the lease does not exist. */
   | ({ readonly kind: "renewed"; readonly ttlsMs: readonly number[] } & Decision)
-  /** How many keys were deleted. */
+  /** `changes` is the number of deleted keys. */
   | ({ readonly kind: "revoked"; readonly changes: number } & Decision)
   | ({ readonly kind: "accessChanged" } & Decision);

@@ -1,14 +1,14 @@
 /**
- * Operating errors: things that happen to a correct program. Each is typed, carries its facts and
- * says whether a retry is safe. Only `api/http/problem.ts` knows what HTTP makes of them.
+ * Operating errors, which can occur in a correct program. Each has a code, structured details and
+ * an indication of whether a retry is safe. `api/http/problem.ts` maps them to HTTP responses.
  */
 import type { Key, Revision } from "./types";
 
 export const OUTCOMES = ["applied", "not_applied", "unknown"] as const;
-/** What became of a write: an answer is one of these, never a guess. null for reads. */
+/** Whether a write was applied. It is `unknown` unless that is certain, and null for reads. */
 export type Outcome = (typeof OUTCOMES)[number] | null;
 
-/** Every way in which a request can fail. Schemas, codec and client take the list from here. */
+/** All request error codes. The schemas, the codec and the client derive theirs from this list. */
 export const REQUEST_ERROR_CODES = [
   "invalid_request",
   "forbidden_origin",
@@ -38,16 +38,16 @@ export const REQUEST_ERROR_CODES = [
 export type RequestErrorCode = (typeof REQUEST_ERROR_CODES)[number];
 
 export interface RequestErrorFacts {
-  /** What happened and to what, in one sentence. */
+  /** A one-sentence description of the error. */
   readonly detail: string;
   readonly outcome: Outcome;
-  /** Whether the same request may simply be sent again, now or a little later. */
+  /** Whether the same request can safely be retried. */
   readonly retryable: boolean;
-  /** With `precondition_failed`: the key's present revision, 0 where absent. */
+  /** With `precondition_failed`: the key's current revision, or 0 if it does not exist. */
   readonly currentRevision?: Revision;
-  /** With `compacted`, where a revision was asked for: the oldest that is kept. */
+  /** With `compacted`, if the request named a revision: the oldest retained revision. */
   readonly compactedRevision?: Revision;
-  /** With `lock_held`: the holder's key and token. */
+  /** With `lock_held`: the holder's key and fencing token. */
   readonly holder?: Key;
   readonly token?: Revision;
   /** With `too_large`, in bytes. */
@@ -59,7 +59,7 @@ export interface RequestErrorFacts {
   readonly retryAfterSeconds?: number;
 }
 
-/** A request that cannot be answered as asked. Travels between nodes by its code and facts. */
+/** A failed request. It is sent between nodes as its code and facts. */
 export class RequestError extends Error {
   override readonly name = "RequestError";
   constructor(
@@ -76,9 +76,9 @@ export const refused = (
   detail: string,
   facts: Partial<RequestErrorFacts> = {},
 ) => new RequestError(code, { detail, outcome: "not_applied", retryable: false, ...facts });
-/** The request is not understood; `detail` names the part. */
+/** The request is invalid. `detail` names the invalid part. */
 export const invalidRequest = (detail: string) => refused("invalid_request", detail);
-/** The same for a write that has not got as far as to be proposed. */
+/** Marks an error as `not_applied`, for a write that failed before it was proposed. */
 export const beforeWrite = ({ code, facts }: RequestError): RequestError =>
   new RequestError(code, { ...facts, outcome: "not_applied" });
 export const noLeader = (detail: string, outcome: Outcome = "not_applied") =>
@@ -102,7 +102,7 @@ export const overloaded = (detail: string, outcome: Outcome = "not_applied") =>
   });
 export const unauthenticated = (detail = "sign in with a valid token") =>
   refused("unauthenticated", detail);
-/** Says nothing of the keys: whether there are any is not for everybody. */
+/** The message does not mention keys, because that could reveal whether they exist. */
 export const forbidden = (who = "the caller") =>
   refused("forbidden", `${who} has no right to do this`);
 export const outOfSpace = (detail: string) => refused("out_of_space", detail);
@@ -131,7 +131,7 @@ export type StartupErrorCode =
   | "copied"
   | "port_in_use";
 
-/** The node cannot start as asked: one line saying what and how to mend it, exit code 2. */
+/** The node cannot start. It prints one line with the cause and the fix, and exits with code 2. */
 export class StartupError extends Error {
   override readonly name = "StartupError";
   constructor(
@@ -155,14 +155,16 @@ export type FatalErrorCode =
 
 export interface FatalErrorFacts {
   readonly file?: string;
-  /** Bytes from the start of `file`. */
+  /** The byte offset in `file`. */
   readonly offset?: number;
   /** What the operator should do now. */
   readonly nextStep: string;
   readonly cause?: unknown;
 }
 
-/** A fault that must stop the node: better silent than wrong. One line, exit code 1. */
+/**
+ * A fault after which the node could return wrong data. It prints one line and exits with code 1.
+ */
 export class FatalError extends Error {
   override readonly name = "FatalError";
   constructor(

@@ -1,16 +1,16 @@
 /**
- * Keys are bytes. In memory each byte is one character, so that JavaScript's own comparison orders
- * keys by their bytes, and an ASCII key is the same string as its text.
+ * Keys are byte strings. In memory each byte is one character, so JavaScript's string comparison
+ * sorts keys in byte order, and an ASCII key equals its text.
  */
 import type { Key } from "./types";
 
 const NOT_ASCII = /[^\0-\x7f]/;
 const NOT_A_BYTE = /[^\0-\xff]/;
 const encoder = new TextEncoder();
-/** A byte order mark is a character like any other. */
+/** `ignoreBOM` preserves a leading byte order mark. */
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** The key whose UTF-8 is `text`, which must be well-formed. */
+/** Encodes well-formed text as a UTF-8 key. */
 export const keyOfText = (text: string): Key =>
   (NOT_ASCII.test(text) ? keyOfBytes(encoder.encode(text)) : text) as Key;
 
@@ -23,7 +23,7 @@ export function keyOfBytes(bytes: Uint8Array): Key {
 export const bytesOfKey = (key: Key): Uint8Array<ArrayBuffer> =>
   Uint8Array.from(key, (character) => character.charCodeAt(0));
 
-/** The text that the key's bytes are as UTF-8; null where they are none. */
+/** Decodes a key as UTF-8. Returns null if it is not valid UTF-8. */
 export function textOfKey(key: Key): string | null {
   if (!NOT_ASCII.test(key)) return key;
   try {
@@ -33,10 +33,10 @@ export function textOfKey(key: Key): string | null {
   }
 }
 
-/** Whether every character stands for a byte. */
+/** Whether every character is in the byte range. */
 export const isKey = (text: string): text is Key => !NOT_A_BYTE.test(text);
 
-/** The first key behind all that begin with `prefix`; empty where there is none. */
+/** Returns the exclusive upper bound of the keys with `prefix`, or "" if there is none. */
 export function endOfPrefix(prefix: Key): Key {
   for (let length = prefix.length; length > 0; length--) {
     const last = prefix.charCodeAt(length - 1);

@@ -1,4 +1,4 @@
-/** What a node tells of leases. */
+/** Types for reading and renewing leases. */
 import type { Owner } from "./account";
 import type { Key, LeaseId } from "./types";
 
@@ -7,24 +7,24 @@ export interface LeaseStatus {
   /** For checking rights. Responses do not include it. */
   readonly owner: Owner;
   readonly ttlMs: number;
-  /** As far as this node knows: the time of a heartbeat may have to come off. */
+  /** The remaining time on this node's clock. It may be too high by one heartbeat interval. */
   readonly expiresInMs: number;
-  /** How many keys end with it, and the first of them. */
+  /** The total number of attached keys. `keys` lists the first ones. */
   readonly keyCount: number;
   readonly keys: readonly Key[];
 }
 
 export interface RenewalOptions {
   readonly timeoutMs: number;
-  /** Others wait for the caller meanwhile: it is not to wait for renewals that share its entry. */
+  /** Proposes the renewal immediately, without batching, because other requests depend on it. */
   readonly isUrgent?: boolean;
-  /** Its rights were not checked. If accounts are needed, it renews nothing and tells no times. */
+  /** The caller is unauthenticated. With authentication on, nothing is renewed or returned. */
   readonly isAnonymous?: boolean;
 }
 
-/** Which leases to list, in the order of their numbers. */
+/** A page of leases in ID order. */
 export interface LeaseRange {
-  /** Only those behind this one; `NO_LEASE` from the first. */
+  /** The exclusive lower bound. `NO_LEASE` starts at the first lease. */
   readonly after: LeaseId;
   readonly limit: number;
 }

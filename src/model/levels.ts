@@ -1,7 +1,7 @@
 /**
- * Command levels. The level is part of the replicated state and decides which commands a cluster
- * accepts and what they do. A release adds at most one level, and none has used 1 to 3. The leader
- * raises the level once all members support it.
+ * Command levels. The level is part of the replicated state and determines which commands a cluster
+ * accepts and what they do. A release adds at most one level; 1 to 3 are unused. The leader raises
+ * the level once all members support it.
  */
 
 /** Sets and deletes of one key, without a lease and with at most one simple condition. */

@@ -1,7 +1,7 @@
 /**
- * What one node says to another. A leaf: the machines speak it, the codec writes it down.
+ * The messages that nodes exchange. `codec/messages.ts` encodes them.
  *
- * `term` is always the sender's current term, except where noted.
+ * `term` is the sender's current term unless noted otherwise.
  */
 
 import type { CommandResult } from "./command";
@@ -23,19 +23,19 @@ import type {
   Term,
 } from "./types";
 
-/** Asks whether an election could be won, before anyone's term is disturbed (Thesis §9.6). */
+/** Checks whether the sender could win an election, without changing any term (Thesis §9.6). */
 export interface PreVote {
   readonly type: "PreVote";
   /** The term the sender would campaign in: its current term plus one. */
   readonly term: Term;
   readonly lastLogIndex: LogIndex;
   readonly lastLogTerm: Term;
-  /** As in RequestVote. */
+  /** See `RequestVote.voterDisk`. */
   readonly voterDisk: DiskId | null;
 }
 export interface PreVoteReply {
   readonly type: "PreVoteReply";
-  /** Granted: the term asked for. Denied: the voter's own term. */
+  /** The requested term if granted; otherwise the voter's own term. */
   readonly term: Term;
   readonly granted: boolean;
 }
@@ -46,11 +46,11 @@ export interface RequestVote {
   readonly lastLogIndex: LogIndex;
   readonly lastLogTerm: Term;
   /**
-   * The disk that the sender's log binds the receiver to: one that was bound and has not heard of
-   * it yet learns so that its vote counts. null where it is not bound.
+   * The disk ID that the sender's log records for the receiver, or null if it records none. This
+   * lets the receiver vote even if it has not yet received the entry that binds it to its disk.
    */
   readonly voterDisk: DiskId | null;
-  /** Set by TimeoutNow: the leader itself asked for this election (Thesis §4.2.3). */
+  /** True if the leader requested this election with TimeoutNow (Thesis §4.2.3). */
   readonly transfer: boolean;
 }
 export interface RequestVoteReply {
@@ -64,45 +64,45 @@ interface AppendEntriesHeader {
   readonly prevLogIndex: LogIndex;
   readonly prevLogTerm: Term;
   readonly leaderCommit: LogIndex;
-  /** Read-round sequence: with `term` the token a reply confirms leadership for. */
+  /** The read round. A reply confirms leadership for this term and round. */
   readonly round: number;
 }
 /** Raft §5.3, as received. An empty one is a heartbeat. */
 export interface AppendEntries extends AppendEntriesHeader {
   readonly entries: readonly LogEntry[];
-  /** ms since the leader sent its last quorum-confirmed round; null before the first. */
+  /** Time since the leader sent the last round that a quorum confirmed; null before the first. */
   readonly confirmedAgeMs: number | null;
-  /** The time that the leader's next entry would have. Absent until there may be leases. */
+  /** The timestamp that the leader's next entry would get. Absent until the level allows leases. */
   readonly timeMs?: number;
 }
-/** The same as the machine asks for it: the host fills in the entries of `range`. */
+/** AppendEntries as the state machine emits it. The host reads the entries of `range`. */
 export interface AppendEntriesRange extends AppendEntriesHeader {
   readonly range: IndexRange | null;
 }
 /**
- * `accepted`: the log matches the leader's, durably, up to `matchIndex`.
- * `rejected`: it does not match at `prevLogIndex`; the conflict names where to look next (§5.3).
+ * If accepted, the follower's log durably matches the leader's up to `matchIndex`. Otherwise it
+ * differs at `prevLogIndex`, and the conflict fields show the leader where to retry (§5.3).
  */
 export type AppendEntriesReply = {
   readonly type: "AppendEntriesReply";
   readonly term: Term;
   /**
-   * The round of the request; confirms leadership for reads of that round or earlier. 0 where the
-   * request was of an earlier term: its rounds are not this term's.
+   * The round of the request. It confirms leadership for reads up to that round. It is 0 if the
+   * request had an earlier term, because rounds are comparable only within a term.
    */
   readonly round: number;
 } & (
   | {
       readonly accepted: true;
       readonly matchIndex: LogIndex;
-      /** False while the node has forgotten entries it may have acknowledged: do not count it. */
+      /** Whether it counts toward a quorum. False while the node may lack acknowledged entries. */
       readonly counts: boolean;
     }
   | {
       readonly accepted: false;
-      /** Of the request, so that a late rejection is recognised. */
+      /** Copied from the request, so that the leader can detect a stale rejection. */
       readonly prevLogIndex: LogIndex;
-      /** Term of the conflicting entry; null where the log is too short. */
+      /** The term of the conflicting entry, or null if the log is too short. */
       readonly conflictTerm: Term | null;
       /** First index of `conflictTerm`, or the index after the last entry. */
       readonly conflictIndex: LogIndex;
@@ -111,23 +111,23 @@ export type AppendEntriesReply = {
 interface InstallSnapshotHeader {
   readonly type: "InstallSnapshot";
   readonly term: Term;
-  /** As in AppendEntries. */
+  /** See `AppendEntriesHeader.round`. */
   readonly round: number;
   readonly snapshot: SnapshotInfo;
-  /** Where in the snapshot's file the chunk begins. Units: bytes. */
+  /** The byte offset of the chunk in the snapshot file. */
   readonly offset: number;
 }
 /** Raft §7, as received: one chunk of a snapshot's file. */
 export interface InstallSnapshot extends InstallSnapshotHeader {
   readonly bytes: Uint8Array;
 }
-/** The same as the machine asks for it: the host reads the chunk. */
+/** InstallSnapshot as the state machine emits it. The host reads the chunk. */
 export interface InstallSnapshotRange extends InstallSnapshotHeader {
   readonly byteLength: number;
 }
 /**
- * How much of the snapshot has come in: where the next chunk must begin. That it is installed is
- * told by an AppendEntriesReply, as any other match.
+ * Reports how many bytes of the snapshot have arrived, which is the offset of the next chunk. A
+ * completed installation is acknowledged with an AppendEntriesReply.
  */
 export interface InstallSnapshotReply {
   readonly type: "InstallSnapshotReply";
@@ -137,7 +137,7 @@ export interface InstallSnapshotReply {
   /** Invariant: `receivedBytes <= snapshot.byteLength`. */
   readonly receivedBytes: number;
 }
-/** Tells the best-placed follower to campaign at once (Thesis §3.10). */
+/** Makes a follower start an election immediately, to transfer leadership (Thesis §3.10). */
 export interface TimeoutNow {
   readonly type: "TimeoutNow";
   readonly term: Term;
@@ -172,28 +172,28 @@ export interface Hello {
   readonly lastLogIndex: LogIndex;
   readonly lastLogTerm: Term;
   /**
-   * Where this node is to be dialled, for those that do not know it yet, or know it elsewhere; null
-   * where whatever the configuration says still holds.
+   * The sender's current peer address, for nodes that have none or an outdated one. It is null if
+   * the address in the configuration is still valid.
    */
   readonly peerAddress: Address | null;
   /**
-   * What the sender's own log says of that, or else what it was told when it joined: for those
-   * whose log does not know the sender at all. null where nobody has told it.
+   * The sender's peer address according to its own log, or else the one it received when it joined,
+   * or null. It is used by nodes whose log does not contain the sender yet.
    */
   readonly configuredAddress: Address | null;
-  /** null from versions that had none. */
+  /** null if the sender's version predates start IDs. */
   readonly startId: StartId | null;
-  /** The highest level of commands that it can apply; 0 from versions that do not say. */
+  /** The highest command level that the sender supports; 0 if its version predates levels. */
   readonly levelMax: number;
-  /** Where etcd's clients find the sender; null where it serves none. */
+  /** The URL of the sender's etcd API, or null if it has none. */
   readonly etcdUrl: string | null;
-  /** Whether it reads and checks the account in a request to change members or leader. */
+  /** Whether the sender authorizes forwarded membership changes and leadership transfers. */
   readonly judgesOperators: boolean;
   /** The public key that verifies the sender's session tokens; null from versions without them. */
   readonly sessionKey: string | null;
 }
 
-/** Why a connection is refused; the words appear in log and status. */
+/** The reason for refusing a connection. These codes appear in logs and in the status. */
 export type RefusalCode =
   | "protocol_version"
   | "foreign_cluster"
@@ -207,7 +207,7 @@ export interface Refusal {
   readonly detail: string;
 }
 
-/** What a node reports of itself. */
+/** The status that a node reports to its peers. */
 export interface NodeReport {
   readonly role: Role;
   readonly term: Term;
@@ -215,11 +215,11 @@ export interface NodeReport {
   readonly appliedIndex: LogIndex;
   readonly lastLogIndex: LogIndex;
   readonly snapshotIndex: LogIndex | null;
-  /** The snapshot that is coming in; null while none is. */
+  /** The snapshot being received, or null. */
   readonly installing: SnapshotProgress | null;
 }
 
-/** How far the transfer of a snapshot has come. Units: bytes. */
+/** The progress of a snapshot transfer. */
 export interface SnapshotProgress {
   readonly snapshotIndex: LogIndex;
   readonly receivedBytes: number;
@@ -232,23 +232,23 @@ export interface StateMark {
   readonly hash: string;
 }
 
-/** The account that wants a change of members or leader; absent where a node itself does. */
+/** Names the account that requested a membership change or transfer; absent if a node did. */
 export interface OperatorRequest {
   readonly account?: AccountId | undefined;
 }
 
-/** What a node asks of another on a client's behalf. */
+/** A request from one node to another, usually on behalf of a client. */
 export type PeerRequest =
-  /** To the leader: commit and apply this encoded command. */
+  /** Requests that the leader commit and apply this encoded command. */
   | { readonly type: "propose"; readonly command: Uint8Array }
-  /** To the leader: an index that a linearizable read must wait for (Thesis §6.4). */
+  /** Requests the index that a linearizable read must wait for from the leader (Thesis §6.4). */
   | { readonly type: "readIndex" }
   | { readonly type: "report" }
-  /** The hashes of the state that this node has noted; not sent at level 0. */
+  /** Requests the receiver's recent state hashes. It is not sent at level 0. */
   | { readonly type: "stateMarks" }
-  /** To the leader: change who takes part. */
+  /** Requests a membership change from the leader. */
   | ({ readonly type: "changeMembers"; readonly change: MembershipChange } & OperatorRequest)
-  /** To the leader: transfer leadership to this voter, or to the best one. */
+  /** Requests a leadership transfer to `to`, or to the most up-to-date voter if it is null. */
   | ({ readonly type: "transfer"; readonly to: NodeId | null } & OperatorRequest);
 
 export type PeerAnswer =
@@ -262,7 +262,7 @@ export type PeerAnswer =
       readonly index: LogIndex;
       readonly isPending: boolean;
     }
-  /** Another leads now. */
+  /** Leadership was transferred to `leaderId`. */
   | { readonly type: "transferred"; readonly leaderId: NodeId }
   | {
       readonly type: "failed";
@@ -270,17 +270,17 @@ export type PeerAnswer =
       readonly facts: RequestErrorFacts;
     };
 
-/** Everything that travels on a link after the greeting. */
+/** Any message that is sent on a link after the handshake. */
 export type PeerMessage =
   | {
       readonly kind: "raft";
-      /** Whether the sender's disk has room for more. */
+      /** Whether the sender's disk has free space. */
       readonly hasRoom: boolean;
       readonly message: RaftMessage;
     }
   | {
       readonly kind: "request";
-      /** Unique among the sender's requests under way. */
+      /** Unique among the sender's pending requests. */
       readonly id: number;
       readonly timeoutMs: number;
       readonly request: PeerRequest;

@@ -12,7 +12,7 @@ import { type KeySpan, spanOfPrefix } from "./txn";
 import { summarize } from "./txn-summary";
 import type { Key, Revision } from "./types";
 
-/** What the audit log says about a request. It never contains values or secrets. */
+/** The audit log record of a request. It never contains values or secrets. */
 export interface AuditLine {
   readonly action: string;
   /** The keys, leases, members or accounts concerned. A range is its first key and its end. */
@@ -27,14 +27,14 @@ export interface RequestRules<Kind extends ServiceKind> {
   readonly right: ((rights: Rights, request: ServiceRequestOf<Kind>) => boolean) | null;
   /** The command level that the node waits for before it executes the request. */
   readonly level: (request: ServiceRequestOf<Kind>) => number;
-  /** The right to read is checked again with the response, when this node has caught up. */
+  /** For a read, the right is checked again before responding, once this node has caught up. */
   readonly isRead: (request: ServiceRequestOf<Kind>) => boolean;
   /** null if the request is not audited. `response` is undefined if it failed. */
   readonly audit: (
     request: ServiceRequestOf<Kind>,
     response?: ServiceResponseOf<Kind>,
   ) => AuditLine | null;
-  /** For a request that is audited by its steps: the line if it is refused before the first. */
+  /** For a request whose steps are audited individually: the record to log if none of them runs. */
   readonly auditRefusal?: (request: ServiceRequestOf<Kind>) => AuditLine;
   /** Whether it counts towards the read and write rates of the dashboard. */
   readonly accessesKeys?: true;
@@ -47,7 +47,7 @@ export interface RequestRules<Kind extends ServiceKind> {
  * entry is applied, by `isAllowed` in `store/kv/access-fold.ts`.
  */
 export interface CommandRules<Op extends Command["op"]> {
-  /** Whether the node may send it again when it cannot tell if the old leader applied it. */
+  /** Whether the node may resend it without knowing if the previous leader applied it. */
   readonly isRetryable: (command: CommandOf<Op>) => boolean;
   /** True for commands that free space or keep leases alive. */
   readonly isAllowedOnFullDisk: (command: CommandOf<Op>) => boolean;
@@ -61,14 +61,14 @@ const always = () => true;
 const never = () => false;
 
 const anyAccount = always;
-const operates = (rights: Rights) => hasClusterRight(rights, "operate");
-const administers = (rights: Rights) => hasClusterRight(rights, "administer");
+const canOperate = (rights: Rights) => hasClusterRight(rights, "operate");
+const canAdminister = (rights: Rights) => hasClusterRight(rights, "administer");
 /** The log and backups contain every value, and the hash can confirm a guess about one. */
-const seesEverything = (rights: Rights) =>
-  operates(rights) && mayRead(rights, spanOfPrefix("" as Key));
+const canReadEverything = (rights: Rights) =>
+  canOperate(rights) && mayRead(rights, spanOfPrefix("" as Key));
 /** The number of keys would reveal to a write-only account whether a key that it sets existed. */
-const seesTotals = (rights: Rights) =>
-  operates(rights) || rights.write.every((prefix) => mayRead(rights, spanOfPrefix(prefix)));
+const canReadTotals = (rights: Rights) =>
+  canOperate(rights) || rights.write.every((prefix) => mayRead(rights, spanOfPrefix(prefix)));
 
 const unaudited = () => null;
 const anyLevel = () => BASE_LEVEL;
@@ -77,13 +77,15 @@ const READ = { level: anyLevel, isRead: always, audit: unaudited };
 const WRITE = { level: anyLevel, isRead: never };
 /** The service runs it as a series of other requests, each under the rules of its own row. */
 const STEPS = { ...WRITE, right: anyAccount, audit: unaudited };
-/** It has no default level, because a new command must not reach nodes of earlier releases. */
+/** Defaults for commands. `level` has none, so a new command cannot reach old nodes by accident. */
 const COMMAND = {
   isRead: never,
   isRetryable: ({ idempotencyKey }: Command) => idempotencyKey !== null,
 };
 
-/** It starts by reading the lock's queue. The steps that write check their own rights. */
+/**
+ * Rules for a lock operation. It first reads the lock's queue; later writes check their own rights.
+ */
 const lockChange = (action: string) => ({
   ...STEPS,
   right: (rights: Rights, { name }: { name: Key }) =>
@@ -93,7 +95,7 @@ const lockChange = (action: string) => ({
 
 const accountChange = (action: string) => ({
   ...WRITE,
-  right: administers,
+  right: canAdminister,
   audit: (request: { kind: string; name?: string }, response?: { revision: Revision }) => ({
     action,
     of: request.name === undefined ? [] : [request.name],
@@ -133,7 +135,7 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
   compact: {
     ...COMMAND,
     level: historyLevel,
-    right: operates,
+    right: canOperate,
     audit: ({ command }, response) => ({
       action: "compact",
       of: [command.revision],
@@ -174,7 +176,7 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
     isAllowedOnFullDisk: always,
   },
   lease: { ...READ, right: anyAccount },
-  leases: { ...READ, right: operates },
+  leases: { ...READ, right: canOperate },
 
   // Locks and elections
   lock: lockChange("lock"),
@@ -194,26 +196,26 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
   updateMember: STEPS,
   changeMembers: {
     ...WRITE,
-    right: operates,
+    right: canOperate,
     audit: ({ change }) => ({ action: `${change.kind} member`, of: [change.id] }),
     isCheckedByLeader: true,
   },
   transferLeadership: {
     ...WRITE,
-    right: operates,
+    right: canOperate,
     audit: ({ to }) => ({ action: "transfer leadership", of: to === null ? [] : [to] }),
     isCheckedByLeader: true,
   },
-  snapshot: { ...WRITE, right: operates, audit: unaudited },
-  backup: { ...READ, right: seesEverything },
-  log: { ...READ, right: seesEverything },
-  hash: { ...READ, right: seesEverything },
-  inspect: { ...READ, right: seesTotals },
+  snapshot: { ...WRITE, right: canOperate, audit: unaudited },
+  backup: { ...READ, right: canReadEverything },
+  log: { ...READ, right: canReadEverything },
+  hash: { ...READ, right: canReadEverything },
+  inspect: { ...READ, right: canReadTotals },
 
   // Accounts
   signIn: { ...READ, right: null },
   ownAccount: { ...READ, right: anyAccount },
-  accounts: { ...READ, right: administers },
+  accounts: { ...READ, right: canAdminister },
   access: {
     ...accountChange("replace accounts"),
     ...COMMAND,
@@ -222,7 +224,7 @@ export const REQUEST_KINDS: { readonly [Kind in ServiceKind]: RequestRules<Kind>
   },
   enableAuth: {
     ...WRITE,
-    right: administers,
+    right: canAdminister,
     audit: (_, response) => ({
       action: "enable accounts",
       of: response?.administrator ? [response.administrator.account.name] : [],

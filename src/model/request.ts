@@ -31,9 +31,9 @@ import type {
   SnapshotInfo,
 } from "./types";
 
-/** Who sends a request, and how long it may take. */
+/** The account and timeout of a request. */
 export interface RequestContext {
-  /** The log checks a write against this account's rights; `NOBODY` skips that check. */
+  /** Writes are authorized against this account when applied. `NO_ACCOUNT` skips that check. */
   readonly account: AccountId;
   readonly timeoutMs: number;
 }

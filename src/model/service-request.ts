@@ -98,7 +98,7 @@ export type ServiceRequest =
       readonly sink: (message: LeaderMessage) => boolean;
     }
   | { readonly kind: "member"; readonly id: NodeId }
-  /** Adds a learner, which is promoted unless it `stays` one. `waits` until that has happened. */
+  /** Adds a learner, which is promoted unless `stays` is set. `waits` awaits the outcome. */
   | {
       readonly kind: "addMember";
       readonly id: NodeId;

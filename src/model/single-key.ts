@@ -23,7 +23,7 @@ export function ifRevision(...revisions: readonly Revision[]): Precondition {
   const alternatives = revisions.map((operand): Comparison[] => [
     { target: "mod", relation: "equal", operand },
   ]);
-  // The bytes of a command must not change between releases, so a list has no such comparison.
+  // The encoding must stay the same across releases, so only a single revision adds `IS_PRESENT`.
   if (alternatives.length === 1) alternatives[0]?.push(IS_PRESENT);
   return alternatives;
 }

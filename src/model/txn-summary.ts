@@ -1,4 +1,4 @@
-/** The one walk over a transaction. Rights, limits, the audit log and the disk check read it. */
+/** Analyzes a transaction in one pass, for authorization, limits, auditing and the disk check. */
 import { utf8Length } from "../base/bytes";
 import { BASE_LEVEL, HISTORY_LEVEL } from "./levels";
 import { baseConditionOf } from "./single-key";

@@ -1,17 +1,17 @@
 /**
- * A transaction: conditions over keys, and what is done where they hold and where they do not. All
- * of it happens at one revision, or nothing.
+ * Transactions. Each has conditions, operations that run if they hold, and operations that run
+ * otherwise. It is applied atomically at one revision.
  */
 import { endOfPrefix } from "./key";
 import type { Key, KeyValue, LeaseId, Revision, Value } from "./types";
 
-/** Which keys: one, or all from `key` up to but not `end`; an empty `end` is behind them all. */
+/** A single key if `end` is null; otherwise the range [key, end). An empty `end` is unbounded. */
 export interface KeySpan {
   readonly key: Key;
   readonly end: Key | null;
 }
 
-/** The one read of keys: a single key, a page of a prefix, or a range of etcd. */
+/** A read of a single key, a page of a prefix, or an etcd range. */
 export interface RangeQuery extends KeySpan {
   /** The default is the current revision. */
   readonly revision?: Revision | null | undefined;
@@ -39,25 +39,24 @@ export interface KeyChange {
   readonly item: KeyValue | null;
 }
 
-/** What is compared. Of an absent key the numbers are 0, and a value never holds. */
+/** For a missing key, the numeric targets are 0 and a value comparison always fails. */
 export const COMPARE_TARGETS = ["value", "version", "create", "mod", "lease"] as const;
 export type CompareTarget = (typeof COMPARE_TARGETS)[number];
 export const RELATIONS = ["equal", "notEqual", "greater", "less"] as const;
 export type Relation = (typeof RELATIONS)[number];
 
-/** Holds if it does for every key of the span that exists, or else for an absent key. */
+/** Must hold for every key in the span. An empty span is compared like a missing key. */
 export interface Compare extends KeySpan {
   readonly target: CompareTarget;
   readonly relation: Relation;
-  /** A value as the bytes that a raw read answers. */
+  /** A value is given as the bytes that a raw read returns. */
   readonly operand: number | LeaseId | Uint8Array;
 }
 
-/** What a read answers of a span. */
 export interface RangeOptions {
-  /** At most so many items; 0 for all. */
+  /** The maximum number of items, or 0 for no limit. */
   readonly limit: number;
-  /** 0 for the present. */
+  /** The revision to read, or 0 for the current one. */
   readonly revision: number;
   readonly keysOnly: boolean;
   readonly countOnly: boolean;
@@ -70,9 +69,9 @@ export interface RangeOperation extends KeySpan {
 export interface PutOperation {
   readonly op: "put";
   readonly key: Key;
-  /** null keeps the present value. */
+  /** null keeps the current value. */
   readonly value: Value | null;
-  /** null keeps the present one. */
+  /** null keeps the current lease. */
   readonly lease: LeaseId | null;
   readonly wantsPrevious: boolean;
 }
@@ -85,8 +84,8 @@ export interface Txn {
   readonly success: readonly Operation[];
   readonly failure: readonly Operation[];
   /**
-   * Set by `setTxn` and `deleteTxn`. The caller learns only whether the write happened, so no
-   * results are read, and an unconditional set needs no right to read.
+   * Set by `setTxn` and `deleteTxn`. The result shows only whether the write happened, so an
+   * unconditional set needs no read access.
    */
   readonly isSingleKey?: true;
 }
@@ -95,13 +94,13 @@ export interface TxnOperation extends Txn {
 }
 export type Operation = RangeOperation | PutOperation | DeleteOperation | TxnOperation;
 
-/** What an operation answers. Only a caller who waits is given it; it is no part of the state. */
+/** The result of one operation. It is computed for a waiting caller and is not replicated. */
 export type OperationResult =
   | {
       readonly op: "range";
       readonly items: readonly KeyValue[];
       readonly more: boolean;
-      /** Of all keys of the span. */
+      /** The total number of keys in the span. */
       readonly count: number;
     }
   | { readonly op: "put"; readonly version: number; readonly previous: KeyValue | null }
@@ -112,24 +111,24 @@ export type OperationResult =
       readonly results: readonly OperationResult[];
     };
 
-/** Why a command changed nothing, though it was well-formed. By places in the list on disk. */
+/** Reasons for rejecting a well-formed command. They are stored by index, so only append. */
 export const TXN_REFUSALS = [
-  /** An operation keeps the value or lease of a key that is absent. */
+  /** An operation keeps the value or lease of a key that does not exist. */
   "keyNotFound",
   "leaseNotFound",
-  /** A revision that is not kept any more, or has not been yet. */
+  /** The requested revision was compacted, or does not exist yet. */
   "compacted",
   "futureRevision",
-  /** More keys than one entry may remove. */
+  /** The command would delete more keys than one entry may. */
   "tooManyKeys",
-  /** From here on only where there are leases. */
+  /** The next three reasons concern leases. */
   "leaseExists",
   "tooManyLeases",
-  /** The lease has as many keys as one entry may remove. */
+  /** The lease already has as many keys as one entry may delete. */
   "leaseIsFull",
-  /** From here on only where there are accounts. */
+  /** The account lacks the required rights. */
   "forbidden",
-  /** Another change of the accounts came between. */
+  /** The accounts were changed concurrently. */
   "accessChanged",
 ] as const;
 export type TxnRefusal = (typeof TXN_REFUSALS)[number];

@@ -8,37 +8,37 @@
 declare const brand: unique symbol;
 type Branded<T, Name extends string> = T & { readonly [brand]: Name };
 
-/** A member's number: a positive integer, unique in its cluster for ever. */
+/** A member ID: a positive integer that is never reused within a cluster. */
 export type NodeId = Branded<number, "NodeId">;
 /** Raft's logical clock (Raft §5.1). 0 means "no term yet". */
 export type Term = Branded<number, "Term">;
 /** A position in the log. The first entry has index 1; 0 means "before the first". */
 export type LogIndex = Branded<number, "LogIndex">;
-/** The store's own count of effective mutations, the same on every node. */
+/** A counter of the writes that changed keys. It is the same on every node. */
 export type Revision = Branded<number, "Revision">;
-/** 128 random bits in hex, drawn once by each data directory. */
+/** Identifies a data directory: 128 random bits in hex, generated when it is created. */
 export type DiskId = Branded<string, "DiskId">;
 /** 128 bits in hex: SHA-256 of the cluster token and the sorted founders; see `cluster-id.ts`. */
 export type ClusterId = Branded<string, "ClusterId">;
-/** How often this data directory has been started, from 1. */
+/** The number of times that a node has started on this data directory. */
 export type Incarnation = Branded<number, "Incarnation">;
 /**
- * A random number drawn by each process that runs a node: two that run on copies of one data
- * directory may have the same incarnation, and differ in this.
+ * A random number that identifies a node's process. It distinguishes two processes that run on
+ * copies of one data directory and have the same incarnation.
  */
 export type StartId = Branded<number, "StartId">;
 
 /**
- * A lease's number: the index of the entry that granted it (plus the revision, from level 5
- * on), unless a client chose one, of 64 bits.
- * A `bigint` exactly where a double can't hold it, so that `===` compares leases. 0 is none.
+ * A 64-bit lease ID, or 0 for no lease. Unless the client chose it, it is the index of the granting
+ * entry (plus the revision, from level 5 on). It is a `bigint` only if it is not a safe integer, so
+ * `===` compares IDs correctly.
  */
 export type LeaseId = Branded<number | bigint, "LeaseId">;
 
-/** An account's number: see `access.ts`. 0 stands for none. */
+/** An account ID, or 0 for no account; see `access.ts`. */
 export type AccountId = Branded<number, "AccountId">;
 
-/** A key's bytes, each as one character: see `key.ts`. */
+/** A byte string with one character per byte; see `key.ts`. */
 export type Key = Branded<string, "Key">;
 
 export const nodeId = (value: number): NodeId => value as NodeId;
@@ -53,37 +53,39 @@ export const NO_LEASE = leaseId(0);
 export const accountId = (value: number): AccountId => value as AccountId;
 export const NOBODY = accountId(0);
 export const startId = (value: number): StartId => value as StartId;
-/** Exclusive. So low that a process can count its requests from here on in exact numbers. */
+/** Exclusive upper bound. Request IDs count up from the start ID and must remain safe integers. */
 export const START_ID_LIMIT = 2 ** 48;
 
-/** The index `distance` behind (or, negative, before) `index`. */
+/** Adds `distance`, which may be negative, to a log index. */
 export const indexPlus = (index: LogIndex, distance: number): LogIndex =>
   (index + distance) as LogIndex;
 
-/** What a key holds. JSON strings are `text`; every other JSON value is its compact text. */
+/**
+ * The value of a key. A JSON string is stored as `text`, any other JSON value as compact `json`.
+ */
 export type Value =
   | { readonly kind: "text"; readonly text: string }
   | { readonly kind: "json"; readonly json: string }
   | { readonly kind: "bytes"; readonly bytes: Uint8Array };
-/** By the numbers that stand for them in commands, snapshots and hashes: these never change. */
+/** Commands, snapshots and hashes store a kind as its index in this list. Never reorder it. */
 export const VALUE_KINDS: readonly Value["kind"][] = ["text", "json", "bytes"];
 
-/** A key and what the store knows of it. */
+/** A key with its value and metadata. */
 export interface KeyValue {
   readonly key: Key;
   readonly value: Value;
   readonly createRevision: Revision;
   readonly modRevision: Revision;
-  /** Sets since the key was last created; 1 for a new key. */
+  /** The number of sets since the key was last created; 1 for a new key. */
   readonly version: number;
-  /** Absent where the key is attached to none. */
+  /** Absent if the key has no lease. */
   readonly lease?: LeaseId;
 }
 
 /** `host:port` of a TCP listener. */
 export type Address = string;
 
-/** One member as the log knows it. */
+/** A member in the cluster configuration. */
 export interface Member {
   readonly id: NodeId;
   readonly peerAddress: Address;
@@ -91,22 +93,22 @@ export interface Member {
   readonly diskId: DiskId | null;
 }
 
-/** Gets the log like a voter, and has no say. */
+/** A member that replicates the log but does not vote. */
 export interface Learner extends Member {
-  /** Stays one until told otherwise; any other is promoted once it keeps up. */
+  /** If true, it is promoted only on request. Otherwise it is promoted once it has caught up. */
   readonly stays: boolean;
 }
 
-/** A tombstone: an id that took part once. What its disk promised counts no more. */
+/** The tombstone of a removed member. Its votes and acknowledgments no longer count. */
 export interface RemovedMember {
   readonly id: NodeId;
-  /** null where it was never bound. */
+  /** null if it was never bound to a data directory. */
   readonly diskId: DiskId | null;
 }
 
 /**
- * Who takes part. The whole of it travels in every configuration entry. Invariant: an id stands in
- * one of the three lists at most, and once.
+ * The cluster membership. Every configuration entry contains all of it. Invariant: each ID appears
+ * at most once across the three lists.
  */
 export interface Configuration {
   readonly voters: readonly Member[];
@@ -114,81 +116,81 @@ export interface Configuration {
   readonly removed: readonly RemovedMember[];
 }
 
-/** A cluster as it begins: voters alone. */
+/** Returns an initial configuration, which has only voters. */
 export const foundedBy = (voters: readonly Member[]): Configuration => ({
   voters,
   learners: [],
   removed: [],
 });
 
-/** Everyone who gets the log. */
+/** Returns all voters and learners. */
 export const membersOf = ({ learners, voters }: Configuration): readonly Member[] =>
   learners.length === 0 ? voters : [...voters, ...learners];
 
-/** What an operator wants of the configuration. */
+/** A membership change that an operator requests. */
 export type MembershipChange =
-  /** A learner first; promoted by itself once it keeps up, unless it `stays` one. */
+  /** Adds a learner, which is promoted once it has caught up unless `stays` is set. */
   | {
       readonly kind: "add";
       readonly id: NodeId;
       readonly peerAddress: Address;
       readonly stays: boolean;
     }
-  /** `force`: even if those who are left and reachable are no majority. */
+  /** `force` removes the member even if the remaining reachable voters are not a quorum. */
   | { readonly kind: "remove"; readonly id: NodeId; readonly force: boolean }
   | { readonly kind: "move"; readonly id: NodeId; readonly peerAddress: Address }
   | { readonly kind: "promote"; readonly id: NodeId };
 
 export type EntryKind = "noop" | "configuration" | "command";
 
-/** An entry on its way into a leader's log, before it has an index. */
+/** A proposed entry that has no index yet. */
 export type EntryDraft =
   | { readonly kind: "noop" }
   | { readonly kind: "configuration"; readonly configuration: Configuration }
   | { readonly kind: "command"; readonly command: Uint8Array };
 
 /**
- * A log record. `record` is its one encoding: the same bytes on disk and on the wire, checksum
- * included, so that a follower appends what it received without encoding it again.
+ * A log entry. `record` is its encoding, including the checksum. Disk and wire use the same bytes,
+ * so a follower appends what it receives without re-encoding it.
  */
 export interface LogEntry {
   readonly index: LogIndex;
   readonly term: Term;
   readonly kind: EntryKind;
-  /** Never goes back along the log, and passes only while a node leads. Units: ms. */
+  /** The log clock. It never decreases, and advances only while the cluster has a leader. */
   readonly timeMs: number;
   /** Present exactly when `kind` is "configuration". */
   readonly configuration: Configuration | null;
-  /** Length, CRC-32 and payload; a command stands at its end: see `decodeCommandIn`. */
+  /** Length, CRC-32 and payload. A command is at the end; see `decodeCommandIn`. */
   readonly record: Uint8Array;
 }
 
-/** What must be on disk before any message that speaks of it (Raft figure 2, "persistent"). */
+/** State that must be durable before any message that depends on it is sent (Raft figure 2). */
 export interface HardState {
   readonly term: Term;
   readonly votedFor: NodeId | null;
 }
 
-/** A configuration and the entry that put it in force; the founding one has index 0. */
+/** A configuration and the index of its entry. The initial configuration has index 0. */
 export interface ConfigurationEntry {
   readonly index: LogIndex;
   readonly configuration: Configuration;
 }
 
-/** A snapshot as nodes speak of it: "the last included index and term" (Raft §7), and its file. */
+/** Identifies a snapshot by its last included index and term (Raft §7) and by its file. */
 export interface SnapshotInfo {
-  /** It stands for every entry up to this one. */
+  /** The snapshot replaces all entries up to and including this index. */
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
   readonly byteLength: number;
   /**
-   * CRC-32 over all of the file but its last record, which repeats it: tells two encodings of one
-   * state apart.
+   * CRC-32 of the file except for its last record, which stores this value. It distinguishes
+   * different encodings of the same state.
    */
   readonly checksum: number;
 }
 
-/** Whether they are one and the same file. */
+/** Whether both describe the same file. */
 export const isSameSnapshot = (a: SnapshotInfo, b: SnapshotInfo): boolean =>
   a.lastIndex === b.lastIndex &&
   a.lastTerm === b.lastTerm &&

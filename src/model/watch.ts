@@ -1,32 +1,32 @@
-/** Watches: the changes of some keys, from a revision on, as they come about. */
+/** Types for watches, which stream the changes of keys from a given revision on. */
 import { type KeySpan, spanOfPrefix } from "./txn";
 import type { Key, KeyValue, Revision } from "./types";
 
 export interface WatchRequest {
-  /** A change is told once, in however many of them its key lies. */
+  /** A change is sent once, even if its key is in several spans. */
   readonly spans: readonly KeySpan[];
-  /** Changes of this revision and later ones; null for all behind what was acknowledged before. */
+  /** The first revision to send. null starts after all writes that were already acknowledged. */
   readonly from: Revision | null;
   readonly wantsPrevious: boolean;
 }
 
-/** What became of a key. */
+/** A change of one key. */
 export interface WatchedChange {
   readonly key: Key;
-  /** null where it was deleted. */
+  /** null if the key was deleted. */
   readonly item: KeyValue | null;
-  /** The key just before; null if it was absent, or if the request does not want it. */
+  /** The previous version; null if the key did not exist or `wantsPrevious` is false. */
   readonly previous: KeyValue | null;
 }
 
 /**
- * Messages and changes are the same objects for all watches that are told the same, so that an
- * encoding can be kept beside them.
+ * Watches that receive the same events share the message and change objects, so their encodings can
+ * be cached.
  */
 export type WatchMessage =
   /**
-   * What a revision changed of the keys. `more`: the rest of it follows, in messages of the same
-   * revision, the last of which may have no changes.
+   * The changes of one revision. If `more` is true, further messages with the same revision follow,
+   * and the last one may be empty.
    */
   | {
       readonly kind: "changes";
@@ -34,9 +34,9 @@ export type WatchMessage =
       readonly changes: readonly WatchedChange[];
       readonly more: boolean;
     }
-  /** Everything up to `revision` was told. */
+  /** All changes up to `revision` have been sent. */
   | { readonly kind: "progress"; readonly revision: Revision }
-  /** The last message. `compactedRevision`: the oldest from which a watch can begin. */
+  /** The final message. `compactedRevision` is the oldest revision at which a watch can start. */
   | {
       readonly kind: "end";
       readonly reason: "compacted";
@@ -47,18 +47,18 @@ export type WatchMessage =
       readonly reason: "too_slow" | "lagging" | "shutting_down" | "forbidden";
     };
 
-/** Takes a message; false where it has no room for another one until `resume` is called. */
+/** Receives a message. Returning false pauses the watch until `resume` is called. */
 export type WatchSink = (message: WatchMessage) => boolean;
 
 export interface Watch {
-  /** The sink has room again. */
+  /** Resumes delivery after backpressure. */
   resume(): void;
-  /** Has the watch tell how far it is as soon as it has caught up. */
+  /** Requests a progress message, which is sent once the watch has caught up. */
   tellProgress(): void;
-  /** Nothing more is told. */
+  /** Stops the watch. No further messages are sent. */
   cancel(): void;
 }
 
-/** Whether a span is all keys that begin with its first one. */
+/** Whether a span covers exactly the keys that start with `key`. */
 export const isPrefix = ({ end, key }: KeySpan): boolean =>
   end !== null && end === spanOfPrefix(key).end;

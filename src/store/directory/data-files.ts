@@ -1,4 +1,4 @@
-/** What all files of a data directory share: how they begin, are replaced, and fail. */
+/** Helpers for all files in a data directory: preambles, atomic replacement and I/O errors. */
 
 import { crc32 } from "../../base/crc32";
 import { ByteReader, MalformedError, viewOf } from "../../codec/byte-reader";
@@ -9,7 +9,7 @@ import type { File, FileSystem } from "../ports";
 const TEMPORARY_SUFFIX = ".tmp";
 const ZEROS = new Uint8Array(256 * 1024);
 
-/** Writes zeros from `position` up to, excluding, `end`. Errors: as `File.write`. */
+/** Writes zeros from `position` to `end` (exclusive). Throws the errors of `File.write`. */
 export function writeZeros(file: File, position: number, end: number): void {
   for (let at = position; at < end; at += ZEROS.length) {
     file.write(at, ZEROS.subarray(0, Math.min(ZEROS.length, end - at)));
@@ -18,7 +18,7 @@ export function writeZeros(file: File, position: number, end: number): void {
 
 export const temporaryName = (name: string): string => name + TEMPORARY_SUFFIX;
 
-/** Creates or replaces `name` durably and at once: after a crash it is the old or the new one. */
+/** Creates or replaces `name` atomically and durably. */
 export function replaceFile(
   fileSystem: FileSystem,
   name: string,
@@ -40,14 +40,14 @@ export function replaceFile(
   fileSystem.syncDirectory();
 }
 
-/** Removes what a crash left half written. */
+/** Removes the temporary files that a crash left behind. */
 export function removeTemporaryFiles(fileSystem: FileSystem): void {
   for (const name of fileSystem.list()) {
     if (name.endsWith(TEMPORARY_SUFFIX)) fileSystem.remove(name);
   }
 }
 
-/** Units: bytes. */
+/** The preamble of a file consists of its magic, its format version and a CRC-32. */
 export const PREAMBLE_BYTES = 16;
 const MAGIC_LETTERS = 8;
 
@@ -67,9 +67,9 @@ export function encodePreamble(format: FileFormat): Uint8Array {
 }
 
 /**
- * Whether `bytes` begin with the preamble of `format`, or of one of its `earlier` versions.
- * Errors: `StartupError` `data_unreadable` when they were written by another version, which we must
- * not take for damage.
+ * Whether `bytes` start with the preamble of `format` or of one of its `earlier` versions. Throws
+ * `StartupError` `data_unreadable` for any other version, so that it is not mistaken for
+ * corruption.
  */
 export function hasPreamble(
   bytes: Uint8Array,
@@ -94,13 +94,13 @@ export function hasPreamble(
 interface RecordFile {
   readonly name: string;
   readonly format: FileFormat;
-  /** What it holds, for errors. */
+  /** Names the contents in error messages. */
   readonly subject: string;
 }
 
 /**
- * The payload of a file that is one record. Errors: `MalformedError` where it is damaged, and those
- * of `hasPreamble`.
+ * Reads the payload of a file with a single record. Throws `MalformedError` if the file is corrupt,
+ * and the errors of `hasPreamble`.
  */
 export function readRecordFile(
   fileSystem: FileSystem,
@@ -119,8 +119,8 @@ export function readRecordFile(
 }
 
 /**
- * After a failed sync the kernel may have dropped what was written while still showing it to
- * readers, and a second sync "succeeds": only a restart, which reads and rewrites, is safe.
+ * A failed sync is fatal. The kernel may have dropped the written data while reads still return it,
+ * and a second sync would falsely succeed. A restart is safe because it rewrites that data.
  */
 export const syncFailed = (path: string, cause: unknown): FatalError =>
   new FatalError("fsync_failed", `${path}: the disk could not make written bytes durable`, {
@@ -138,34 +138,34 @@ export function writeFailed(path: string, cause: unknown): FatalError {
   });
 }
 
-/** What to do about damage that no restart mends: the cluster still holds the data. */
+/** The next step after corruption that a restart cannot repair. */
 export const REPLACE_THIS_NODE =
   "keep this data directory for analysis, remove the node from the cluster and add a new one " +
   "under a new id: the other nodes hold what was acknowledged";
 
-const ALLOW = "let the user that runs this node read and write it";
-const NAME_A_FOLDER = "name a folder with --data, not a file";
-const LOCK_ELSEWHERE =
+const FIX_PERMISSIONS = "let the user that runs this node read and write it";
+const USE_DIRECTORY = "name a folder with --data, not a file";
+const LOCKS_UNSUPPORTED =
   "its file system cannot lock files: name a --data directory on a local disk, or mount with locks";
 
 const ADVICE: Readonly<Record<string, string>> = {
-  EACCES: ALLOW,
-  EPERM: ALLOW,
+  EACCES: FIX_PERMISSIONS,
+  EPERM: FIX_PERMISSIONS,
   EROFS: "mount its file system for writing",
   ENOENT: "bring back the folder, which was deleted or moved",
-  EEXIST: NAME_A_FOLDER,
-  ENOTDIR: NAME_A_FOLDER,
+  EEXIST: USE_DIRECTORY,
+  ENOTDIR: USE_DIRECTORY,
   EISDIR: "move away the folder that stands where a file belongs",
   EMFILE: "raise the limit of open files (ulimit -Hn)",
   ENFILE: "raise the system's limit of open files (on Linux: fs.file-max)",
   EIO: "check the disk and the kernel's log (dmesg)",
   ENOLCK: "start the lock service of its network file system, or name a --data directory elsewhere",
-  ENOTSUP: LOCK_ELSEWHERE,
-  EOPNOTSUPP: LOCK_ELSEWHERE,
-  ENOSYS: LOCK_ELSEWHERE,
+  ENOTSUP: LOCKS_UNSUPPORTED,
+  EOPNOTSUPP: LOCKS_UNSUPPORTED,
+  ENOSYS: LOCKS_UNSUPPORTED,
 };
 
-/** The next step for an error's code, such as `EROFS`; null for one that says nothing. */
+/** Returns the next step for an error code such as `EROFS`, or null if there is no specific one. */
 export const adviceOnCode = (code: string): string | null => ADVICE[code] ?? null;
 
 export const adviceOn = (error: unknown): string | null =>

@@ -1,7 +1,8 @@
 /**
- * The note of a node whose state was found to be wrong. The next start discards state and log, as
- * if the disk had lost them, and gets both from the others; until its log is as long as it was, the
- * node gives no vote and does not count. Identity, term and vote stay.
+ * The marker file that a node writes when it detects that its state is corrupt. On the next start,
+ * the node discards its state and log and fetches them from its peers. It neither votes nor counts
+ * toward a quorum until its log has regained its former length. Its identity, term and vote are
+ * kept.
  */
 import { MalformedError } from "../../codec/byte-reader";
 import { recordOf } from "../../codec/byte-writer";
@@ -18,13 +19,13 @@ import type { HardStateFile } from "./hard-state";
 const FORMAT = { magic: "BALSADST", version: 1 } as const;
 export const DISTRUST_FILE = "distrusted.balsa";
 const FILE = { name: DISTRUST_FILE, format: FORMAT, subject: "note" } as const;
-/** Units: UTF-16 units. */
+/** Maximum length of the reason, in UTF-16 code units. */
 const REASON_MAX = 4096;
 
 export interface Distrust {
-  /** The end of the log: the node may have acknowledged entries up to here. */
+  /** The last log index. The node may have acknowledged entries up to here. */
   readonly upTo: LogIndex;
-  /** For people. */
+  /** A human-readable explanation. */
   readonly reason: string;
 }
 
@@ -33,7 +34,7 @@ export function writeDistrust(fileSystem: FileSystem, { reason, upTo }: Distrust
   replaceFile(fileSystem, DISTRUST_FILE, [encodePreamble(FORMAT), record]);
 }
 
-/** null where the state is trusted. Errors: `FatalError` `hard_state_corrupted`. */
+/** Returns null if there is no marker. Throws `FatalError` `hard_state_corrupted`. */
 export function readDistrust(fileSystem: FileSystem): Distrust | null {
   if (!fileSystem.exists(DISTRUST_FILE)) return null;
   const path = fileSystem.describe(DISTRUST_FILE);
@@ -50,7 +51,7 @@ export function readDistrust(fileSystem: FileSystem): Distrust | null {
   }
 }
 
-/** From now on the state is trusted again. */
+/** Removes the marker durably. */
 export function removeDistrust(fileSystem: FileSystem): void {
   if (!fileSystem.exists(DISTRUST_FILE)) return;
   fileSystem.remove(DISTRUST_FILE);
@@ -58,8 +59,8 @@ export function removeDistrust(fileSystem: FileSystem): void {
 }
 
 /**
- * Discards what is distrusted. First it is durable what may have been acknowledged, last goes the
- * note: a start that is cut short in between begins again here.
+ * Discards the snapshots and the log if the marker exists. It first persists the highest index that
+ * may have been acknowledged and removes the marker last, so it is safe to repeat after a crash.
  */
 export function discardDistrusted(
   fileSystem: FileSystem,

@@ -1,4 +1,4 @@
-/** What the records of the hard state say, and their bytes. */
+/** The records of the hard state file and their encoding. */
 
 import { ByteReader } from "../../codec/byte-reader";
 import { RECORD_HEADER_BYTES, recordOfNumbers } from "../../codec/byte-writer";
@@ -12,20 +12,20 @@ import {
   term,
 } from "../../model/types";
 
-/** Everything up to `batch`, the log's last one then, was durable; it ended with `index`. */
+/** Records that the log was durable through batch number `batch`, whose last entry is `index`. */
 export interface DurableMark {
   readonly batch: number;
   readonly index: LogIndex;
 }
 
 export interface Slot {
-  /** Grows by one with each new content; the intact slot with the higher one is valid. */
+  /** Incremented on every change. The intact slot with the higher sequence is the current one. */
   readonly sequence: number;
   readonly hardState: HardState;
-  /** Of the last start; 0 before the first. */
+  /** The incarnation of the last start, or 0 before the first. */
   readonly incarnation: Incarnation;
   readonly mark: DurableMark;
-  /** See `Recovered.forgottenUpTo`; survives restarts until the log has reached it again. */
+  /** See `Recovered.forgottenUpTo`. It is kept across restarts until the log reaches this index. */
   readonly forgottenUpTo: LogIndex | null;
 }
 
@@ -40,7 +40,7 @@ export const initialSlot: Slot = {
 const SLOT_FIELDS = 7;
 const MARK_FIELDS = 3;
 
-/** 0 stands for null. */
+/** Encodes a slot, with 0 for null. */
 export const encodeSlot = (slot: Slot): Uint8Array =>
   recordOfNumbers([
     slot.sequence,
@@ -52,7 +52,7 @@ export const encodeSlot = (slot: Slot): Uint8Array =>
     slot.forgottenUpTo ?? 0,
   ]);
 
-/** The slot at the start of `bytes`, or null where it is damaged. */
+/** Decodes the slot at the start of `bytes`. Returns null if it is corrupt. */
 export function decodeSlot(bytes: Uint8Array): Slot | null {
   const field = decodeFields(bytes, SLOT_FIELDS);
   if (field === null) return null;
@@ -65,17 +65,17 @@ export function decodeSlot(bytes: Uint8Array): Slot | null {
   };
 }
 
-/** The mark at the start of `bytes`; null where there is none of that start. */
+/** Decodes the mark at the start of `bytes`. Returns null unless `incarnation` wrote it. */
 export function decodeMark(bytes: Uint8Array, incarnation: Incarnation): DurableMark | null {
   const field = decodeFields(bytes, MARK_FIELDS);
   if (field === null || field(0) !== incarnation) return null;
   return { batch: field(1), index: logIndex(field(2)) };
 }
 
-/** Reads a record of `count` fields; null where none stands at the start of `bytes`. */
-function decodeFields(bytes: Uint8Array, count: number): ((place: number) => number) | null {
+/** Decodes a record of `count` numbers. Returns null if it is missing or corrupt. */
+function decodeFields(bytes: Uint8Array, count: number): ((index: number) => number) | null {
   const reader = new ByteReader("hard state", bytes);
   const length = RECORD_HEADER_BYTES + count * 8;
   if (reader.checkRecord(0) !== "intact" || reader.recordEnd(0) !== length) return null;
-  return (place) => reader.view.getFloat64(RECORD_HEADER_BYTES + place * 8);
+  return (index) => reader.view.getFloat64(RECORD_HEADER_BYTES + index * 8);
 }

@@ -1,11 +1,11 @@
 /**
- * Stores term and vote in two slots that are overwritten in turn, so that a torn write leaves the
- * other one whole. A durable vote is copied to the other slot in the background, because a slot may
- * be damaged later. The slots also hold the incarnation and the log's durable mark.
+ * Stores the term and vote in two slots that are overwritten alternately, so a torn write leaves
+ * one intact. Once a vote is durable, it is copied to the other slot in the background to protect
+ * it from later corruption. The slots also hold the incarnation and the log's durable mark.
  *
- * The newest durable mark stands behind the slots. It is written after each sync of the log, before
- * the sync is reported, and is not synced itself, because that would double the cost of a write: it
- * survives a killed process, but maybe not a power failure.
+ * The latest durable mark is stored after the slots. It is written after each sync of the log,
+ * before that sync is reported. The mark itself is not synced, which would double the cost of a
+ * write, so it survives a process crash but not necessarily a power failure.
  */
 import { assert } from "../../base/assert";
 import { recordOfNumbers } from "../../codec/byte-writer";
@@ -34,31 +34,31 @@ import { withReserve } from "./reserve";
 const FORMAT = { magic: "BALSAHRD", version: 1 } as const;
 export const HARD_STATE_FILE = "hard-state.balsa";
 
-/** Each slot has a page of its own, for a torn write can spoil the whole page. Units: bytes. */
+/** Each slot has its own page, because a torn write can corrupt a whole page. */
 const PAGE_BYTES = 4096;
 export const slotOffset = (place: number): number => PAGE_BYTES * (1 + place);
 export const MARK_OFFSET = slotOffset(2);
 const FILE_BYTES = slotOffset(3);
 
 export class HardStateFile {
-  /** What the next write will say: newer than the durable slot while one is waiting. */
+  /** The contents of the next write. It is newer than the durable slot while a write is pending. */
   #next: Slot;
-  /** Waiting for the next write; null when there is nothing new to write. */
+  /** Callbacks for the next write, or null if there is nothing new to write. */
   #waiting: (() => void)[] | null = null;
-  /** The last written slot's bytes while its copy is due. */
-  #uncopied: Uint8Array | null = null;
+  /** The last written slot, while it still has to be copied to the other one. */
+  #pendingCopy: Uint8Array | null = null;
   #syncing = false;
   #failed = false;
   #whenIdle: (() => void) | null = null;
-  /** The newest mark was found behind the slots alone, where a power failure may still take it. */
-  #isMarkLoose = false;
+  /** True if the latest mark was found only in its unsynced record, and not in a slot. */
+  #isMarkUnsynced = false;
   syncs = 0;
 
   private constructor(
     private readonly file: File,
     private readonly path: string,
     slot: Slot,
-    /** Which of the two slots holds the durable state: 0 or 1. It is never the next one written. */
+    /** The slot (0 or 1) that holds the durable state. The next write goes to the other one. */
     private place: number,
     private readonly onFatal: (error: FatalError) => void,
     private readonly releaseReserve: () => boolean,
@@ -66,7 +66,7 @@ export class HardStateFile {
     this.#next = slot;
   }
 
-  /** Creates the file of a node that has never voted, durably. */
+  /** Durably creates the file for a node that has never voted. */
   static create(fileSystem: FileSystem): void {
     const bytes = new Uint8Array(FILE_BYTES);
     bytes.set(encodePreamble(FORMAT));
@@ -75,7 +75,7 @@ export class HardStateFile {
     replaceFile(fileSystem, HARD_STATE_FILE, [bytes]);
   }
 
-  /** Errors: `FatalError` `hard_state_corrupted` when neither slot can be read. */
+  /** Throws `FatalError` `hard_state_corrupted` if neither slot is readable. */
   static open(
     fileSystem: FileSystem,
     onFatal: (error: FatalError) => void,
@@ -95,7 +95,7 @@ export class HardStateFile {
     const isNewer = mark !== null && mark.batch > slot.mark.batch;
     const found = isNewer ? { ...slot, mark } : slot;
     const hardState = new HardStateFile(file, path, found, newest, onFatal, releaseReserve);
-    hardState.#isMarkLoose = isNewer;
+    hardState.#isMarkUnsynced = isNewer;
     return hardState;
   }
 
@@ -103,12 +103,12 @@ export class HardStateFile {
     return this.#next;
   }
 
-  /** Whether everything it was told is durable. */
+  /** Whether all requested writes are durable. */
   get isDurable(): boolean {
     return !this.#syncing && this.#waiting === null;
   }
 
-  /** Writes term and vote, and the mark of the last `note`; `done` is called once durable. */
+  /** Writes the term, the vote and the latest mark. Calls `done` once they are durable. */
   persist(hardState: HardState, done: () => void): void {
     const before = this.#next.hardState;
     assert(hardState.term >= before.term, "the term never goes back");
@@ -124,15 +124,15 @@ export class HardStateFile {
     this.#write();
   }
 
-  /** Writes the log's durable mark without a sync, and takes it along with the next slot. */
+  /** Writes the log's durable mark without a sync, and includes it in the next slot. */
   note(mark: DurableMark): void {
     this.#next = { ...this.#next, mark };
     if (!this.#failed) this.#writeMark();
   }
 
   /**
-   * Begins to write that nothing is forgotten any more, along with the log's mark: from here on
-   * that is what a log cut short is held against.
+   * Clears `forgottenUpTo` in the background. The same write persists the durable mark, which is
+   * used from then on to detect a truncated log.
    */
   clearForgotten(): void {
     if (this.#next.forgottenUpTo === null) return;
@@ -140,20 +140,20 @@ export class HardStateFile {
     this.repeatMark();
   }
 
-  /** Begins to write the noted mark into a slot. */
+  /** Starts writing the latest mark to a slot. */
   repeatMark(): void {
     this.#waiting ??= [];
     this.#write();
   }
 
-  /** Tries again a write for which the disk had no room. */
+  /** Retries a write that failed because the disk was full. */
   retry(): void {
-    if (this.#waiting || this.#uncopied) this.#write();
+    if (this.#waiting || this.#pendingCopy) this.#write();
   }
 
   /**
-   * Changes and writes both slots, blocking: at start and at the end. Errors: `NoSpaceError`, and
-   * it may be tried again; `FatalError` `fsync_failed`.
+   * Synchronously applies `change` to both slots, at startup and shutdown. Throws `NoSpaceError`,
+   * which can be retried, or `FatalError` `fsync_failed`.
    */
   writeNow(change: Partial<Slot>): void {
     assert(!this.#syncing, "no write is under way");
@@ -170,16 +170,16 @@ export class HardStateFile {
       throw error instanceof NoSpaceError ? error : syncFailed(this.path, error);
     }
     this.place = 1 - this.place;
-    // A file of an earlier version grows by this, while there still may be room.
+    // This extends a file from an earlier version now, before the disk can fill up.
     this.#writeMark();
   }
 
-  /** Makes durable the mark that a start judges the log by. Blocking. Errors: as `writeNow`. */
+  /** Syncs the mark that recovery checks the log against. Blocks and throws like `writeNow`. */
   settleMark(): void {
-    if (this.#isMarkLoose) this.writeNow({});
+    if (this.#isMarkUnsynced) this.writeNow({});
   }
 
-  /** The last write of a store that closes. On a full disk the next start goes without it. */
+  /** Performs the final write at shutdown. It is skipped if the disk is full. */
   writeLast(): void {
     try {
       withReserve(this.releaseReserve, () => this.writeNow({}));
@@ -188,7 +188,7 @@ export class HardStateFile {
     }
   }
 
-  /** Calls back once no write is under way or due. Never after a failure. */
+  /** Calls back once no write is running or pending. Never calls back after a failure. */
   whenIdle(callback: () => void): void {
     this.#whenIdle = callback;
     this.#write();
@@ -208,27 +208,27 @@ export class HardStateFile {
       this.#writeSlot(bytes, {
         done: () => {
           this.place = 1 - this.place;
-          this.#uncopied = waiting.length > 0 ? bytes : null;
+          this.#pendingCopy = waiting.length > 0 ? bytes : null;
           for (const done of waiting) done();
         },
         undo: () => {
           this.#waiting = [...waiting, ...(this.#waiting ?? [])];
         },
       });
-    } else if (this.#uncopied) {
-      const bytes = this.#uncopied;
-      this.#uncopied = null;
+    } else if (this.#pendingCopy) {
+      const bytes = this.#pendingCopy;
+      this.#pendingCopy = null;
       this.#writeSlot(bytes, {
         done: () => {},
         undo: () => {
-          this.#uncopied = bytes;
+          this.#pendingCopy = bytes;
         },
       });
-    } else this.#settle();
+    } else this.#notifyIdle();
   }
 
-  /** Also when the disk is full: a store that closes does not wait for room. */
-  #settle(): void {
+  /** Also called when the disk is full, because shutdown does not wait for free space. */
+  #notifyIdle(): void {
     const callback = this.#whenIdle;
     this.#whenIdle = null;
     callback?.();
@@ -245,7 +245,7 @@ export class HardStateFile {
         return;
       }
       then.undo();
-      this.#settle();
+      this.#notifyIdle();
       return;
     }
     this.#syncing = true;
@@ -255,7 +255,7 @@ export class HardStateFile {
       if (error instanceof NoSpaceError) {
         then.undo();
         if (this.releaseReserve()) this.#write();
-        else this.#settle();
+        else this.#notifyIdle();
         return;
       }
       if (error) {
@@ -271,10 +271,10 @@ export class HardStateFile {
   #writeMark(): void {
     const { incarnation, mark } = this.#next;
     try {
-      // As `decodeMark` reads it: with the start that has written it.
+      // `decodeMark` checks the incarnation to reject a mark from another start.
       this.file.write(MARK_OFFSET, recordOfNumbers([incarnation, mark.batch, mark.index]));
     } catch (error) {
-      // The slots repeat it a moment later.
+      // A full disk is tolerated, because the mark is written to a slot shortly afterwards.
       if (!(error instanceof NoSpaceError)) this.#fail(writeFailed(this.path, error));
     }
   }

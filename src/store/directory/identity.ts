@@ -21,19 +21,19 @@ import { encodePreamble, REPLACE_THIS_NODE, readRecordFile, replaceFile } from "
 const FORMAT = { magic: "BALSAIDN", version: 1 } as const;
 export const IDENTITY_FILE = "identity.balsa";
 const FILE = { name: IDENTITY_FILE, format: FORMAT, subject: "identity" } as const;
-/** Longest id or address. Units: UTF-16 units. */
+/** Maximum length of an ID or address, in UTF-16 code units. */
 const TEXT_MAX = 512;
 
-/** What is written down; the incarnation stands beside the hard state, which has room to grow. */
+/** The contents of the identity file. The incarnation is stored with the hard state. */
 export type StoredIdentity = Omit<Identity, "incarnation">;
 
-/** The identity that the flags name; null where a restart takes what is stored. */
+/** The identity given by the flags. A null field means that the stored value is used. */
 export interface ClaimedIdentity {
   readonly nodeId: NodeId;
   readonly clusterId: ClusterId | null;
-  /** Only for the first start. */
+  /** Used only on the first start. */
   readonly founders: Configuration | null;
-  /** The id by the claimed token; `backup` is the checksum of the one it was founded from. */
+  /** Derives the cluster ID from the token. `backup` is the checksum of the restored backup. */
   readonly clusterIdOf?: (founders: Configuration, backup: number | null) => ClusterId;
 }
 
@@ -45,23 +45,23 @@ export function writeIdentity(fileSystem: FileSystem, identity: StoredIdentity):
     identity.diskId,
     identity.founders.voters.length,
     ...members,
-    ...withoutLastNulls([identity.restoredFrom, identity.listen, identity.configured]),
+    ...trimTrailingNulls([identity.restoredFrom, identity.listen, identity.configured]),
   ]);
   replaceFile(fileSystem, IDENTITY_FILE, [encodePreamble(FORMAT), recordOf(payload)]);
 }
 
 /**
- * Notes that the peer port listens elsewhere from now on, so that the address which the others were
- * told at the first start is no longer valid.
+ * Stores a new peer listen address and clears the address that was configured at the first start,
+ * which is no longer valid.
  */
 export const noteMove = (fileSystem: FileSystem, identity: StoredIdentity, listen: Address) =>
   writeIdentity(fileSystem, { ...identity, listen, configured: null });
 
 /** Omits trailing nulls, as earlier versions did. */
-const withoutLastNulls = (fields: readonly Field[]): readonly Field[] =>
+const trimTrailingNulls = (fields: readonly Field[]): readonly Field[] =>
   fields.slice(0, fields.findLastIndex((field) => field !== null) + 1);
 
-/** Errors: `FatalError` `identity_corrupted`. */
+/** Throws `FatalError` `identity_corrupted`. */
 export function readIdentity(fileSystem: FileSystem): StoredIdentity {
   const path = fileSystem.describe(IDENTITY_FILE);
   try {
@@ -72,7 +72,10 @@ export function readIdentity(fileSystem: FileSystem): StoredIdentity {
   }
 }
 
-/** Errors: `StartupError` `wrong_node` or `wrong_cluster` when the claim is not what is stored. */
+/**
+ * Throws `StartupError` `wrong_node` or `wrong_cluster` if the flags contradict the stored
+ * identity.
+ */
 export function checkIdentity(
   stored: StoredIdentity,
   claimed: ClaimedIdentity,
@@ -96,8 +99,8 @@ export function checkIdentity(
 }
 
 /**
- * The id depends on the founders' first addresses, even if they have moved. null where nothing is
- * claimed, and for a node that joined: it does not know all that the id was made of.
+ * Computes the expected cluster ID from the founders' original addresses. Returns null if the flags
+ * specify no cluster, or if the node joined later and so lacks some inputs of the ID.
  */
 function claimedClusterId(
   { founders, nodeId, restoredFrom }: StoredIdentity,
