@@ -1,21 +1,22 @@
-/** Every size the store keeps to. Units: bytes, but for counts. */
+/** Size limits and tuning values of the store. */
 export interface StoreLimits {
-  /** A segment is closed before a batch would make it longer; a longer batch gets one alone. */
+  /** A new segment starts before a batch would exceed this size. A larger batch gets its own. */
   readonly segmentBytesMax: number;
-  /** Segments grow in zero-filled steps: a sync that need not record a new length is cheaper. */
+  /**
+   * Segments grow in zero-filled steps, because a sync is cheaper if the file size is unchanged.
+   */
   readonly preallocateBytes: number;
-  /** The newest entries that stay in memory, to be sent and applied. */
+  /** The size of the newest entries that are cached in memory for replication and applying. */
   readonly recentBytesMax: number;
-  /** Kept back for deletes, no-ops and configuration on a full disk. */
+  /** Disk space reserved for deletes, no-ops and configuration entries on a full disk. */
   readonly reserveBytes: number;
-  /** The durable mark is repeated beside the hard state at least this often. */
+  /** The durable mark is synced to the hard state file after at most this many log bytes. */
   readonly markEveryBytes: number;
   /**
-   * How much of the state is encoded, compressed and written in one go, and loaded in one: the
-   * loop breathes in between.
+   * The amount of state that is encoded or loaded in one step. The event loop runs between steps.
    */
   readonly snapshotBlockBytes: number;
-  /** How many snapshots are kept: an older one stands in for a damaged newest. */
+  /** The number of retained snapshots. An older one is the fallback if the newest is corrupt. */
   readonly snapshotsKept: number;
 }
 

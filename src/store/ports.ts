@@ -1,11 +1,10 @@
 /**
- * What the store asks of a file system, and what the actors may ask of the store.
+ * The file system interface that the store needs, and the interfaces that it offers to the actors.
  *
- * The contract of durability: bytes written are promised only after a data sync that *started*
- * after the write has succeeded; a new, renamed or removed name only after the directory was
- * synced. After a failed sync nothing is promised any more and the node must stop (a retry may
- * "succeed" over lost pages). The one exception is a disk without room for what is kept in memory:
- * that is written again, all of it, before the next sync.
+ * Written bytes are durable only once a data sync that started after the write has succeeded. A
+ * created, renamed or removed file name is durable only after a directory sync. After a failed sync
+ * the node must stop, because a retry can succeed although pages were lost. The exception is a full
+ * disk: if the unsynced data is still in memory, it is rewritten before the next sync.
  */
 import type { AccessTable } from "../model/access";
 import type {
@@ -31,17 +30,16 @@ export interface File {
   /** Up to `length` bytes from `position`; fewer only at the end of the file. */
   read(position: number, length: number): Uint8Array;
   /**
-   * Writes all of `bytes` at `position`. Errors: `NoSpaceError` when the disk is full, and a part
-   * of them may be there; any other error is fatal to the node.
+   * Writes `bytes` at `position`. Throws `NoSpaceError` on a full disk, possibly after a partial
+   * write. Any other error is fatal.
    */
   write(position: number, bytes: Uint8Array): void;
   /**
-   * Makes written bytes durable, blocking. Errors: `NoSpaceError` when the disk is full; what was
-   * written since the last sync may then be lost, though it can still be read. Any other error is
-   * fatal to the node.
+   * Makes written bytes durable, and blocks. Throws `NoSpaceError` on a full disk; unsynced data
+   * may then be lost even if it is still readable. Any other error is fatal.
    */
   dataSync(): void;
-  /** The same without blocking; `done` is called exactly once, never synchronously. */
+  /** The asynchronous form of `dataSync`. Calls `done` exactly once, never synchronously. */
   startDataSync(done: (error: Error | null) => void): void;
   close(): void;
 }
@@ -53,47 +51,47 @@ export class NoSpaceError extends Error {
 
 /** The node's data directory. Names are plain file names inside it: there are no subfolders. */
 export interface FileSystem {
-  /** Takes sole ownership of the directory. Errors: `StartupError` `data_locked`. */
+  /** Locks the directory exclusively. Throws `StartupError` `data_locked`. */
   lock(): void;
   unlock(): void;
   /** All file names, sorted by code unit. */
   list(): readonly string[];
   exists(name: string): boolean;
-  /** Errors when it does not exist and `create` is false. */
+  /** Throws if the file does not exist and `create` is false. */
   open(name: string, options: { readonly create: boolean }): File;
   rename(from: string, to: string): void;
   remove(name: string): void;
   /** Makes created, renamed and removed names durable. */
   syncDirectory(): void;
-  /** A path a person can open, for messages. */
+  /** Returns the file's full path, for messages. */
   describe(name: string): string;
 }
 
-/** The addresses of a node's peer port; null where they are unknown. */
+/** The addresses of a node's peer port. Each is null if it is unknown. */
 export interface FirstPeerPort {
-  /** Where the peer port listened, as far as that was written down. */
+  /** The last recorded listen address. */
   readonly listen: Address | null;
-  /** Where the others were told to dial it at its first start; null once it has moved since. */
+  /** The advertised address at the first start; null once the node has moved. */
   readonly configured: Address | null;
 }
 
-/** Who this data directory belongs to; written once, but for the incarnation and a move. */
+/** The identity of a data directory. Only the incarnation and the addresses ever change. */
 export interface Identity extends FirstPeerPort {
   readonly nodeId: NodeId;
   readonly clusterId: ClusterId;
   readonly diskId: DiskId;
-  /** Of this start; grows by one durably before anything is sent. */
+  /** Incremented durably on each start, before any message is sent. */
   readonly incarnation: Incarnation;
-  /** The configuration that the log begins with. */
+  /** The initial cluster configuration. */
   readonly founders: Configuration;
   /**
-   * Checksum of the backup that the cluster was founded from, of which its id is made too, so that
-   * a blank founder never joins restored ones; null for a cluster that began with nothing.
+   * The checksum of the backup that the cluster was restored from, or null. It is an input of the
+   * cluster ID, so a founding member without the backup cannot join the restored ones.
    */
   readonly restoredFrom: number | null;
 }
 
-/** What the machine needs of an entry that is already in the log. */
+/** The metadata of a log entry that the Raft state machine needs. */
 export interface EntrySummary {
   readonly index: LogIndex;
   readonly term: Term;
@@ -103,7 +101,7 @@ export interface EntrySummary {
   readonly configuration: Configuration | null;
 }
 
-/** The newest snapshot a restart could use; its state is in the projection already. */
+/** The snapshot that the state was loaded from at startup. */
 export interface RecoveredSnapshot {
   readonly info: SnapshotInfo;
   readonly configuration: ConfigurationEntry;
@@ -111,50 +109,50 @@ export interface RecoveredSnapshot {
   readonly timeMs: number;
 }
 
-/** What a restart found. */
+/** The result of recovery at startup. */
 export interface Recovered {
   readonly hardState: HardState;
   readonly snapshot: RecoveredSnapshot | null;
-  /** The entry before the first of `entries`; index and term 0 for a whole log. */
+  /** The entry before the first of `entries`. Index and term are 0 if the log starts at entry 1. */
   readonly base: { readonly index: LogIndex; readonly term: Term };
   /**
-   * Behind `base` without a gap; the snapshot's last entry is `base` or among them. To be read once
-   * and let go: a long log has a million of them.
+   * The contiguous entries after `base`. The snapshot's last entry is `base` or one of them. Do not
+   * retain this array, because it can have a million elements.
    */
   readonly entries: readonly EntrySummary[];
-  /** Known committed when the log was last written; never above `entries`' last index. */
+  /** The last stored commit index. It never exceeds the last index of `entries`. */
   readonly commitIndex: LogIndex;
   /**
-   * The highest index this node may have acknowledged where the log now ends below it; else null.
-   * Until the log has reached it again the node neither votes nor counts.
+   * If the log has lost entries, the highest index that this node may have acknowledged; otherwise
+   * null. The node neither votes nor counts toward a quorum until its log reaches that index.
    */
   readonly forgottenUpTo: LogIndex | null;
-  /** One line for the log when an unacknowledged tail was trimmed, else null. */
+  /** A message to log if an unacknowledged tail was trimmed. */
   readonly trimmed: string | null;
-  /** One line for the log for each snapshot that could not be used. */
+  /** A message to log for each unusable snapshot. */
   readonly damagedSnapshots: readonly string[];
-  /** Why state and log were discarded at this start; null where they were not. */
+  /** The reason if the state and the log were discarded at this start. */
   readonly discarded: string | null;
 }
 
 /** Called when everything up to `lastIndex`, as written by `generation`, is durable. */
 export type DurableListener = (lastIndex: LogIndex, generation: number) => void;
 
-/** Called when a data sync of the log begins; what it returns, when that has ended. */
+/** Called when a sync of the log starts. The returned function is called when it completes. */
 export type SyncListener = () => () => void;
 
 export interface AppendOptions {
   readonly generation: number;
-  /** As far as the caller knows. */
+  /** The caller's current commit index. */
   readonly commitIndex: LogIndex;
 }
 
 /**
- * The event-sourced log. All indexes inclusive. `SegmentedLog` stores it. A node uses it through
- * `BufferingLog`, whose `append` keeps entries in memory instead of throwing on a full disk.
+ * The Raft log, with inclusive index ranges. `SegmentedLog` stores it on disk. A node uses it
+ * through `BufferingLog`, whose `append` buffers entries instead of throwing on a full disk.
  */
 export interface LogStore {
-  /** The entry before the first that can be read; 0 for a whole log. */
+  /** The index before the first readable entry. */
   readonly baseIndex: LogIndex;
   /** Invariant: `baseIndex <= lastIndex`. */
   readonly lastIndex: LogIndex;
@@ -163,66 +161,63 @@ export interface LogStore {
   readonly bytesWritten: number;
   readonly syncs: number;
   /**
-   * Appends entries whose first index is at most `lastIndex + 1`; a lower one replaces the tail
-   * from there on (logically: segments are append-only). Begins a data sync, or joins the next
-   * one when a sync is under way. `generation` counts the caller's truncations and comes back
-   * with the completion, so that a late one is recognised (etcd's append ABA).
-   * Errors: `NoSpaceError` when not even the reserve holds them; nothing was appended then. On a
-   * disk where even an overwrite needs room, a part of them may come back after a crash: the caller
-   * keeps them and tries again, so that this is a log that it had.
+   * Appends entries and starts a sync, or joins the next one. A first index below `lastIndex + 1`
+   * logically replaces the tail. `generation` counts the caller's truncations and is passed back on
+   * completion, so that stale completions can be detected (etcd's append ABA problem).
+   *
+   * Throws `NoSpaceError` and appends nothing if the entries do not fit even after the reserve is
+   * released. If overwriting also needs space, some of them may reappear after a crash. That is
+   * safe because the caller keeps them in its log and retries.
    */
   append(entries: readonly LogEntry[], options: AppendOptions): void;
-  /** Entries `first…last`, at most `bytesMax` bytes but at least one entry. */
+  /** Reads from `first` to `last`, up to `bytesMax` bytes but at least one entry. */
   read(first: LogIndex, last: LogIndex, bytesMax: number): readonly LogEntry[];
   /**
-   * The next batch begins a new segment, so that those before it can soon be cut off whole; unless
-   * the present one is mostly empty.
+   * Makes the next batch start a new segment, so that earlier segments can be removed soon. Does
+   * nothing if the current segment is mostly empty.
    */
   roll(): void;
   /**
-   * Forgets the entries up to and with `baseIndex`, which a durable snapshot stands for, and
-   * removes the segments that hold nothing else.
+   * Discards the entries up to and including `baseIndex`, which a durable snapshot must cover, and
+   * removes the segments that are no longer needed.
    */
   cut(baseIndex: LogIndex): void;
   /**
-   * Replaces the whole log by nothing behind `last`, the end of a durable snapshot; durable when it
-   * returns. Of appends before it nothing is heard any more. A disk that has not even room for the
-   * new segment's first bytes is fatal: the next start does the same, for it finds the snapshot.
+   * Durably replaces the log with an empty one after `last`, the end of a durable snapshot. Pending
+   * appends are never reported as durable. A full disk is fatal here; the next start finds the
+   * snapshot and repeats the reset.
    */
   reset(last: { readonly index: LogIndex; readonly term: Term }): void;
-  /** Takes the room for that, before the snapshot gets its name; false where there is none. */
+  /** Reserves space for `reset` before the snapshot is published. Returns false on a full disk. */
   prepareReset(): boolean;
-  /** Writes term and vote; `done` once durable. Later calls replace earlier waiting ones. */
+  /** Writes the term and vote, and calls `done` once durable. Pending writes are coalesced. */
   persistHardState(hardState: HardState, done: () => void): void;
-  /**
-   * Notes, in the background, that no acknowledged entry is missing any more, so that the next
-   * start does not ask again.
-   */
+  /** Records in the background that the log again contains all acknowledged entries. */
   clearForgotten(): void;
-  /** True while entries wait for room: append no more. */
+  /** True while entries are waiting for disk space. Callers must not append more. */
   readonly isFull: boolean;
-  /** True while the reserve is whole and there is room for more. */
+  /** True while the disk reserve is allocated and the log is writable. */
   readonly hasRoom: boolean;
-  /** Tries to win the reserve back; called now and then by the host. */
+  /** Tries to reallocate the disk reserve. The host calls it periodically. */
   restoreReserve(): void;
   /**
-   * Repeats the log's durable mark beside the hard state if it has moved, in the background, so
-   * that a log that was cut short is noticed at the next start. Also tries again the syncs that
-   * found the disk full. Called about once a second by the host.
+   * Syncs the log's durable mark to the hard state file in the background, so that the next start
+   * can detect a truncated log. Also retries syncs that failed on a full disk. The host calls it
+   * about once a second.
    */
   repeatMark(): void;
-  /** Waits for what was written, then releases files and the lock. */
+  /** Waits for pending writes, then closes the files and releases the lock. */
   close(done: () => void): void;
 }
 
-/** What a snapshot says about itself before its contents. */
+/** The header of a snapshot. */
 export interface SnapshotHead extends StateHead {
   readonly clusterId: ClusterId;
-  /** The last one at or before `lastIndex`. */
+  /** The last configuration at or before `lastIndex`. */
   readonly configuration: ConfigurationEntry;
 }
 
-/** What it says of the state. */
+/** The part of a snapshot's header that describes the state. */
 export interface StateHead {
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
@@ -231,18 +226,18 @@ export interface StateHead {
   readonly revision: Revision;
   readonly keyCount: number;
   readonly answerCount: number;
-  /** What commands the state has had; 0 for files of format 1, which hold no history. */
+  /** The command level. It is 0 in format 1, which has no history. */
   readonly level: number;
   /** See `KvState`. */
   readonly compactedRevision: Revision;
   readonly eventsFrom: Revision;
   readonly eventCount: number;
   readonly access: AccessTable;
-  /** Of the state: see `KvProjection.stateHash`. */
+  /** See `KvStore.stateHash`. */
   readonly stateHash: string;
 }
 
-/** The file is not a whole, unharmed snapshot. */
+/** The snapshot file is incomplete or corrupt. */
 export class SnapshotDamagedError extends Error {
   override readonly name = "SnapshotDamagedError";
 }

@@ -1,6 +1,6 @@
 /**
- * Opens a data directory: lock, identity, hard state, snapshot, log, in this order, then a store to
- * use.
+ * Opens a data directory. It takes the lock, then loads the identity, the hard state, the snapshot
+ * and the log, in this order.
  */
 import { AssertionError, assert } from "../../base/assert";
 import { FatalError, StartupError } from "../../model/errors";
@@ -44,52 +44,52 @@ import { isAnotherBackup, type Restored, restoreSnapshot } from "./restore";
 import { type RecoveredState, recoverState, tidySnapshots } from "./state-recovery";
 
 export interface StoreOptions extends ClaimedIdentity {
-  /** Called at the first start only. */
+  /** Generates the disk ID. Called only on the first start. */
   readonly drawDiskId: () => DiskId;
   readonly onDurable: DurableListener;
-  /** Nobody listens unless told. */
   readonly onSyncing?: SyncListener;
-  /** The disk is full, and the store lives on its reserve: `hasRoom` is false. */
+  /** Called when the disk is full and the store has released its reserve. */
   readonly onReserveSpent?: () => void;
-  /** Called at most once, and never while `openStore` runs. The store is dead afterwards. */
+  /** Called at most once, and never during `openStore`. The store is unusable afterwards. */
   readonly onFatal: (error: FatalError) => void;
   readonly limits?: Partial<StoreLimits>;
-  /** At the first start only: stored with the identity. */
+  /** Stored with the identity on the first start. */
   readonly peerPort?: FirstPeerPort;
-  /** At the first start only: begin with what a backup holds instead of with nothing. */
+  /** A backup to restore on the first start. */
   readonly restoreFrom?: SnapshotSource | null;
-  /** Keeps a state that was found to be wrong, for recovery; see `distrust.ts`. */
+  /** Keeps a state that was marked as corrupt, for disaster recovery; see `distrust.ts`. */
   readonly keepsDistrusted?: boolean;
-  /** A blank one; called at the start, and for each snapshot that comes in. */
+  /** Creates an empty store, at startup and for each received snapshot. */
   readonly makeProjection?: () => KvProjection;
 }
 
 export interface OpenedStore {
   readonly store: SegmentedLog;
   readonly snapshots: SnapshotFiles;
-  /** The state of `recovered.snapshot`, or a blank one. */
+  /** The state from `recovered.snapshot`, or an empty state. */
   readonly projection: KvProjection;
   readonly identity: Identity;
   readonly recovered: Recovered;
 }
 
 /**
- * Opens the store, blocking. Errors: `StartupError` `data_locked`, `wrong_node`, `wrong_cluster`,
- * `bad_flag`, `data_unreadable`, `disk_full`; `FatalError` `log_corrupted`,
- * `hard_state_corrupted`, `identity_corrupted`, `snapshot_corrupted`, `fsync_failed`,
- * `write_failed`. After an error nothing is locked.
+ * Opens the store synchronously. The lock is released if this fails.
+ *
+ * Throws `StartupError` (`data_locked`, `wrong_node`, `wrong_cluster`, `bad_flag`,
+ * `data_unreadable`, `disk_full`) or `FatalError` (`log_corrupted`, `hard_state_corrupted`,
+ * `identity_corrupted`, `snapshot_corrupted`, `fsync_failed`, `write_failed`).
  */
 export function openStore(fileSystem: FileSystem, options: StoreOptions): OpenedStore {
   try {
     fileSystem.lock();
   } catch (error) {
-    throw asTyped(error, fileSystem);
+    throw toTypedError(error, fileSystem);
   }
   try {
     return openLocked(fileSystem, options);
   } catch (error) {
     fileSystem.unlock();
-    throw asTyped(error, fileSystem);
+    throw toTypedError(error, fileSystem);
   }
 }
 
@@ -97,12 +97,13 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
   const limits = { ...defaultStoreLimits, ...options.limits };
   removeTemporaryFiles(fileSystem);
   const stored = establishIdentity(fileSystem, options, limits);
-  // Whatever fails in the background fails the store as a whole.
+  // Any background failure stops the whole store.
   const onFatal = (error: FatalError) => store.fail(error);
   const releaseReserve = () => reserve.release();
   const hardState = HardStateFile.open(fileSystem, onFatal, releaseReserve);
   const dropReserve = () => Reserve.drop(fileSystem);
-  // Before anything is changed: if the power fails meanwhile, the next start must judge alike.
+  // Sync the mark before changing anything, so that recovery decides the same after a power
+  // failure.
   withReserve(dropReserve, () => hardState.settleMark());
   const discarded = options.keepsDistrusted ? null : discardDistrusted(fileSystem, hardState);
   const makeProjection = options.makeProjection ?? (() => new KvProjection());
@@ -110,18 +111,18 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
   const { snapshotsKept } = limits;
   const { mark } = hardState.slot;
   const recovering = { mark, clusterId, makeProjection, snapshotsKept };
-  // A log that is to begin anew needs a new segment, for which a full disk may have no room.
-  // Recovery may be cut short at any place, so it may also be begun again.
+  // Resetting the log needs a new segment, which may not fit on a full disk. Recovery tolerates an
+  // interruption at any point, so it is safe to retry.
   const found = withReserve(dropReserve, () => recoverState(fileSystem, recovering));
   const { ends, positions } = found.log.log;
-  const forgottenUpTo = stillForgotten(hardState, found);
+  const forgottenUpTo = computeForgottenUpTo(hardState, found);
   const start = {
     incarnation: incarnation(hardState.slot.incarnation + 1),
     mark: { batch: ends.lastBatch, index: ends.lastIndex },
     forgottenUpTo,
   };
   withReserve(dropReserve, () => hardState.writeNow(start));
-  // A closure would keep `found`, with all recovered entries, for as long as `onFatal` lives.
+  // A closure would retain `found` and all recovered entries for the lifetime of `onFatal`.
   withReserve(dropReserve, tidySnapshots.bind(null, fileSystem, found));
   const reserve = new Reserve(fileSystem, limits.reserveBytes, onFatal, options.onReserveSpent);
   reserve.restoreNow();
@@ -148,11 +149,17 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
   });
   const { projection } = found;
   const identity = { ...stored, incarnation: hardState.slot.incarnation };
-  return { store, snapshots, projection, identity, recovered: tell(found, hardState, discarded) };
+  return {
+    store,
+    snapshots,
+    projection,
+    identity,
+    recovered: toRecovered(found, hardState, discarded),
+  };
 }
 
-/** What the machine must know of it all. */
-function tell(
+/** Summarizes the recovery for the Raft state machine. */
+function toRecovered(
   found: RecoveredState,
   { slot }: HardStateFile,
   discarded: Distrust | null,
@@ -188,10 +195,10 @@ function establishIdentity(
   if (hasHistory(fileSystem)) throw missingIdentity(fileSystem.describe(IDENTITY_FILE));
   const { clusterId, founders, nodeId, peerPort } = options;
   if (!clusterId || !founders) {
-    const what = `${directory} is empty: its first start needs --cluster, or --join`;
-    throw new StartupError("bad_flag", what);
+    const message = `${directory} is empty: its first start needs --cluster, or --join`;
+    throw new StartupError("bad_flag", message);
   }
-  // The identity comes last: where it stands, the first start was finished.
+  // The identity is written last, so its presence proves that the first start completed.
   HardStateFile.create(fileSystem);
   const restored = restore(fileSystem, options, founders, limits);
   const stored = {
@@ -207,14 +214,14 @@ function establishIdentity(
   return stored;
 }
 
-/** Begins with the backup that was asked for; null where none was. */
+/** Restores the requested backup. Returns null if none was requested. */
 function restore(
   fileSystem: FileSystem,
   { clusterIdOf, restoreFrom: backup }: StoreOptions,
   founders: Configuration,
   { snapshotBlockBytes }: StoreLimits,
 ): Restored | null {
-  // A first start that was cut short may have left what it had restored.
+  // An interrupted first start may have left a restored snapshot behind.
   keepOnly(fileSystem, []);
   if (!backup) return null;
   assert(clusterIdOf !== undefined, "a restored cluster has an id of its own");
@@ -227,8 +234,8 @@ function restore(
 }
 
 /**
- * A later start may name the backup that the directory was founded from, whether it is still there
- * or not; with another one it would only seem to be restored.
+ * A restart may repeat `--restore` with the original backup, even if that file is gone. Any other
+ * backup is rejected, because it would appear to be restored but be ignored.
  */
 function checkBackup(stored: StoredIdentity, backup: SnapshotSource, directory: string): void {
   if (stored.restoredFrom === null) {
@@ -245,7 +252,7 @@ function checkBackup(stored: StoredIdentity, backup: SnapshotSource, directory: 
   );
 }
 
-/** Whether this node has ever run here. A first start that was cut short left no history. */
+/** Whether a node has ever run in this directory. An interrupted first start does not count. */
 function hasHistory(fileSystem: FileSystem): boolean {
   if (Segment.exist(fileSystem)) return true;
   if (!fileSystem.exists(HARD_STATE_FILE)) return findSnapshots(fileSystem).length > 0;
@@ -254,8 +261,8 @@ function hasHistory(fileSystem: FileSystem): boolean {
   return hardState.slot.incarnation > 0;
 }
 
-/** What was forgotten now or before and has not been caught up with yet. */
-function stillForgotten(
+/** Returns the highest possibly acknowledged index if the log ends before it, or else null. */
+function computeForgottenUpTo(
   hardState: HardStateFile,
   { damages, log: { forgottenUpTo, log } }: RecoveredState,
 ): LogIndex | null {
@@ -265,7 +272,7 @@ function stillForgotten(
   return upTo > log.lastIndex ? logIndex(upTo) : null;
 }
 
-function asTyped(error: unknown, fileSystem: FileSystem): unknown {
+function toTypedError(error: unknown, fileSystem: FileSystem): unknown {
   const isTyped =
     error instanceof StartupError || error instanceof FatalError || error instanceof AssertionError;
   if (isTyped) return error;

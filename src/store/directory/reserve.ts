@@ -1,6 +1,7 @@
 /**
- * Disk space held back by a zero-filled file. On a full disk the file is removed, so that deletes,
- * no-ops and configurations still find room. Sets are refused until the file is back.
+ * Reserves disk space in a zero-filled file. When the disk is full, the file is removed so that
+ * deletes, no-ops and configuration entries can still be written. Sets are rejected until the file
+ * has been recreated.
  */
 
 import type { FatalError } from "../../model/errors";
@@ -10,10 +11,7 @@ import { syncFailed, temporaryName, writeFailed, writeZeros } from "./data-files
 export const RESERVE_FILE = "reserve.balsa";
 const TEMPORARY = temporaryName(RESERVE_FILE);
 
-/**
- * Does `work`, and once more with the room that `release` gives back, where it gives any. Errors:
- * as `work`.
- */
+/** Runs `work`. On `NoSpaceError`, runs it once more if `release` frees any space. */
 export function withReserve<Result>(release: () => boolean, work: () => Result): Result {
   try {
     return work();
@@ -24,22 +22,22 @@ export function withReserve<Result>(release: () => boolean, work: () => Result):
 }
 
 export class Reserve {
-  #whole: boolean;
-  /** The file being filled again while its sync is under way. */
+  #isAllocated: boolean;
+  /** The new reserve file while it is being synced. */
   #restoring: File | null = null;
 
   constructor(
     private readonly fileSystem: FileSystem,
     private readonly bytes: number,
     private readonly onFatal: (error: FatalError) => void,
-    /** The room was given back to a disk that is full. */
+    /** Called when the reserve is released because the disk is full. */
     private readonly onSpent: () => void = () => {},
   ) {
-    // It gets its name only once it is durable, so what bears the name is whole.
-    this.#whole = fileSystem.exists(RESERVE_FILE);
+    // The file is renamed only once it is durable, so it is complete if it exists.
+    this.#isAllocated = fileSystem.exists(RESERVE_FILE);
   }
 
-  /** The same for a directory whose store is not open yet. False when it keeps no room back. */
+  /** Releases the reserve before the store is open. Returns false if there is none. */
   static drop(fileSystem: FileSystem): boolean {
     if (!fileSystem.exists(RESERVE_FILE)) return false;
     fileSystem.remove(RESERVE_FILE);
@@ -48,24 +46,24 @@ export class Reserve {
     return true;
   }
 
-  /** Whether the room is there. */
+  /** Whether the full reserve is allocated. */
   get whole(): boolean {
-    return this.#whole;
+    return this.#isAllocated;
   }
 
-  /** Gives the room back to the disk. False when there was none to give. */
+  /** Frees the reserved space. Returns false if there was none. */
   release(): boolean {
     if (this.#cancel()) return true;
-    if (!this.#whole) return false;
-    this.#whole = false;
+    if (!this.#isAllocated) return false;
+    this.#isAllocated = false;
     const isFreed = Reserve.drop(this.fileSystem);
     this.onSpent();
     return isFreed;
   }
 
-  /** Takes the room back if the disk has it: filled at once, `whole` once durable. */
+  /** Recreates the reserve if the disk has space. It writes at once and syncs in the background. */
   restore(): void {
-    if (this.#whole || this.#restoring) return;
+    if (this.#isAllocated || this.#restoring) return;
     const file = this.#fill();
     if (!file) return;
     this.#restoring = file;
@@ -83,9 +81,9 @@ export class Reserve {
     });
   }
 
-  /** The same, blocking: at start. */
+  /** The synchronous form of `restore`, for startup. */
   restoreNow(): void {
-    if (this.#whole) return;
+    if (this.#isAllocated) return;
     const file = this.#fill();
     if (!file) return;
     this.#restoring = file;
@@ -116,7 +114,7 @@ export class Reserve {
     }
   }
 
-  /** Reports an error by `onFatal`, because a throw in the background has no caller. */
+  /** Reports errors to `onFatal`, because a background task has no caller to catch them. */
   #publishOrFail(file: File): void {
     try {
       this.#publish(file);
@@ -131,10 +129,10 @@ export class Reserve {
     this.fileSystem.syncDirectory();
     file.close();
     this.#restoring = null;
-    this.#whole = true;
+    this.#isAllocated = true;
   }
 
-  /** Gives up filling it again. False when nothing was under way. */
+  /** Cancels a running `restore`. Returns false if there was none. */
   #cancel(): boolean {
     if (!this.#restoring) return false;
     this.#restoring.close();

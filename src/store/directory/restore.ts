@@ -1,16 +1,14 @@
 /**
- * Founds a data directory from a backup: the first snapshot of a new cluster.
+ * Initializes a data directory from a backup, which becomes the first snapshot of a new cluster.
  *
- * Keys and values stay as they are, with their revisions and versions. What the old cluster's
- * clients hold in hand must not silently mean something here: log positions and the store's
- * revision go on far above whatever the old cluster may have reached since the backup, so an old
- * position lies below all that is held, and an old token names another cluster. Answers remembered
- * for retries are dropped: they speak of positions that this log never had. So is the history: a
- * watch that goes on from an old position is told that it has missed something.
+ * Keys keep their values, revisions and versions. Revisions and tokens that clients got from the
+ * old cluster must not be valid in the new one, so the log index and the revision jump far ahead
+ * and the cluster ID changes. Cached results are dropped because they refer to the old log. The
+ * history is dropped too, so a watch that resumes from an old revision fails as compacted.
  *
- * Every founder must write the same snapshot, so this step alone cannot tell two restores of one
- * backup apart. The first leader does that with a `finishRestore` entry, which carries a random
- * cluster id and a revision taken from its clock. Writes and linearizable reads wait for it.
+ * All founding members must write the same snapshot, so this step cannot distinguish two restores
+ * of one backup. The first leader does that with a `finishRestore` entry, which contains a random
+ * cluster ID and a revision derived from its clock. Writes and linearizable reads wait for it.
  */
 import { provisionalId } from "../../model/cluster-id";
 import { StartupError } from "../../model/errors";
@@ -32,17 +30,17 @@ import { replaceFile } from "./data-files";
 import { HardStateFile } from "./hard-state";
 
 /**
- * How far indexes and revisions are moved on: more than any cluster writes between a backup and
- * the loss of it. Source: etcd's `--bump-revision`, which proposes as much.
+ * The amount added to the log index and the revision. It exceeds what a cluster writes between a
+ * backup and its loss. etcd recommends the same value for `--bump-revision`.
  */
 export const RESTORE_STEP = 1_000_000_000;
-/** Of the entry that the restored state stands for; the new cluster's first leader has the next. */
+/** The term of the restored snapshot. The first leader has a higher term. */
 const RESTORED_TERM = term(1);
 
-/** More than any cluster writes. */
+/** An upper bound for any cluster's write rate. */
 const REVISIONS_PER_MS = 1000;
 const REVISION_EPOCH_MS = Date.UTC(2025, 0);
-/** Leaves room below 2^53 for later revisions and lease ids, however wrong a clock is. */
+/** Leaves headroom below 2^53 for later revisions and lease IDs, even if the clock is wrong. */
 export const RESTORED_REVISION_MAX = 2 ** 52;
 
 /**
@@ -61,23 +59,23 @@ export function restoredRevision(
 
 export interface RestoreOptions {
   readonly backup: SnapshotSource;
-  /** What a cluster is called that begins with the backup of this checksum. */
+  /** Derives the new cluster's ID from the backup's checksum. */
   readonly clusterIdOf: (checksum: number) => ClusterId;
   readonly founders: Configuration;
   /** See `StoreLimits`. */
   readonly snapshotBlockBytes: number;
 }
 
-/** What a data directory was founded from. */
+/** Identifies the restore that initialized a data directory. */
 export interface Restored {
   readonly clusterId: ClusterId;
-  /** Of the backup; see `SnapshotInfo`. */
+  /** The backup's checksum; see `SnapshotInfo`. */
   readonly checksum: number;
 }
 
 /**
- * Writes the new cluster's first snapshot and its term, durably, beside an unused hard state.
- * Errors: `StartupError` `data_unreadable` when the backup is no whole snapshot.
+ * Durably writes the new cluster's first snapshot and term. The hard state file must be unused.
+ * Throws `StartupError` `data_unreadable` if the backup is not a valid snapshot.
  */
 export function restoreSnapshot(fileSystem: FileSystem, options: RestoreOptions): Restored {
   const { backup, clusterIdOf, founders, snapshotBlockBytes } = options;
@@ -99,13 +97,13 @@ export function restoreSnapshot(fileSystem: FileSystem, options: RestoreOptions)
   return { clusterId, checksum: info.checksum };
 }
 
-/** Whether this is another backup than that of `checksum`, as far as it is one at all. */
+/** Whether `backup` is a readable backup with a different checksum. */
 export function isAnotherBackup(backup: SnapshotSource, checksum: number): boolean {
   let tail: Uint8Array;
   try {
     tail = backup.read(Math.max(0, backup.size() - END_BYTES), END_BYTES);
   } catch {
-    // Moved or removed since: it contradicts nothing, and is not needed.
+    // The backup was moved or deleted after the restore. It is no longer needed.
     return false;
   }
   const end = readEnd(tail);
@@ -117,7 +115,7 @@ function loadBackup(file: SnapshotSource) {
     return loadSnapshot({ file, expected: {}, makeProjection: () => new KvProjection() });
   } catch (error) {
     if (!(error instanceof SnapshotDamagedError)) throw error;
-    const how = "it is not a whole backup; give another one with --restore";
-    throw new StartupError("data_unreadable", `${error.message}: ${how}`);
+    const advice = "it is not a whole backup; give another one with --restore";
+    throw new StartupError("data_unreadable", `${error.message}: ${advice}`);
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Brings state and log back after a stop or a crash: the newest snapshot that can be used, and the
- * log behind it. A damaged one is set aside for the one before, from which the log goes on too, and
- * a log that is whole needs none.
+ * Recovers the state at startup from the newest usable snapshot and the log after it. If that
+ * snapshot is corrupt, recovery falls back to the previous one. A log that starts at entry 1 needs
+ * no snapshot.
  */
 import { FatalError } from "../../model/errors";
 import type { ClusterId, LogIndex, SnapshotInfo } from "../../model/types";
@@ -20,7 +20,7 @@ import { REPLACE_THIS_NODE } from "./data-files";
 import type { DurableMark } from "./hard-state-slot";
 
 export interface StateRecoveryOptions {
-  /** Where the log last was known to be durable. */
+  /** The last recorded durable position of the log. */
   readonly mark: DurableMark;
   readonly clusterId: ClusterId;
   readonly makeProjection: () => KvProjection;
@@ -28,38 +28,38 @@ export interface StateRecoveryOptions {
 }
 
 export interface RecoveredState {
-  /** As the snapshot has it, or blank. */
+  /** The snapshot's state, or an empty state. */
   readonly projection: KvProjection;
   readonly snapshot: RecoveredSnapshot | null;
   readonly log: RecoveredLog;
   /** Newest first. */
   readonly published: readonly SnapshotInfo[];
   /**
-   * Snapshots that could not be used. Where the log ends below the last entry of one, this node may
-   * have acknowledged what it has no more.
+   * Unusable snapshots. If the log ends before the last index of one of them, this node may have
+   * lost entries that it acknowledged.
    */
-  readonly damages: readonly Damage[];
+  readonly damages: readonly DamagedSnapshot[];
 }
 
-/** A snapshot's file that cannot be used, and why. */
-interface Damage {
+/** An unusable snapshot file and the reason. */
+interface DamagedSnapshot {
   readonly name: string;
-  /** By its name. */
+  /** Taken from the file name. */
   readonly lastIndex: LogIndex;
   readonly line: string;
 }
 
-interface Usable {
+interface UsableSnapshot {
   readonly snapshot: RecoveredSnapshot;
   readonly projection: KvProjection;
 }
 
-/** Errors: as `recoverLog`; `FatalError` `snapshot_corrupted`, `StartupError` `data_unreadable`. */
+/** Throws the errors of `recoverLog`, or `FatalError` `snapshot_corrupted`. */
 export function recoverState(
   fileSystem: FileSystem,
   options: StateRecoveryOptions,
 ): RecoveredState {
-  const damages: Damage[] = [];
+  const damages: DamagedSnapshot[] = [];
   const found = findSnapshots(fileSystem);
   const usable = findUsable(fileSystem, found, options, damages);
   const log = recoverLog(fileSystem, options.mark, usable?.snapshot.info ?? null);
@@ -76,8 +76,8 @@ export function recoverState(
 }
 
 /**
- * Sets damaged snapshots aside, and removes those that are not needed. Only once it is durable what
- * this node has forgotten: a start that is cut short before must find the same damage.
+ * Quarantines corrupt snapshots and removes obsolete ones. Call it only after `forgottenUpTo` is
+ * durable, because an interrupted start must find the same corruption again.
  */
 export function tidySnapshots(
   fileSystem: FileSystem,
@@ -90,13 +90,13 @@ export function tidySnapshots(
   keepOnly(fileSystem, published);
 }
 
-/** The newest one that is intact and that the log goes on from; null where none is needed. */
+/** Loads the newest intact snapshot that connects to the log. Returns null if there is none. */
 function findUsable(
   fileSystem: FileSystem,
   found: readonly FoundSnapshot[],
   options: StateRecoveryOptions,
-  damages: Damage[],
-): Usable | null {
+  damages: DamagedSnapshot[],
+): UsableSnapshot | null {
   const neededIndex = logReachesBackTo(fileSystem);
   for (const snapshot of found) {
     if (snapshot.lastIndex < neededIndex) break;
@@ -111,8 +111,8 @@ function load(
   fileSystem: FileSystem,
   found: FoundSnapshot,
   { clusterId, makeProjection }: StateRecoveryOptions,
-  damages: Damage[],
-): Usable | null {
+  damages: DamagedSnapshot[],
+): UsableSnapshot | null {
   const { lastIndex, lastTerm, name } = found;
   const opened = fileSystem.open(name, { create: false });
   const path = fileSystem.describe(name);
@@ -131,16 +131,19 @@ function load(
   }
 }
 
-function olderThan(usable: Usable | null, found: readonly FoundSnapshot[]): FoundSnapshot[] {
+function olderThan(
+  usable: UsableSnapshot | null,
+  found: readonly FoundSnapshot[],
+): FoundSnapshot[] {
   const index = usable?.snapshot.info.lastIndex ?? 0;
   return found.filter(({ lastIndex }) => lastIndex < index);
 }
 
-/** It is read as a whole only when it is needed. */
+/** Checks only the last record. An older snapshot is read in full only when it is needed. */
 function infoOrDamage(
   fileSystem: FileSystem,
   found: FoundSnapshot,
-  damages: Damage[],
+  damages: DamagedSnapshot[],
 ): SnapshotInfo | null {
   const info = readInfo(fileSystem, found);
   if (info !== null) return info;
@@ -152,7 +155,7 @@ function infoOrDamage(
 
 function corrupted(
   fileSystem: FileSystem,
-  damages: readonly Damage[],
+  damages: readonly DamagedSnapshot[],
   neededIndex: number,
 ): FatalError {
   const lines = damages.map(({ line }) => line).join("; ");

@@ -1,9 +1,9 @@
 /**
- * Authorizes each command with the accounts as of its entry. A right therefore ends at one position
- * in the log: every node refuses the commands after it, whichever node received them.
+ * Authorizes each command against the accounts as of its entry. Removing a right therefore takes
+ * effect at one log index on all nodes, whichever node received the request.
  *
- * These rules are separate from those in `model/request-kinds.ts` on purpose. They decide what an
- * entry does, so they may only change with a new level, whereas the table may change at any time.
+ * These rules are deliberately separate from `model/request-kinds.ts`. They determine the effect of
+ * an entry, so they may change only with a new level, whereas that table may change at any time.
  */
 
 import type { StoredCommand } from "../../codec/commands";
@@ -24,20 +24,20 @@ import { type AccountId, type Key, type LeaseId, NOBODY } from "../../model/type
 import type { KvState } from "./kv-state";
 
 export function isAllowed(state: KvState, id: AccountId, command: StoredCommand): boolean {
-  if (id === NOBODY) return isOfNode(command);
+  if (id === NOBODY) return isInternalCommand(command);
   if (id === OPERATOR) return command.op === "access";
   const account = state.access.get(id);
   if (account === undefined) return false;
   switch (command.op) {
     case "set":
     case "delete": {
-      // The same rights as for the transaction that a short command stands for.
+      // A short command needs the same rights as the equivalent transaction.
       const span = { key: command.key, end: null };
       const isBlind = command.op === "set" && command.condition === null;
       return isBlind ? mayWrite(account, span) : mayChange(account, span);
     }
     case "txn": {
-      // Level 4 takes the long form literally, so a set with a lease needs the right to read there.
+      // Level 4 checks the long form as stored, so a set with a lease needs read access there.
       const summary = summarize(state.level >= OWNER_LEVEL ? fromLongForm(command) : command);
       return (
         mayTransact(account, summary) &&
@@ -59,8 +59,8 @@ export function isAllowed(state: KvState, id: AccountId, command: StoredCommand)
   }
 }
 
-/** Commands that nodes propose by themselves, and batches of renewals that they have authorized. */
-const isOfNode = (command: StoredCommand): boolean =>
+/** Commands that nodes propose themselves, including batches of already authorized renewals. */
+const isInternalCommand = (command: StoredCommand): boolean =>
   command.op === "raiseLevel" ||
   command.op === "finishRestore" ||
   command.op === "compact" ||

@@ -1,13 +1,13 @@
 /**
- * The changes that are kept, in the order in which they were made, for those who watch. A change
- * has a place among them, which stays the same until another state is taken over.
+ * Reads the retained changes in order, for watches. The position of a change stays valid until a
+ * snapshot replaces the state.
  */
 import type { Key, Revision } from "../../model/types";
 import type { WatchedChange } from "../../model/watch";
 import { NO_SLOT, type Slot } from "./item-memory";
 import type { KvState } from "./kv-state";
 
-interface ChangeForm {
+interface ReadOptions {
   readonly wantsPrevious: boolean;
 }
 
@@ -18,16 +18,16 @@ export class ChangeReader {
     this.#state = state;
   }
 
-  /** The oldest revision whose changes are all kept. */
+  /** The oldest revision whose changes are all retained. */
   get oldestRevision(): Revision {
     return this.#state().eventsFrom;
   }
-  /** The place of the next change. */
+  /** The position that the next change will get. */
   get end(): number {
     return this.#state().events.end;
   }
 
-  /** The place of the first change of `revision`, or of a later one. */
+  /** Returns the position of the first change at or after `revision`. */
   find(revision: Revision): number {
     const { events } = this.#state();
     let low = events.first;
@@ -40,35 +40,35 @@ export class ChangeReader {
     return low;
   }
 
-  revisionAt(place: number): Revision {
+  revisionAt(position: number): Revision {
     const { events, versions } = this.#state();
-    return versions.revisionOf(events.at(place));
+    return versions.revisionOf(events.at(position));
   }
 
-  keyAt(place: number): Key {
+  keyAt(position: number): Key {
     const { events, versions } = this.#state();
-    return versions.open(events.at(place)).key();
+    return versions.open(events.at(position)).key();
   }
 
-  /** Of the keys and values that `read` answers. Units: bytes. */
-  byteLengthAt(place: number, { wantsPrevious }: ChangeForm): number {
+  /** Returns the total size of the keys and values that `read` would return. */
+  byteLengthAt(position: number, { wantsPrevious }: ReadOptions): number {
     const { events, versions } = this.#state();
-    const slot = events.at(place);
+    const slot = events.at(position);
     const previous = wantsPrevious ? versions.before(slot) : NO_SLOT;
     const previousBytes = previous === NO_SLOT ? 0 : versions.open(previous).byteLength;
     return versions.open(slot).byteLength + previousBytes;
   }
 
-  read(place: number, { wantsPrevious }: ChangeForm): WatchedChange {
+  read(position: number, { wantsPrevious }: ReadOptions): WatchedChange {
     const { events, versions } = this.#state();
-    const slot = events.at(place);
+    const slot = events.at(position);
     const key = versions.open(slot).key();
-    const item = this.#itemOf(slot, key);
-    const previous = wantsPrevious ? this.#itemOf(versions.before(slot), key) : null;
+    const item = this.#readItem(slot, key);
+    const previous = wantsPrevious ? this.#readItem(versions.before(slot), key) : null;
     return { key, item, previous };
   }
 
-  #itemOf(slot: Slot, key: Key): WatchedChange["item"] {
+  #readItem(slot: Slot, key: Key): WatchedChange["item"] {
     if (slot === NO_SLOT) return null;
     const item = this.#state().versions.open(slot);
     return item.isTombstone ? null : item.toKeyValue(key);

@@ -1,12 +1,10 @@
-/** The order of the changes in the history. */
 import type { Slot } from "./item-memory";
 
 const CHUNK_EVENTS = 4096;
 
 /**
- * The versions of all keys, by their slots, in the order in which they were made. An event keeps
- * its position, and what was written never changes: so a range of positions from `range` can be
- * read although the queue has gone on.
+ * The slots of all retained versions, in the order of their creation. Positions are stable and
+ * written chunks are immutable, so the result of `range` stays valid while the queue changes.
  */
 export class EventQueue {
   #chunks: Uint32Array[] = [];
@@ -22,14 +20,14 @@ export class EventQueue {
   }
 
   push(slot: Slot): void {
-    const place = (this.end - this.#base) % CHUNK_EVENTS;
-    if (place === 0) this.#chunks.push(new Uint32Array(CHUNK_EVENTS));
+    const offset = (this.end - this.#base) % CHUNK_EVENTS;
+    if (offset === 0) this.#chunks.push(new Uint32Array(CHUNK_EVENTS));
     const chunk = this.#chunks.at(-1);
-    if (chunk !== undefined) chunk[place] = slot;
+    if (chunk !== undefined) chunk[offset] = slot;
     this.end++;
   }
 
-  /** The event at a position from `first` up to, excluding, `end`. */
+  /** Returns the event at `position`, which must be in [first, end). */
   at(position: number): Slot {
     return eventAt(this.#chunks, position - this.#base);
   }
@@ -42,15 +40,15 @@ export class EventQueue {
     this.#base += CHUNK_EVENTS;
   }
 
-  /** The events that are there now, also after later changes. */
+  /** Returns a view of the current events that later changes do not affect. */
   range(): Iterable<Slot> {
     return eventsIn([...this.#chunks], this.first - this.#base, this.end - this.#base);
   }
 }
 
 function* eventsIn(chunks: readonly Uint32Array[], start: number, end: number) {
-  for (let place = start; place < end; place++) yield eventAt(chunks, place);
+  for (let offset = start; offset < end; offset++) yield eventAt(chunks, offset);
 }
 
-const eventAt = (chunks: readonly Uint32Array[], place: number): Slot =>
-  chunks[Math.floor(place / CHUNK_EVENTS)]?.[place % CHUNK_EVENTS] ?? 0;
+const eventAt = (chunks: readonly Uint32Array[], offset: number): Slot =>
+  chunks[Math.floor(offset / CHUNK_EVENTS)]?.[offset % CHUNK_EVENTS] ?? 0;

@@ -1,9 +1,9 @@
 /**
- * A fast 128-bit hash of what the store holds: against accidents, not against attackers.
+ * A fast, non-cryptographic 128-bit hash of the store's data.
  *
- * Source: the rounds of MurmurHash3 x86_128 (Austin Appleby, public domain). A field is padded with
- * zeros to blocks of four 32-bit words and followed by its length, so that no two lists of fields
- * look alike. Fingerprints outlive a release: fields, constants and rounds never change.
+ * It uses the rounds of MurmurHash3 x86_128 (Austin Appleby, public domain). Each field is
+ * zero-padded to blocks of four 32-bit words and followed by its length, which keeps field
+ * boundaries unambiguous. Hashes are persisted, so fields, constants and rounds must never change.
  */
 import { viewOf } from "../../codec/byte-reader";
 import { UTF8_BYTES_PER_UNIT_MAX } from "../../codec/byte-writer";
@@ -13,9 +13,9 @@ import { type Key, VALUE_KINDS, type Value } from "../../model/types";
 
 /** Four 32-bit words. */
 const BLOCK_BYTES = 16;
-/** Room for a short text. */
-const STRETCH_BYTES = 16 * 1024;
-const SHORT_TEXT_UNITS = Math.floor(STRETCH_BYTES / UTF8_BYTES_PER_UNIT_MAX);
+/** Size of the scratch buffer for short strings. */
+const SCRATCH_BYTES = 16 * 1024;
+const SHORT_TEXT_UNITS = Math.floor(SCRATCH_BYTES / UTF8_BYTES_PER_UNIT_MAX);
 
 const C1 = 0x239b961b;
 const C2 = 0xab0e9789;
@@ -23,10 +23,10 @@ const C3 = 0x38b34ae5;
 const C4 = 0xa1e38b93;
 
 const encoder = new TextEncoder();
-const stretch = new Uint8Array(STRETCH_BYTES);
-const stretchView = new DataView(stretch.buffer);
-/** A block that is padded. */
-const rest = new DataView(new ArrayBuffer(BLOCK_BYTES));
+const scratch = new Uint8Array(SCRATCH_BYTES);
+const scratchView = new DataView(scratch.buffer);
+/** Holds the last, partial block of a field. */
+const paddedBlock = new DataView(new ArrayBuffer(BLOCK_BYTES));
 
 export class Hash128 {
   /** The four lanes; they hold the hash after `finish`. */
@@ -36,54 +36,52 @@ export class Hash128 {
   d = 0;
   #blocks = 0;
 
-  /** Two whole numbers from 0 to 2^53 - 1: one block. */
+  /** Adds two integers from 0 to 2^53 - 1 as one block. */
   numbers(first: number, second: number): this {
     return this.#mix(first | 0, (first / 2 ** 32) | 0, second | 0, (second / 2 ** 32) | 0);
   }
 
-  /** A text's UTF-8. */
+  /** Adds a string as UTF-8. */
   text(text: string): this {
     if (text.length > SHORT_TEXT_UNITS) return this.bytes(encoder.encode(text));
-    const { written } = encoder.encodeInto(text, stretch);
-    return this.within(stretchView, 0, written);
+    const { written } = encoder.encodeInto(text, scratch);
+    return this.within(scratchView, 0, written);
   }
 
-  /** A key's bytes. */
   key(key: Key): this {
-    if (key.length > STRETCH_BYTES) return this.bytes(bytesOfKey(key));
-    for (let at = 0; at < key.length; at++) stretch[at] = key.charCodeAt(at);
-    return this.within(stretchView, 0, key.length);
+    if (key.length > SCRATCH_BYTES) return this.bytes(bytesOfKey(key));
+    for (let at = 0; at < key.length; at++) scratch[at] = key.charCodeAt(at);
+    return this.within(scratchView, 0, key.length);
   }
 
-  /** Bytes, or the UTF-8 of a text. */
   bytes(bytes: Uint8Array): this {
     return this.within(viewOf(bytes), 0, bytes.length);
   }
 
-  /** Those from `start` up to, excluding, `end`: nothing is copied but what must be padded. */
+  /** Adds the bytes in [start, end). Only a partial last block is copied. */
   within(view: DataView, start: number, end: number): this {
     let at = start;
     for (; at + BLOCK_BYTES <= end; at += BLOCK_BYTES) this.#block(view, at);
     if (at < end) {
-      rest.setFloat64(0, 0);
-      rest.setFloat64(8, 0);
-      for (let place = 0; at < end; at++) rest.setUint8(place++, view.getUint8(at));
-      this.#block(rest, 0);
+      paddedBlock.setFloat64(0, 0);
+      paddedBlock.setFloat64(8, 0);
+      for (let offset = 0; at < end; at++) paddedBlock.setUint8(offset++, view.getUint8(at));
+      this.#block(paddedBlock, 0);
     }
     return this.numbers(end - start, 0);
   }
 
-  /** A value with its kind. */
+  /** Adds a value and its kind. */
   value({ bytes, end, kind, start }: ValueInPlace): this {
     return this.valueWithin(kind, viewOf(bytes), start, end);
   }
 
-  /** The same for a caller that has a view of the bytes. */
+  /** Like `value`, for a caller that already has a `DataView`. */
   valueWithin(kind: Value["kind"], view: DataView, start: number, end: number): this {
     return this.numbers(VALUE_KINDS.indexOf(kind), 0).within(view, start, end);
   }
 
-  /** Spreads every bit over every lane. The lanes are the hash then. */
+  /** Runs the finalization mix. Afterwards the lanes contain the hash. */
   finish(): this {
     const a = avalanche(this.a ^ this.#blocks);
     const b = avalanche(this.b ^ this.#blocks);
@@ -105,7 +103,7 @@ export class Hash128 {
     );
   }
 
-  /** A block, by its words. */
+  /** Mixes in one block of four words. */
   #mix(first: number, second: number, third: number, fourth: number): this {
     this.a ^= Math.imul(rotate(Math.imul(first, C1), 15), C2);
     this.a = (Math.imul((rotate(this.a, 19) + this.b) | 0, 5) + 0x561ccd1b) | 0;
@@ -120,10 +118,10 @@ export class Hash128 {
   }
 }
 
-/** A 32-bit word turned to the left. */
+/** Rotates a 32-bit word left. */
 export const rotate = (word: number, by: number): number => (word << by) | (word >>> (32 - by));
 
-/** MurmurHash3's last step: every bit of a word over all of it. */
+/** MurmurHash3's finalizer, which makes every output bit depend on every input bit. */
 export function avalanche(word: number): number {
   let mixed = Math.imul(word ^ (word >>> 16), 0x85ebca6b);
   mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);

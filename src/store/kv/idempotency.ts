@@ -1,6 +1,6 @@
 /**
- * The first answers to commands with an idempotency key: a retry gets the same answer and has no
- * second effect. The table is replicated state, so what it keeps depends on the entries alone.
+ * Caches the results of commands with an idempotency key, so that a retry gets the original result
+ * and is not applied again. The table is replicated state, so its contents depend only on the log.
  */
 
 import type { ByteReader } from "../../codec/byte-reader";
@@ -16,50 +16,50 @@ import { readOwner, readText, writeOwner, writeText } from "./item-bytes";
 import type { Fingerprint, RememberedAnswer } from "./remembered-answer";
 import { detailOf, RESULT_KINDS } from "./state-hash";
 
-/** An answer is kept until it is older than the one *and* has more behind it than the other. */
+/** A result is evicted only when it exceeds both `ageMsMin` and `newerKeysMin`. */
 export interface IdempotencyLimits {
-  /** By the times of the entries, which only a leader advances. Units: ms. */
+  /** Minimum retention, measured with the timestamps of log entries. */
   readonly ageMsMin: number;
-  /** How many newer keys. */
+  /** A result is retained until at least this many newer ones exist. */
   readonly newerKeysMin: number;
   /**
-   * How many answers one entry may remove, so that no entry is slow after a pause. More than the
-   * one that an entry can add, so that the table shrinks.
+   * Maximum number of evictions per entry, which keeps entries fast after an idle period. It must
+   * exceed the one result that an entry can add, so that the table shrinks.
    */
   readonly evictionsPerEntryMax: number;
 }
 
-/** The same on every node, hence not a setting. */
+/** These are not configurable, because they must be equal on all nodes. */
 export const IDEMPOTENCY_LIMITS: IdempotencyLimits = {
   ageMsMin: 10 * 60 * 1000,
   newerKeysMin: 100_000,
   evictionsPerEntryMax: 4,
 };
 
-interface Link extends RememberedAnswer {
-  newer: Link | null;
+interface ListNode extends RememberedAnswer {
+  newer: ListNode | null;
 }
 
-const NO_ANSWERS: readonly RememberedAnswer[] = [];
+const NO_RESULTS: readonly RememberedAnswer[] = [];
 
 export class IdempotencyTable {
-  /** How many answers there are. */
+  /** The number of cached results. */
   size = 0;
-  /** Several accounts can use one key. Their answers are in the order of their entries. */
-  readonly #byKey = new Map<string, Link[]>();
-  #oldest: Link | null = null;
-  #newest: Link | null = null;
+  /** Several accounts can use the same key. Their results are in log order. */
+  readonly #byKey = new Map<string, ListNode[]>();
+  #oldest: ListNode | null = null;
+  #newest: ListNode | null = null;
 
   constructor(readonly limits: IdempotencyLimits = IDEMPOTENCY_LIMITS) {}
 
   get(key: string): readonly RememberedAnswer[] {
-    return this.#byKey.get(key) ?? NO_ANSWERS;
+    return this.#byKey.get(key) ?? NO_RESULTS;
   }
 
-  /** Remembers an answer. Its owner must not have one with the same key. */
-  add(answer: RememberedAnswer): void {
-    const { key, owner, fingerprint, timeMs, result } = answer;
-    const link: Link = { key, owner, fingerprint, timeMs, result, newer: null };
+  /** Caches a result. Its owner must not already have one with the same key. */
+  add(cached: RememberedAnswer): void {
+    const { key, owner, fingerprint, timeMs, result } = cached;
+    const link: ListNode = { key, owner, fingerprint, timeMs, result, newer: null };
     if (this.#newest === null) this.#oldest = link;
     else this.#newest.newer = link;
     this.#newest = link;
@@ -69,8 +69,8 @@ export class IdempotencyTable {
     this.size++;
   }
 
-  /** Lets go, oldest first, of what need not be kept at `nowMs`; tells of each. */
-  evict(nowMs: number, onEvicted: (answer: RememberedAnswer) => void): void {
+  /** Evicts expired results, oldest first, and calls `onEvicted` for each. */
+  evict(nowMs: number, onEvicted: (cached: RememberedAnswer) => void): void {
     for (let count = 0; count < this.limits.evictionsPerEntryMax; count++) {
       const oldest = this.#oldest;
       if (oldest === null || !this.#mayEvict(oldest, nowMs)) return;
@@ -85,8 +85,8 @@ export class IdempotencyTable {
   }
 
   /**
-   * The answers that are in the table now, oldest first, also after later changes: a removed link
-   * keeps its reference to the next one.
+   * Returns the current results, oldest first. Later changes do not affect the view, because an
+   * evicted node keeps its link to the next one.
    */
   cut(): Iterable<RememberedAnswer> {
     const oldest = this.#oldest;
@@ -126,34 +126,35 @@ function hashWrite(hash: Hash128, command: ShortCommand): void {
 }
 
 /**
- * What the earlier uses of an idempotency key mean for a command: the answer to repeat, a mismatch,
- * or null if the command is new. `account` is undefined where answers have no owner.
+ * Classifies a command by the earlier uses of its idempotency key. Returns the cached result for a
+ * retry, "mismatch" for a conflicting use, or null for a new command. `account` is undefined if
+ * results have no owners.
  *
- * An identical command is a retry whichever account sends it, so it is never applied twice. That
- * reveals nothing to an unrelated account, because it must have the rights to the same keys. A
- * grant names no keys, so it is a retry only for an account that is related to the lease's owner.
+ * An identical command is a retry whichever account sends it, so it is never applied twice. This
+ * leaks nothing, because the account needs rights to the same keys. A grant names no keys, so it is
+ * a retry only for an account that is related to the lease's owner.
  *
  * A different command is a mismatch only if the key was used without an owner or by a related
- * account. An administrator is related to most accounts, but none of them can use up its keys.
+ * account. Administrators are exempt from the latter, because they are related to most accounts.
  */
 export function findEarlierUse(
-  answers: readonly RememberedAnswer[],
+  cachedResults: readonly RememberedAnswer[],
   { fingerprint, isGrant }: { readonly fingerprint: Fingerprint; readonly isGrant: boolean },
   access: AccessTable,
   account: Account | undefined,
 ): RememberedAnswer | "mismatch" | null {
   let found: RememberedAnswer | "mismatch" | null = null;
-  for (const answer of answers) {
-    const { owner } = answer;
+  for (const cached of cachedResults) {
+    const { owner } = cached;
     const isOwn = account === undefined || owner === null || owner === account.name;
     const other = isOwn ? undefined : access.named(owner);
     const isRelated = account !== undefined && other !== undefined && areRelated(account, other);
-    if (!sameFingerprint(answer.fingerprint, fingerprint)) {
+    if (!sameFingerprint(cached.fingerprint, fingerprint)) {
       if (isOwn || (isRelated && account.cluster !== "administer")) found ??= "mismatch";
     } else if (isOwn) {
-      return answer;
+      return cached;
     } else if (!isGrant || isRelated || other === undefined) {
-      if (found === null || found === "mismatch") found = answer;
+      if (found === null || found === "mismatch") found = cached;
     }
   }
   return found;
@@ -163,11 +164,11 @@ export const sameFingerprint = (one: Fingerprint, other: Fingerprint): boolean =
   one.a === other.a && one.b === other.b && one.c === other.c && one.d === other.d;
 
 /**
- * Writes a remembered answer: key · fingerprint · timeMs · kind of result · revision · term ·
- * index · detail, a transaction's path, and the owner.
+ * Encodes a cached result: key, fingerprint, timeMs, result kind, revision, term, index, detail,
+ * the path if it is a transaction, and the owner.
  */
-export function writeAnswer(writer: ByteWriter, answer: RememberedAnswer, level: number): void {
-  const { fingerprint, key, result, timeMs } = answer;
+export function writeAnswer(writer: ByteWriter, cached: RememberedAnswer, level: number): void {
+  const { fingerprint, key, result, timeMs } = cached;
   writeText(writer, key);
   writer
     .u32(fingerprint.a)
@@ -181,13 +182,13 @@ export function writeAnswer(writer: ByteWriter, answer: RememberedAnswer, level:
     .varint(result.index)
     .longVarint(detailOf(result));
   if (result.kind === "txn") writeText(writer, result.path);
-  writeOwner(writer, answer.owner, level);
+  writeOwner(writer, cached.owner, level);
 }
 
-/** Errors: `MalformedError`. */
+/** Throws `MalformedError`. */
 export function readAnswer(reader: ByteReader, level: number): RememberedAnswer {
   const key = readText(reader);
-  // As the hash leaves them: signed.
+  // `Hash128` produces signed words.
   const word = () => reader.u32() | 0;
   const fingerprint = { a: word(), b: word(), c: word(), d: word() };
   const timeMs = reader.f64();

@@ -1,15 +1,14 @@
 /**
- * An item as bytes, the same in memory and in a snapshot, so that the one is copied from the other:
+ * Encoding of items. Memory and snapshots use the same bytes, so they can be copied directly.
  *
- *     kind of value · key · value · modRevision · modRevision - createRevision · version · lease
+ * An item is one version of a key. Its fields are the value kind, key, value, modRevision,
+ * modRevision - createRevision, version and lease. A deletion is a tombstone with an empty value.
+ * The lease is present only if the kind has the `HAS_LEASE` flag.
  *
- * An item is one version of a key. A deleted key's last one is a tombstone, whose value is empty.
- * The key, text and JSON begin with twice their length in bytes; the lowest bit, which earlier
- * versions set for ASCII, is ignored. Bytes begin with their length. The lease stands only where
- * the kind says so.
+ * Keys, text and JSON are prefixed with twice their byte length. The lowest bit, which earlier
+ * versions set for ASCII, is ignored. Binary values are prefixed with their plain length.
  *
- * Written by hand rather than by msgpack, because there are millions of them: a third of the time
- * either way, and less to compress.
+ * This encoding is three times as fast as msgpack, and smaller.
  */
 
 import { readLatin1, readUtf8 } from "../../base/bytes";
@@ -31,17 +30,17 @@ import {
 } from "../../model/types";
 
 const encoder = new TextEncoder();
-const NOTHING = new Uint8Array(0);
+const EMPTY = new Uint8Array(0);
 
 const NO_VALUE: Value = { kind: "text", text: "" };
 
-/** Kinds of values by the number of an item's kind; a tombstone's value is no bytes. */
+/** The value kind for each item kind. A tombstone has an empty binary value. */
 const KINDS: readonly Value["kind"][] = [...VALUE_KINDS, "bytes"];
 const TOMBSTONE = 3;
-/** Is added to a kind. */
+/** A flag in the kind byte. */
 const HAS_LEASE = 0x08;
 
-/** One version of a key, its value where it stands. */
+/** A version of a key that is about to be stored. */
 export interface NewItem {
   readonly key: Key;
   /** null for a tombstone. */
@@ -49,14 +48,13 @@ export interface NewItem {
   readonly createRevision: Revision;
   readonly modRevision: Revision;
   readonly version: number;
-  /** To which the key is attached. */
   readonly lease: LeaseId;
 }
 
-/** Used again for each item, because nothing else runs meanwhile. */
+/** Shared between calls, which is safe because encoding is synchronous. */
 const writer = new ByteWriter();
 
-/** An item's bytes, for use until the next call. */
+/** Encodes an item. The result is valid until the next call. */
 export function encodeItem(item: NewItem): Extent {
   const { key, lease, value } = item;
   const kind = value === null ? TOMBSTONE : VALUE_KINDS.indexOf(value.kind);
@@ -77,7 +75,7 @@ function writeValue(writer: ByteWriter, value: ValueInPlace): void {
   writer.varint(value.kind === "bytes" ? length : length * 2).copy(value);
 }
 
-/** Text behind its length, as the value of an item. */
+/** Writes a length-prefixed string, encoded like a text value. */
 export function writeText(writer: ByteWriter, text: string): void {
   const bytes = encoder.encode(text);
   writeValue(writer, { kind: "text", bytes, start: 0, end: bytes.length });
@@ -94,15 +92,12 @@ export function writeOwner(writer: ByteWriter, owner: Owner, level: number): voi
 export const readOwner = (reader: ByteReader, level: number): Owner =>
   level >= OWNER_LEVEL ? readText(reader) || null : null;
 
-/**
- * One item's fields as positions in its memory. No text is made of them before it is needed. Used
- * again for each item.
- */
+/** A reusable view of one encoded item. It holds offsets and decodes strings only on demand. */
 export class ItemFields {
-  bytes: Uint8Array = NOTHING;
-  /** Of the same memory. */
-  view: DataView = new DataView(NOTHING.buffer);
-  /** Where the item begins and, excluding, ends; likewise its key and its value. */
+  bytes: Uint8Array = EMPTY;
+  /** A view of `bytes`. */
+  view: DataView = new DataView(EMPTY.buffer);
+  /** Offsets of the item, its key and its value. Each end is exclusive. */
   start = 0;
   end = 0;
   keyStart = 0;
@@ -116,7 +111,7 @@ export class ItemFields {
   version = 0;
   lease = NO_LEASE;
 
-  /** Takes the item apart at which `reader` stands. Errors: `MalformedError`. */
+  /** Parses the item at the reader's position. Throws `MalformedError`. */
   read(reader: ByteReader): this {
     this.bytes = reader.bytes;
     this.view = reader.view;
@@ -138,7 +133,7 @@ export class ItemFields {
     return this;
   }
 
-  /** Of key and value. */
+  /** The combined size of the key and the value. */
   get byteLength(): number {
     return this.keyEnd - this.keyStart + this.valueEnd - this.valueStart;
   }
@@ -147,12 +142,12 @@ export class ItemFields {
     return readLatin1(this.bytes, this.keyStart, this.keyEnd) as Key;
   }
 
-  /** It shares no memory with the bytes. `key` is the item's own, if it is known. */
+  /** Copies the item to a new object. Pass `key` to avoid decoding it again. */
   toKeyValue(key = this.key()): KeyValue {
     return this.#toKeyValue(key, this.#readValue());
   }
 
-  /** The same without its value. */
+  /** Like `toKeyValue`, but with an empty value. */
   toKeyOnly(key: Key): KeyValue {
     return this.#toKeyValue(key, NO_VALUE);
   }

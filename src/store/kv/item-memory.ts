@@ -1,10 +1,10 @@
 /**
- * The items' bytes, one behind the other in chunks of memory. As JavaScript objects an item costs
- * about 500 bytes of heap, which the garbage collector scans again and again; so it is a few
- * numbers beside its bytes, and a snapshot copies these as they stand.
+ * An arena that stores encoded items in large chunks. As a JavaScript object, an item would take
+ * about 500 bytes of heap that the garbage collector scans repeatedly. Snapshots also copy the
+ * encoded bytes directly.
  *
- * Written bytes never change. Once less than half of a full chunk is in use, its items are copied
- * to the newest chunk and its memory is freed. So chunks take at most about twice what is used.
+ * Written bytes are immutable. When less than half of a full chunk is live, its items move to the
+ * newest chunk and it is freed, so the arena is at most about twice the size of the live data.
  */
 import { assert } from "../../base/assert";
 import { ByteReader } from "../../codec/byte-reader";
@@ -12,45 +12,43 @@ import { ByteWriter, type Extent } from "../../codec/byte-writer";
 import { ItemFields } from "./item-bytes";
 import { NumberTable } from "./number-tables";
 
-/** An item's number, from 1, which stays the same when its bytes move. */
+/** A handle for an item, starting at 1. It stays the same when the item moves. */
 export type Slot = number;
-/** Stands for no item. */
 export const NO_SLOT = 0;
 
-/** No chunk is longer, hence no item. Units: bytes. */
+/** Hard limit for the size of a chunk, and therefore of an item. */
 const CHUNK_BYTES_LIMIT = 2 ** 24;
-/** The number of a memory's first chunk, which has room for nothing: no item is there. */
-const NOWHERE = 0;
-/** In front of each item. Units: bytes. */
-const HEAD_BYTES = 8;
+/** The number of the initial, zero-length chunk. It marks a free slot. */
+const NO_CHUNK = 0;
+/** Size of the header before each item. */
+const HEADER_BYTES = 8;
 
-/** No more of a chunk that is full is left unwritten than one in so many bytes. */
+/** A finished chunk is shrunk if more than 1/8 of it is unwritten. */
 const UNWRITTEN_SHARE = 8;
 
 /**
- * A chunk is as large as all before it, within these: a small state takes little. What is left of a
- * sparse one moves within one apply: of a large chunk of tiny items that is a ms or two.
- * Units: bytes.
+ * A new chunk is as large as all existing ones together, within these bounds, so a small state
+ * needs little memory. A sparse chunk is evacuated within one apply, which takes up to about 2 ms.
  */
 export const CHUNK_BYTES_MIN = 4 * 1024;
 export const CHUNK_BYTES_MAX = 256 * 1024;
 
 export class ItemMemory {
-  /** By number. */
+  /** Indexed by chunk number. */
   readonly #chunks = new Map<number, MemoryChunk>();
-  /** The one that is written to; the first has no room for anything. */
-  #current = new MemoryChunk(NOWHERE, 0);
+  /** The chunk that receives new items. */
+  #current = new MemoryChunk(NO_CHUNK, 0);
   #chunkBytes = 0;
-  /** By slot, where its item is: its chunk's number, `NOWHERE` for a free slot, and the offset. */
+  /** The chunk number and offset of each slot. A free slot has `NO_CHUNK`. */
   readonly #chunkOf = new NumberTable();
   readonly #offsetOf = new NumberTable();
   readonly #freeSlots: Slot[] = [];
   #lastSlot: Slot = NO_SLOT;
-  /** Chunks that are full, and may be sparse. */
-  readonly #suspects: MemoryChunk[] = [];
+  /** Full chunks that may be sparse. */
+  readonly #compactionCandidates: MemoryChunk[] = [];
   readonly #fields = new ItemFields();
 
-  /** What the chunks take. Units: bytes. */
+  /** The total size of all chunks. */
   get byteLength(): number {
     return this.#chunkBytes;
   }
@@ -58,35 +56,35 @@ export class ItemMemory {
   /** Adds an item with a copy of its bytes. */
   add(item: Extent): Slot {
     const slot = this.#freeSlots.pop() ?? ++this.#lastSlot;
-    const chunk = this.#roomFor(item.end - item.start);
-    this.#place(slot, chunk, chunk.write(slot, item));
-    this.#clean();
+    const chunk = this.#chunkWithSpace(item.end - item.start);
+    this.#setLocation(slot, chunk, chunk.write(slot, item));
+    this.#compact();
     return slot;
   }
 
   remove(slot: Slot): void {
     const chunk = this.#chunkAt(slot);
     chunk.release(this.#offsetOf.get(slot));
-    if (chunk !== this.#current && chunk.isSparse) this.#suspects.push(chunk);
-    this.#chunkOf.set(slot, NOWHERE);
+    if (chunk !== this.#current && chunk.isSparse) this.#compactionCandidates.push(chunk);
+    this.#chunkOf.set(slot, NO_CHUNK);
     this.#freeSlots.push(slot);
-    this.#clean();
+    this.#compact();
   }
 
-  /** No item has a higher slot. */
+  /** The highest slot that was ever allocated. */
   get lastSlot(): Slot {
     return this.#lastSlot;
   }
   has(slot: Slot): boolean {
-    return this.#chunkOf.get(slot) !== NOWHERE;
+    return this.#chunkOf.get(slot) !== NO_CHUNK;
   }
 
-  /** An item's fields, for use until the next call. */
+  /** Returns an item's fields. They are valid until the next call. */
   open(slot: Slot): ItemFields {
     return this.#chunkAt(slot).open(this.#offsetOf.get(slot), this.#fields);
   }
 
-  /** Where an item's bytes are, until the next call that writes. */
+  /** Returns an item's bytes. They are valid until the next write. */
   extentOf(slot: Slot): Extent {
     return this.#chunkAt(slot).extentOf(this.#offsetOf.get(slot));
   }
@@ -97,16 +95,16 @@ export class ItemMemory {
     return chunk;
   }
 
-  #place(slot: Slot, chunk: MemoryChunk, offset: number): void {
+  #setLocation(slot: Slot, chunk: MemoryChunk, offset: number): void {
     this.#chunkOf.set(slot, chunk.number);
     this.#offsetOf.set(slot, offset);
   }
 
-  /** A chunk with room for so many bytes of an item. */
-  #roomFor(itemBytes: number): MemoryChunk {
+  /** Returns the current chunk, or a new one if the item does not fit. */
+  #chunkWithSpace(itemBytes: number): MemoryChunk {
     const full = this.#current;
     if (full.hasRoom(itemBytes)) return full;
-    const needed = HEAD_BYTES + itemBytes;
+    const needed = HEADER_BYTES + itemBytes;
     assert(needed <= CHUNK_BYTES_LIMIT, "an item is no longer than a chunk may be");
     this.#chunkBytes -= full.byteLength;
     full.finish();
@@ -116,45 +114,45 @@ export class ItemMemory {
     this.#chunks.set(chunk.number, chunk);
     this.#chunkBytes += chunk.byteLength;
     this.#current = chunk;
-    this.#suspects.push(full);
+    this.#compactionCandidates.push(full);
     return chunk;
   }
 
-  /** It ends: a chunk that was written by moving alone is all in use, hence not sparse. */
-  #clean(): void {
-    for (let chunk = this.#suspects.pop(); chunk; chunk = this.#suspects.pop()) {
-      if (chunk.isSparse && this.#chunks.has(chunk.number)) this.#empty(chunk);
+  /** Evacuates sparse chunks. This terminates because a chunk of moved items is never sparse. */
+  #compact(): void {
+    for (
+      let chunk = this.#compactionCandidates.pop();
+      chunk;
+      chunk = this.#compactionCandidates.pop()
+    ) {
+      if (chunk.isSparse && this.#chunks.has(chunk.number)) this.#evacuate(chunk);
     }
   }
 
-  #empty(chunk: MemoryChunk): void {
+  #evacuate(chunk: MemoryChunk): void {
     this.#chunkBytes -= chunk.byteLength;
     for (const { offset, slot } of chunk.contents()) {
       if (this.#chunkOf.get(slot) !== chunk.number || this.#offsetOf.get(slot) !== offset) continue;
       const extent = chunk.extentOf(offset);
-      const next = this.#roomFor(extent.end - extent.start);
-      this.#place(slot, next, next.write(slot, extent));
+      const next = this.#chunkWithSpace(extent.end - extent.start);
+      this.#setLocation(slot, next, next.write(slot, extent));
     }
     this.#chunks.delete(chunk.number);
   }
 }
 
-/**
- * A chunk of an `ItemMemory`: items one behind the other, each behind its length and its slot.
- *
- *     u32 length of item · u32 slot · item · u32 length · ...
- */
+/** A chunk of an `ItemMemory`. It is a sequence of `u32 length | u32 slot | item`. */
 class MemoryChunk {
-  /** Whose memory the chunk is: it has room for what is written, so it never grows. */
+  /** Owns the chunk's buffer. It never grows, because callers check for space first. */
   #writer: ByteWriter;
   readonly #reader: ByteReader;
-  /** Written up to here. */
+  /** The write offset. */
   #end = 0;
-  /** Of that, what belongs to items that are still here, heads and all. */
+  /** The size of the live items, including their headers. */
   #usedBytes = 0;
 
   constructor(
-    /** Greater than those of all chunks before it. */
+    /** Chunk numbers increase monotonically. */
     readonly number: number,
     byteLength: number,
   ) {
@@ -171,12 +169,12 @@ class MemoryChunk {
   }
 
   hasRoom(itemBytes: number): boolean {
-    return this.#end + HEAD_BYTES + itemBytes <= this.#reader.bytes.length;
+    return this.#end + HEADER_BYTES + itemBytes <= this.#reader.bytes.length;
   }
 
   /**
-   * Gives back room that was never used, for nothing more is written here. The next item may have
-   * been too long for a chunk that is nearly empty.
+   * Frees the unwritten space of a chunk that receives no more items. It can be nearly empty if the
+   * next item was too large for it.
    */
   finish(): void {
     const unwritten = this.byteLength - this.#end;
@@ -190,30 +188,30 @@ class MemoryChunk {
     const offset = this.#end;
     const itemBytes = item.end - item.start;
     this.#writer.u32(itemBytes).u32(slot).copy(item);
-    this.#end += HEAD_BYTES + itemBytes;
-    this.#usedBytes += HEAD_BYTES + itemBytes;
+    this.#end += HEADER_BYTES + itemBytes;
+    this.#usedBytes += HEADER_BYTES + itemBytes;
     return offset;
   }
 
-  /** Reads the fields of the item that stands here. */
+  /** Reads the fields of the item at `offset`. */
   open(offset: number, fields: ItemFields): ItemFields {
-    this.#reader.position = offset + HEAD_BYTES;
+    this.#reader.position = offset + HEADER_BYTES;
     return fields.read(this.#reader);
   }
 
-  /** Where the bytes are of the item that stands here. */
+  /** Returns the bytes of the item at `offset`. */
   extentOf(offset: number): Extent {
     const { bytes, view } = this.#reader;
-    const start = offset + HEAD_BYTES;
+    const start = offset + HEADER_BYTES;
     return { bytes, start, end: start + view.getUint32(offset) };
   }
 
   /** Marks the bytes of an item as unused. */
   release(offset: number): void {
-    this.#usedBytes -= HEAD_BYTES + this.#reader.view.getUint32(offset);
+    this.#usedBytes -= HEADER_BYTES + this.#reader.view.getUint32(offset);
   }
 
-  /** The offset of each item that was ever written here, and its slot. */
+  /** Yields the offset and slot of every item in the chunk, including removed ones. */
   *contents(): Generator<{ readonly offset: number; readonly slot: Slot }> {
     for (let offset = 0; offset < this.#end; offset = this.extentOf(offset).end) {
       yield { offset, slot: this.#reader.view.getUint32(offset + 4) };

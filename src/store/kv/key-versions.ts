@@ -1,9 +1,9 @@
 /**
- * All keys with their versions. Those of a key form a list from the newest to the oldest.
+ * Multi-version storage of keys. The versions of each key form a linked list from newest to oldest.
  *
- * Which versions the state is done with depends on the log's entries alone: it frees them. A freed
- * version stays in memory as long as a pin covers it, so that a list, a snapshot or a backup reads
- * one state to its end while new entries are applied.
+ * When a version is freed depends only on the log. A freed version stays in memory while a pin
+ * covers it, so that a list, snapshot or backup can read a consistent state while entries are
+ * applied.
  */
 import { assert } from "../../base/assert";
 import type { Extent } from "../../codec/byte-writer";
@@ -14,43 +14,43 @@ import { type KeyId, KeyIndex, NO_KEY } from "./key-index";
 import { LargeNumberTable, NumberTable } from "./number-tables";
 import { SortedKeys } from "./sorted-keys";
 
-/** Revisions whose state can be read until it is released. */
+/** Keeps a range of revisions readable until it is released. */
 export interface Pin {
   readonly from: Revision;
   readonly to: Revision;
   release(): void;
 }
 
-/** How many held versions are looked at in one turn once a pin is released. */
+/** Maximum number of held versions that are checked at once when a pin is released. */
 const SWEEP_MAX = 2048;
 
 export class KeyVersions {
   readonly #items = new ItemMemory();
   readonly #index = new KeyIndex((id, key) => this.#items.open(this.newest(id)).key() === key);
-  /** Touched only when a key comes or goes, because finding a place in the order is expensive. */
+  /** Updated only when a key is added or removed, because a tree lookup is expensive. */
   readonly #order = new SortedKeys();
   /** By key id: the slot of its newest version. */
   readonly #newest = new NumberTable();
-  /** By slot: the versions before and after it, and its revision. */
+  /** By slot: the previous version, the next version and the revision. */
   readonly #older = new NumberTable();
   readonly #newer = new NumberTable();
   readonly #revisions = new LargeNumberTable();
   readonly #freeIds: KeyId[] = [];
   #lastId: KeyId = NO_KEY;
   readonly #pins = new Set<Pin>();
-  /** Freed versions that were needed when they were freed, those of a key from the oldest on. */
+  /** Freed versions that a pin still needed. Those of one key are ordered oldest first. */
   readonly #held = new Set<Slot>();
-  /** How many versions were ever held. */
+  /** The total number of versions that were ever held. */
   #holds = 0;
-  /** Goes through `#held` after a pin was released; null when all of it was looked at. */
+  /** Iterates over `#held` after a pin was released; null when the sweep is complete. */
   #sweep: Iterator<Slot> | null = null;
 
-  /** Freed versions that are kept for pins. */
+  /** The number of freed versions that are retained for pins. */
   get heldCount(): number {
     return this.#held.size;
   }
 
-  /** `NO_KEY` where no version of the key is kept. */
+  /** Returns `NO_KEY` if no version of the key is retained. */
   idOf(key: Key): KeyId {
     return this.#index.get(key);
   }
@@ -59,11 +59,11 @@ export class KeyVersions {
   newest(id: KeyId): Slot {
     return this.#newest.get(id);
   }
-  /** The version before it, `NO_SLOT` where none is kept. */
+  /** The previous version, or `NO_SLOT` if none is retained. */
   before(slot: Slot): Slot {
     return this.#older.get(slot);
   }
-  /** The version behind it, `NO_SLOT` for the newest. */
+  /** The next version, or `NO_SLOT` if this is the newest. */
   after(slot: Slot): Slot {
     return this.#newer.get(slot);
   }
@@ -71,18 +71,18 @@ export class KeyVersions {
     return this.#revisions.get(slot) as Revision;
   }
 
-  /** The version that was in force at `revision`; `NO_SLOT` where the key did not exist yet. */
+  /** The version that was current at `revision`, or `NO_SLOT` if the key did not exist yet. */
   at(id: KeyId, revision: Revision): Slot {
     let slot = this.newest(id);
     while (slot !== NO_SLOT && this.revisionOf(slot) > revision) slot = this.before(slot);
     return slot;
   }
 
-  /** A version's fields, for use until the next call. */
+  /** Returns a version's fields. They are valid until the next call. */
   open(slot: Slot): ItemFields {
     return this.#items.open(slot);
   }
-  /** Where a version's bytes are, until the next change. */
+  /** Returns a version's bytes. They are valid until the next change. */
   extentOf(slot: Slot): Extent {
     return this.#items.extentOf(slot);
   }
@@ -90,13 +90,13 @@ export class KeyVersions {
   get lastSlot(): Slot {
     return this.#items.lastSlot;
   }
-  /** Whether there is a version that was not freed. */
+  /** Whether the slot holds a version that has not been freed. */
   isKept(slot: Slot): boolean {
     return this.#items.has(slot) && !this.isFreed(slot);
   }
   /**
-   * Whether a version is found by its key and among the others of that, and its bytes make sense
-   * where a hash of its fields tells nothing.
+   * Checks what the state hash does not cover: the item's length and tombstone flag, its links, and
+   * its entry in the key index.
    */
   isSound(slot: Slot, item: ItemFields): boolean {
     if (item.end !== this.extentOf(slot).end) return false;
@@ -110,27 +110,27 @@ export class KeyVersions {
   /** Adds a key's newest version; `id` is `NO_KEY` for a new key. */
   add(id: KeyId, item: NewItem): Slot {
     const slot = this.#items.add(encodeItem(item));
-    if (id === NO_KEY) this.#order.add(item.key, this.#enter(item.key, slot));
-    else this.#putBehind(this.newest(id), slot, id);
+    if (id === NO_KEY) this.#order.add(item.key, this.#addKey(item.key, slot));
+    else this.#appendVersion(this.newest(id), slot, id);
     this.#revisions.set(slot, item.modRevision);
     return slot;
   }
 
-  /** Adds a key with a version that was written elsewhere; `appendOrder` completes it. */
+  /** Adds a key from a snapshot. The caller must later pass it to `appendOrder`. */
   take(key: Key, item: ItemFields): KeyId {
     const slot = this.#items.add(item);
     this.#revisions.set(slot, item.modRevision);
-    return this.#enter(key, slot);
+    return this.#addKey(key, slot);
   }
 
-  /** Puts taken keys into the order, behind all that are there. */
+  /** Appends loaded keys to the sorted order. They must sort after all existing keys. */
   appendOrder(keys: Key[], ids: KeyId[]): void {
     this.#order.append(keys, ids);
   }
 
   /**
-   * Adds a version that was written elsewhere, behind the older ones of its key and before a
-   * present one that was taken.
+   * Adds a historical version from a snapshot. It is linked after the key's older versions and
+   * before its current one.
    */
   takeOlder(item: ItemFields): Slot {
     const key = item.key();
@@ -138,17 +138,17 @@ export class KeyVersions {
     const slot = this.#items.add(item);
     this.#revisions.set(slot, item.modRevision);
     if (id === NO_KEY) {
-      this.#order.add(key, this.#enter(key, slot));
+      this.#order.add(key, this.#addKey(key, slot));
       return slot;
     }
     const newest = this.newest(id);
     const isNewest =
       this.revisionOf(newest) === item.modRevision
-        ? // Earlier versions wrote a key once for each time that a condition named its revision.
+        ? // Earlier releases wrote a key once for each condition that matched its revision.
           this.open(newest).version < item.version
         : this.revisionOf(newest) < item.modRevision;
     if (isNewest) {
-      this.#putBehind(newest, slot, id);
+      this.#appendVersion(newest, slot, id);
     } else {
       this.#link(this.before(newest), slot);
       this.#link(slot, newest);
@@ -156,7 +156,7 @@ export class KeyVersions {
     return slot;
   }
 
-  /** The state needs this version no longer. A newest one must be a tombstone. */
+  /** Frees a version. The newest version of a key may be freed only if it is a tombstone. */
   free(slot: Slot): void {
     if (this.#isNeeded(slot)) {
       this.#held.add(slot);
@@ -164,12 +164,12 @@ export class KeyVersions {
     } else this.#release(slot);
     if (this.#sweep !== null) this.#sweepHeld(SWEEP_MAX / 64);
   }
-  /** Whether it was freed and is kept for a pin. */
+  /** Whether the version was freed but is still held for a pin. */
   isFreed(slot: Slot): boolean {
     return this.#held.size > 0 && this.#held.has(slot);
   }
 
-  /** Keeps the versions that are in force at these revisions, both included, or come in between. */
+  /** Retains every version that is current at some revision in [from, to]. */
   pin(from: Revision, to = from): Pin {
     const holdsBefore = this.#holds;
     const pin = {
@@ -185,16 +185,18 @@ export class KeyVersions {
     return pin;
   }
 
-  /** The keys in their order from `start` on, deleted ones too while a version is kept. */
+  /**
+   * Iterates over the keys from `start` in order, including deleted keys with retained versions.
+   */
   from(start: Key): Iterable<readonly [key: Key, id: KeyId]> {
     return this.#order.from(start);
   }
-  /** All of them, in runs between which anything may change. */
+  /** Iterates over all key IDs in batches. The state may change between batches. */
   runs(): Iterable<readonly KeyId[]> {
     return this.#order.runs();
   }
 
-  #enter(key: Key, slot: Slot): KeyId {
+  #addKey(key: Key, slot: Slot): KeyId {
     const id = this.#freeIds.pop() ?? ++this.#lastId;
     this.#newest.set(id, slot);
     this.#older.set(slot, NO_SLOT);
@@ -203,7 +205,7 @@ export class KeyVersions {
     return id;
   }
 
-  #putBehind(older: Slot, slot: Slot, id: KeyId): void {
+  #appendVersion(older: Slot, slot: Slot, id: KeyId): void {
     this.#link(older, slot);
     this.#newer.set(slot, NO_SLOT);
     this.#newest.set(id, slot);
@@ -215,7 +217,7 @@ export class KeyVersions {
   }
 
   #isNeeded(slot: Slot): boolean {
-    // Without its tombstone an older version would seem to be in force still.
+    // Without the tombstone, the older version would appear to be current.
     if (this.before(slot) !== NO_SLOT && this.open(slot).isTombstone) return true;
     if (this.#pins.size === 0) return false;
     const since = this.revisionOf(slot);
@@ -227,24 +229,24 @@ export class KeyVersions {
 
   #release(slot: Slot): void {
     const newer = this.#newer.get(slot);
-    if (newer === NO_SLOT) this.#forget(slot);
+    if (newer === NO_SLOT) this.#removeKey(slot);
     else this.#link(this.before(slot), newer);
     this.#items.remove(slot);
   }
 
-  /** The key's last version goes. */
-  #forget(slot: Slot): void {
+  /** Removes a key together with its last version. */
+  #removeKey(slot: Slot): void {
     assert(this.before(slot) === NO_SLOT, "a key is forgotten with its last version");
     const key = this.open(slot).key();
     const id = this.idOf(key);
     this.#index.delete(key, id);
     this.#order.delete(key);
-    // A run of ids that was gathered before may still hold this one.
+    // A batch from `runs` may still contain this ID.
     this.#newest.set(id, NO_SLOT);
     this.#freeIds.push(id);
   }
 
-  /** Releases what was held for pins that are gone, a part at a time. */
+  /** Checks up to `count` held versions and releases those that no pin needs. */
   #sweepHeld(count: number): void {
     for (let left = count; left > 0; left--) {
       const next = this.#sweep?.next();

@@ -1,6 +1,6 @@
 /**
- * The key-value map: the fold of the committed entries, the same on every node. It looks at nothing
- * but the entries: no clock, no randomness, no setting.
+ * The replicated key-value state machine. It applies committed entries deterministically, without
+ * reading a clock, randomness or settings.
  */
 
 import { assert } from "../../base/assert";
@@ -58,41 +58,41 @@ import { type ScrubResult, StateScrub } from "./state-scrub";
 import { TxnFold } from "./txn-fold";
 import { needsState, resultOf } from "./txn-results";
 
-/** The revision that an absent key has in answers; no key that exists has it. */
+/** The revision that results report for a missing key. */
 const ABSENT = revision(0);
 
 export class KvProjection {
   protected state: KvState;
   #scrub: StateScrub | null = null;
 
-  /** All changes that are kept, in their order. */
+  /** Reads the retained changes in order. */
   readonly changes = new ChangeReader(() => this.state);
 
   constructor(limits: IdempotencyLimits = IDEMPOTENCY_LIMITS) {
     this.state = new KvState(limits);
   }
 
-  /** How long answers are remembered. */
+  /** The retention limits for cached results. */
   get limits(): IdempotencyLimits {
     return this.state.answers.limits;
   }
-  /** How many keys there are. */
+  /** The number of keys. */
   get size(): number {
     return this.state.keyCount;
   }
-  /** How many answers are remembered. */
+  /** The number of cached results. */
   get answerCount(): number {
     return this.state.answers.size;
   }
-  /** Of all keys and values. */
+  /** The total size of all keys and current values. */
   get byteLength(): number {
     return this.state.byteLength;
   }
-  /** The store's own count of the commands that changed a key. */
+  /** The current revision. */
   get revision(): Revision {
     return this.state.currentRevision;
   }
-  /** What commands there may be: see `KvState`. */
+  /** The command level; see `model/levels.ts`. */
   get level(): number {
     return this.state.level;
   }
@@ -109,11 +109,11 @@ export class KvProjection {
     const { compactedRevision, currentRevision, level } = this.state;
     return level < HISTORY_LEVEL ? currentRevision : compactedRevision;
   }
-  /** Of the versions that are kept beside the present ones. Units: bytes. */
+  /** The size of the retained old versions. */
   get historyBytes(): number {
     return this.state.historyBytes;
   }
-  /** Whether entries still have to free what was compacted. */
+  /** Whether compacted history is still waiting to be freed by later entries. */
   get isCollecting(): boolean {
     return this.state.isCollecting;
   }
@@ -133,12 +133,12 @@ export class KvProjection {
   get lastTimeMs(): number {
     return this.state.lastTimeMs;
   }
-  /** Of everything above and within; equal on all nodes that have applied the same entry. */
+  /** Hash of the whole state. Equal on all nodes at the same index. */
   get stateHash(): string {
     return this.state.digest;
   }
 
-  /** Of the same, but for how far the log has come: it changes only with what is kept. */
+  /** Like `stateHash`, but without the log position, so it changes only with the contents. */
   get contentHash(): string {
     const { currentRevision, hash } = this.state;
     const marks = { revision: currentRevision, index: logIndex(0), term: term(0), history: null };
@@ -156,8 +156,8 @@ export class KvProjection {
   }
 
   /**
-   * The result of a transaction, from what applying or reading it returned on any node. It has no
-   * `results` if they exceed `bytesMax`.
+   * Builds a transaction's result from the stored result, which may come from another node.
+   * `results` is null if it would exceed `bytesMax`.
    */
   resultOf(txn: Txn, stored: CommandResult, bytesMax = LIST_BYTES_MAX): TxnResult | Rejection {
     return resultOf(this.state, txn, stored, bytesMax);
@@ -168,17 +168,17 @@ export class KvProjection {
     return this.state.lastIndex < stored.index && needsState(txn, stored);
   }
 
-  /** A range of one key, for tests and tools. */
+  /** Reads one key. For tests and tools. */
   get(key: Key, at: Revision | null = null): KeyValue | undefined {
     return this.range({ key, end: null, revision: at }).items()[0];
   }
 
-  /** The revision from which on the changes begin that are left once so many bytes are freed. */
+  /** Returns the revision to compact to in order to free `bytes`; see `KvState`. */
   revisionThatFrees(bytes: number, eventsMax: number): Revision {
     return this.state.revisionThatFrees(bytes, eventsMax);
   }
 
-  /** Some of the keys that end with a lease. */
+  /** Returns up to `limit` of the keys attached to a lease. */
   keysOfLease(id: LeaseId, limit: number): readonly Key[] {
     const { leases, versions } = this.state;
     const keys: Key[] = [];
@@ -189,15 +189,14 @@ export class KvProjection {
     return keys;
   }
 
-  /** Keeps the present state readable until it is released, while entries are applied. */
+  /** Returns a point-in-time view of the state, which stays readable until it is released. */
   cut(): StateCut {
     return new StateCut(this.state);
   }
 
   /**
-   * Folds the next entry in; null where it holds no command.
-   *
-   * Errors: `MalformedError` for a command that `encodeCommand` did not write; nothing has changed.
+   * Applies the next entry. Returns null if it has no command. Throws `MalformedError` for an
+   * invalid command, without changing the state.
    */
   apply(entry: LogEntry): CommandResult | null {
     const state = this.state;
@@ -207,28 +206,28 @@ export class KvProjection {
     state.lastTerm = entry.term;
     state.lastTimeMs = entry.timeMs;
     if (state.answers.size > state.answers.limits.newerKeysMin) {
-      state.answers.evict(entry.timeMs, this.#forget);
+      state.answers.evict(entry.timeMs, this.#onEvicted);
     }
     const { end } = state.events;
-    const result = command === null ? null : this.#decide(command, entry);
+    const result = command === null ? null : this.#applyCommand(command, entry);
     if (state.isCollecting) state.collectBehind(state.events.end - end, command?.op === "compact");
     return result;
   }
 
-  /** Reads about `bytes` more of the state, and tells whether it still is what was written. */
+  /** Verifies about `bytes` more of the state against the state hash. */
   scrub(bytes: number): ScrubResult {
     if (this.#scrub?.state !== this.state) this.#scrub = new StateScrub(this.state);
     return this.#scrub.read(bytes);
   }
 
-  /** Decides a transaction that only reads, on the state as it is. */
+  /** Evaluates a read-only transaction on the current state. */
   read(txn: Txn): CommandResult {
     return this.#transact(txn);
   }
 
   /**
-   * Takes the other's whole state over in place of its own; the other is left blank. Cuts of either
-   * go on over the state that they were taken of.
+   * Replaces this state with that of `other`, which becomes empty. Open views keep reading the
+   * state that they were created from.
    */
   adopt(other: KvProjection): void {
     assert(other !== this, "a projection adopts another one's state");
@@ -236,18 +235,18 @@ export class KvProjection {
     other.state = new KvState(other.limits);
   }
 
-  /** Begins with a state that was built elsewhere, in place of none. */
+  /** Installs a state that was loaded from a snapshot. The store must be empty. */
   restore(state: KvState): void {
     assert(this.state.lastIndex === 0, "only a blank projection is restored");
     this.state = state;
   }
 
-  /** Goes on as the state of a new cluster, at another place in its history: see `restore.ts`. */
+  /** Rebases the state onto the log position and revision of a new cluster; see `restore.ts`. */
   refound(at: {
     readonly index: LogIndex;
     readonly term: Term;
     readonly revision: Revision;
-    /** A provisional id, which makes the state wait for `finishRestore`. */
+    /** A provisional ID, which makes the state wait for `finishRestore`. */
     readonly clusterId?: ClusterId;
   }): void {
     const state = this.state;
@@ -259,12 +258,12 @@ export class KvProjection {
       state.raiseLevel(OWNER_LEVEL);
       state.clusterId = at.clusterId;
     }
-    // What the old cluster's clients saw between the backup and its end is not in this history.
+    // The history lacks the old cluster's writes after the backup, so it must not be served.
     state.beginHistory();
     while (state.isCollecting) state.collectBehind(0, true);
   }
 
-  #decide(command: StoredCommand, entry: LogEntry): CommandResult {
+  #applyCommand(command: StoredCommand, entry: LogEntry): CommandResult {
     const { access, level } = this.state;
     let account: Account | undefined;
     if (access.isEnabled) {
@@ -277,7 +276,7 @@ export class KvProjection {
     return this.#executeOnce(command, key, account);
   }
 
-  /** Exactly once: a retry gets the first answer, a failed condition included. */
+  /** Executes a command at most once. A retry gets the first result, even a failed condition. */
   #executeOnce(command: StoredCommand, key: string, account?: Account): CommandResult {
     const { access, answers, lastTimeMs: timeMs } = this.state;
     const fingerprint = fingerprintOf(command);
@@ -374,7 +373,7 @@ export class KvProjection {
     return this.#delete(command.key, id, present !== null);
   }
 
-  /** Without a lease; a set with one is a transaction, which `TxnFold` carries out. */
+  /** Sets a key without a lease. A set with a lease is encoded as a transaction. */
   #set({ key, value }: ShortSet, id: KeyId, present: ItemFields | null): CommandResult {
     const state = this.state;
     const modRevision = this.#nextRevision();
@@ -382,12 +381,12 @@ export class KvProjection {
     const version = (present?.version ?? 0) + 1;
     const item = { key, value, createRevision, modRevision, version, lease: NO_LEASE };
     state.put(id, item, present);
-    // Written out: to spread the decision would take as long as all the rest of this.
+    // Spreading `#decision()` here would double the cost of a set.
     return { kind: "set", revision: modRevision, term: state.lastTerm, index: state.lastIndex };
   }
 
-  #delete(key: Key, id: KeyId, isThere: boolean): CommandResult {
-    if (!isThere) return { kind: "deleted", deleted: false, ...this.#decision() };
+  #delete(key: Key, id: KeyId, exists: boolean): CommandResult {
+    if (!exists) return { kind: "deleted", deleted: false, ...this.#decision() };
     const modRevision = this.#nextRevision();
     this.state.remove(id, key, modRevision);
     return { kind: "deleted", deleted: true, ...this.#decision() };
@@ -403,12 +402,12 @@ export class KvProjection {
     return { revision: currentRevision, term: lastTerm, index: lastIndex };
   }
 
-  readonly #forget = (answer: RememberedAnswer): void => {
-    this.state.hash.removeAnswer(answer);
+  readonly #onEvicted = (cached: RememberedAnswer): void => {
+    this.state.hash.removeAnswer(cached);
   };
 }
 
-/** An absent key has no revision, not even 0. */
+/** A missing key matches no revision, not even 0. */
 function holds(condition: BaseCondition, present: ItemFields | null): boolean {
   if (condition === null) return true;
   return condition === "absent" ? present === null : present?.modRevision === condition;

@@ -1,7 +1,4 @@
-/**
- * What a projection holds: all of it is replicated state, and only committed commands change it,
- * through `KvProjection` and the folds of transactions and leases.
- */
+/** The data of the replicated state machine. Only committed commands change it. */
 import { assert } from "../../base/assert";
 import { type AccessTable, NO_ACCESS } from "../../model/access";
 import { HISTORY_LEVEL } from "../../model/levels";
@@ -24,38 +21,37 @@ import { type Lease, LeaseTable } from "./leases";
 import type { RememberedAnswer } from "./remembered-answer";
 import { digestOf, StateHash, type StateMarks } from "./state-hash";
 
-/** What a version takes in memory beside its key and value, for the bound of the history. */
+/** Memory overhead of a version beyond its key and value. It counts toward the history limit. */
 const VERSION_BYTES = 40;
-/** Bounds of what one entry frees. */
+/** Bounds for the number of compacted events that one entry frees. */
 const EVENTS_FREED_MIN = 64;
 const EVENTS_FREED_MAX = 10_000;
 
 export class KvState {
   readonly versions = new KeyVersions();
-  /** Every version that is kept, in the order in which they were made; empty at level 0. */
+  /** All retained versions in the order of their creation. Empty at level 0. */
   readonly events = new EventQueue();
   answers: IdempotencyTable;
   readonly leases = new LeaseTable();
-  /** Who may do what. */
+  /** The accounts and their rights. */
   access: AccessTable = NO_ACCESS;
   readonly hash = new StateHash();
-  /** How many keys there are. */
   keyCount = 0;
-  /** Of all keys and their present values. Units: bytes. */
+  /** The total size of all keys and current values. */
   byteLength = 0;
-  /** Of the versions that are kept beside the present ones. Units: bytes. */
+  /** The size of the retained old versions. */
   historyBytes = 0;
-  /** What commands there may be: raised once every member can apply more. */
+  /** The command level; see `model/levels.ts`. */
   level = 0;
-  /** null as long as only the node's identity has the ID. Only a restore changes it. */
+  /** If set, it overrides the ID in the node's identity. Only a restore changes it. */
   clusterId: ClusterId | null = null;
-  /** The store's own count of effective commands. */
+  /** Incremented by every command that changes a key. */
   currentRevision = revision(0);
   /** The oldest revision that can be read. */
   compactedRevision = revision(0);
-  /** The oldest revision whose changes are all kept. */
+  /** The oldest revision whose changes are all retained. */
   eventsFrom = revision(1);
-  /** Of the last applied entry: index, term and leader time. */
+  /** The index, term and timestamp of the last applied entry. */
   lastIndex = logIndex(0);
   lastTerm = term(0);
   lastTimeMs = 0;
@@ -64,12 +60,12 @@ export class KvState {
     this.answers = new IdempotencyTable(limits);
   }
 
-  /** Of everything above; equal on all nodes that have applied the same entry. */
+  /** Hash of the whole state. Equal on all nodes at the same index. */
   get digest(): string {
     return digestOf(this.hash.sum, this.marks);
   }
 
-  /** What a digest covers beside keys and answers. */
+  /** The counters that the digest covers in addition to the contents. */
   get marks(): StateMarks {
     const { compactedRevision, eventsFrom, level } = this;
     return {
@@ -83,14 +79,14 @@ export class KvState {
     };
   }
 
-  /** The key's present version; null where it is absent. */
+  /** Returns the key's current version, or null if the key does not exist. */
   present(id: KeyId): ItemFields | null {
     if (id === NO_KEY) return null;
     const item = this.versions.open(this.versions.newest(id));
     return item.isTombstone ? null : item;
   }
 
-  /** Adds a key's next version. `replaced` is the present one, as it was opened last. */
+  /** Adds a new version of a key. `replaced` is the current version and must still be open. */
   put(id: KeyId, item: NewItem, replaced: ItemFields | null = this.present(id)): void {
     const { versions } = this;
     if (replaced !== null) {
@@ -109,18 +105,20 @@ export class KvState {
       this.byteLength += added.byteLength;
       this.keyCount++;
     }
-    // At level 0 nothing is kept but the present.
-    if (this.level < HISTORY_LEVEL) this.#forgetBefore(slot);
+    // Level 0 has no history.
+    if (this.level < HISTORY_LEVEL) this.#freeReplaced(slot);
     else this.events.push(slot);
   }
 
-  /** Deletes a key that is there. */
+  /** Deletes an existing key by adding a tombstone. */
   remove(id: KeyId, key: Key, at: Revision): void {
     const marks = { createRevision: at, modRevision: at, version: 0, lease: NO_LEASE };
     this.put(id, { key, value: null, ...marks });
   }
 
-  /** Takes a key's present version as it was written elsewhere; the key is not in order yet. */
+  /**
+   * Loads a key's current version from a snapshot. The key is not yet added to the sorted order.
+   */
   take(key: Key, item: ItemFields): KeyId {
     const id = this.versions.take(key, item);
     const slot = this.versions.newest(id);
@@ -133,8 +131,8 @@ export class KvState {
   }
 
   /**
-   * Takes a version that is no key's present one, as it was written elsewhere: behind all older
-   * ones of its key. `isEvent`: its change is kept, too.
+   * Loads a historical version from a snapshot. The versions of a key must arrive oldest first.
+   * `isEvent` also adds it to the event queue.
    */
   takeVersion(item: ItemFields, isEvent: boolean): void {
     const slot = this.versions.takeOlder(item);
@@ -144,7 +142,7 @@ export class KvState {
     if (isEvent) this.events.push(slot);
   }
 
-  /** Takes the change that made a key's present version; false where there is none. */
+  /** Adds the key's current version to the event queue. Returns false if the key does not exist. */
   addPresentEvent(key: Key): boolean {
     const id = this.versions.idOf(key);
     if (this.present(id) === null) return false;
@@ -159,19 +157,23 @@ export class KvState {
     this.level = level;
   }
 
-  /** No revision before the present one can be read, and no change before the next. */
+  /**
+   * Starts the history at the current revision. Earlier revisions and changes become unreadable.
+   */
   beginHistory(): void {
     this.compactedRevision = this.currentRevision;
     this.eventsFrom = revision(this.currentRevision + 1);
   }
 
-  /** Everything before `at` may be forgotten; `collectBehind` does it. */
+  /** Marks the history before `at` as compacted. `freeCompacted` frees it incrementally. */
   compact(at: Revision): void {
     this.compactedRevision = at;
     if (at > this.eventsFrom) this.eventsFrom = at;
   }
 
-  /** Where history must begin for so many bytes to be free, if `eventsMax` changes are enough. */
+  /**
+   * Returns the revision to compact to in order to free `bytes`, scanning up to `eventsMax` events.
+   */
   revisionThatFrees(bytes: number, eventsMax: number): Revision {
     const { events, versions } = this;
     const end = Math.min(events.end, events.first + eventsMax);
@@ -187,16 +189,16 @@ export class KvState {
     return revision(Math.min(oldest, this.currentRevision));
   }
 
-  /** Whether there are events that `collectBehind` has still to free. */
+  /** Whether compacted events are still waiting for `freeCompacted`. */
   get isCollecting(): boolean {
     const { end, first } = this.events;
     return end > first && this.versions.revisionOf(this.events.at(first)) < this.eventsFrom;
   }
 
   /**
-   * Frees what only reads before the compacted revision could see. An entry frees some events, and
-   * two for each that it `added`, so that the history shrinks, but never so many that it takes
-   * long; a compaction frees as many as that.
+   * Frees compacted history. Each entry frees a minimum plus two events for each one that it
+   * `added`, so the backlog shrinks while the work per entry stays bounded. A compaction frees the
+   * maximum.
    */
   collectBehind(added: number, isCompaction: boolean): void {
     const { events } = this;
@@ -204,11 +206,11 @@ export class KvState {
     for (let left = Math.min(count, EVENTS_FREED_MAX); left > 0 && this.isCollecting; left--) {
       const slot = events.at(events.first);
       events.shift();
-      this.#forgetBefore(slot);
+      this.#freeReplaced(slot);
     }
   }
 
-  /** Adds a lease, or changes the one with its number. */
+  /** Adds a lease, or replaces the one with the same ID. */
   setLease(lease: Lease): void {
     const before = this.leases.get(lease.id);
     if (before !== undefined) this.hash.removeLease(before);
@@ -216,7 +218,7 @@ export class KvState {
     this.hash.addLease(lease);
   }
 
-  /** Its keys must have been deleted. */
+  /** Removes a lease. Its keys must already be deleted. */
   endLease(lease: Lease): void {
     this.leases.delete(lease.id);
     this.hash.removeLease(lease);
@@ -227,19 +229,19 @@ export class KvState {
     this.access = access;
   }
 
-  /** Remembers the answer to a key that is not remembered yet. */
-  remember(answer: RememberedAnswer): void {
-    this.answers.add(answer);
-    this.hash.addAnswer(answer);
+  /** Caches the result for a new idempotency key. */
+  remember(cached: RememberedAnswer): void {
+    this.answers.add(cached);
+    this.hash.addAnswer(cached);
   }
 
   forgetAnswers(): void {
-    for (const answer of this.answers.cut()) this.hash.removeAnswer(answer);
+    for (const cached of this.answers.cut()) this.hash.removeAnswer(cached);
     this.answers = new IdempotencyTable(this.answers.limits);
   }
 
-  /** Frees what only reads before the change that made a version could see. */
-  #forgetBefore(slot: Slot): void {
+  /** Frees the version that `slot` replaced, and `slot` itself if it is a tombstone. */
+  #freeReplaced(slot: Slot): void {
     const { versions } = this;
     const replaced = versions.before(slot);
     if (replaced !== NO_SLOT && !versions.isFreed(replaced)) this.#free(replaced);

@@ -1,4 +1,4 @@
-/** Folds the commands that are about leases into the state. */
+/** Applies lease commands to the state. */
 
 import type { Owner } from "../../model/account";
 import type { GrantCommand, RenewCommand, RevokeCommand } from "../../model/command";
@@ -6,28 +6,28 @@ import { OWNER_LEVEL } from "../../model/levels";
 import { type LeaseId, leaseId, NO_LEASE, revision } from "../../model/types";
 import type { KvState } from "./kv-state";
 
-/** No state has more. */
+/** Maximum number of leases in a cluster. */
 export const LEASES_MAX = 1_000_000;
 
-/** The new lease's number, or why there is none. */
+/** Returns the ID of the new lease, or the reason for rejecting it. */
 export function grant(
   state: KvState,
-  { lease: wanted, ttlMs }: GrantCommand,
+  { lease: requested, ttlMs }: GrantCommand,
   owner: Owner,
 ): LeaseId | "leaseExists" | "tooManyLeases" {
   const { lastIndex, lastTimeMs, leases } = state;
   if (leases.size >= LEASES_MAX) return "tooManyLeases";
-  if (leases.get(wanted) !== undefined) return "leaseExists";
+  if (leases.get(requested) !== undefined) return "leaseExists";
   // Two restores of one backup have the same log indexes, but different revisions.
   let free = lastIndex + (state.level >= OWNER_LEVEL ? state.currentRevision : 0);
-  // A client may have chosen the number of this very entry.
+  // A client may already have chosen this ID.
   while (leases.get(leaseId(free)) !== undefined) free++;
-  const id = wanted === NO_LEASE ? leaseId(free) : wanted;
+  const id = requested === NO_LEASE ? leaseId(free) : requested;
   state.setLease({ id, ttlMs, deadlineMs: lastTimeMs + ttlMs, owner });
   return id;
 }
 
-/** The whole time of each lease, 0 where there is none. */
+/** Renews leases. Returns the TTL of each, or 0 if it does not exist. */
 export function renew(state: KvState, { leases }: RenewCommand): readonly number[] {
   return leases.map((id) => {
     const lease = state.leases.get(id);
@@ -39,22 +39,22 @@ export function renew(state: KvState, { leases }: RenewCommand): readonly number
 }
 
 /**
- * Deletes the keys of all leases at one revision, in their order. Answers how many there were; null
- * where there is no such lease.
+ * Revokes leases and deletes their keys in key order at one revision. Returns the number of deleted
+ * keys, or null if no lease was revoked.
  */
 export function revoke(state: KvState, { isExpiry, leases }: RevokeCommand): number | null {
   const { lastTimeMs, versions } = state;
-  const ended = [...new Set(leases)]
+  const revoked = [...new Set(leases)]
     .map((id) => state.leases.get(id))
     .filter((lease) => lease !== undefined)
     .filter(({ deadlineMs }) => !isExpiry || deadlineMs <= lastTimeMs);
-  if (ended.length === 0) return null;
-  const keys = ended
+  if (revoked.length === 0) return null;
+  const keys = revoked
     .flatMap(({ id }) => [...state.leases.keysOf(id)])
     .map((keyId) => versions.open(versions.newest(keyId)).key())
     .sort((one, other) => (one < other ? -1 : 1));
   const at = revision(state.currentRevision + 1);
   for (const key of keys) state.remove(versions.idOf(key), key, at);
-  for (const lease of ended) state.endLease(lease);
+  for (const lease of revoked) state.endLease(lease);
   return keys.length;
 }

@@ -1,6 +1,6 @@
 /**
- * Leases: keys that live as long as somebody renews them. A deadline is a time in the log, which
- * passes only while there is a leader.
+ * Leases and their attached keys. Deadlines use the log clock, which advances only while the
+ * cluster has a leader.
  */
 
 import type { ByteReader } from "../../codec/byte-reader";
@@ -11,7 +11,7 @@ import { type LeaseId, leaseId } from "../../model/types";
 import { readOwner, writeOwner } from "./item-bytes";
 import type { KeyId } from "./key-index";
 
-/** Never changed in place: a snapshot may still be written of it. */
+/** Immutable, because a snapshot in progress may reference it. */
 export interface Lease {
   readonly id: LeaseId;
   readonly ttlMs: number;
@@ -19,7 +19,7 @@ export interface Lease {
   readonly owner: Owner;
 }
 
-/** In a snapshot: ID · TTL · deadline · owner. */
+/** Encodes a lease for a snapshot: ID, TTL, deadline and owner. */
 export function writeLease(writer: ByteWriter, lease: Lease, level: number): void {
   writer.longVarint(lease.id).varint(lease.ttlMs).f64(lease.deadlineMs);
   writeOwner(writer, lease.owner, level);
@@ -31,17 +31,17 @@ export const readLease = (reader: ByteReader, level: number): Lease => ({
   owner: readOwner(reader, level),
 });
 
-/** Deadlines are told to within this. Units: ms. */
+/** The resolution of expiry checks. */
 const TICK_MS = 250;
-/** A lease that the leader should have ended is told again after this. Units: ms. */
+/** An expired lease is reported again after this time if the leader has not revoked it. */
 const RETRY_MS = 1000;
 
 export class LeaseTable {
   readonly #leases = new Map<LeaseId, Lease>();
   readonly #keys = new Map<LeaseId, Set<KeyId>>();
   /**
-   * Leases by the tick in which they are looked at, none later than its deadline asks for. Renewals
-   * leave a lease where it is. No part of the state: each node asks at times of its own.
+   * Lease IDs by the tick of their next expiry check. A renewal does not reschedule the check. This
+   * is not replicated state.
    */
   readonly #byTick = new Map<number, LeaseId[]>();
 
@@ -53,32 +53,32 @@ export class LeaseTable {
     return this.#leases.get(id);
   }
 
-  /** In the order in which they were granted. */
+  /** Returns all leases in the order in which they were granted. */
   all(): readonly Lease[] {
     return [...this.#leases.values()];
   }
 
-  /** Some of the leases, in the order of their numbers. */
+  /** Returns a page of lease IDs in ascending order. */
   list({ after, limit }: LeaseRange): { readonly ids: readonly LeaseId[]; readonly more: boolean } {
     const ids: LeaseId[] = [];
     for (const id of this.#leases.keys()) {
       if (id <= after || (ids.length > limit && id > (ids[limit] ?? 0))) continue;
-      // Mostly the last place, because numbers grow.
-      const place = ids.findLastIndex((before) => before < id) + 1;
-      ids.splice(place, 0, id);
+      // This is usually the end of the list, because IDs tend to increase.
+      const position = ids.findLastIndex((before) => before < id) + 1;
+      ids.splice(position, 0, id);
       ids.length = Math.min(ids.length, limit + 1);
     }
     return { ids: ids.slice(0, limit), more: ids.length > limit };
   }
 
-  /** The keys that end with the lease. */
+  /** Returns the keys attached to a lease. */
   keysOf(id: LeaseId): ReadonlySet<KeyId> {
     return this.#keys.get(id) ?? NO_KEYS;
   }
 
-  /** Adds a lease, or puts it in the place of the one with its number. */
+  /** Adds a lease, or replaces the one with the same ID. */
   set(lease: Lease): void {
-    if (!this.#leases.has(lease.id)) this.#await(lease.id, lease.deadlineMs);
+    if (!this.#leases.has(lease.id)) this.#schedule(lease.id, lease.deadlineMs);
     this.#leases.set(lease.id, lease);
   }
 
@@ -99,14 +99,15 @@ export class LeaseTable {
     if (keys?.size === 0) this.#keys.delete(id);
   }
 
-  /** Whether every key belongs to a lease that there is. */
+  /** Whether every attached key refers to an existing lease. */
   get isWhole(): boolean {
     return [...this.#keys.keys()].every((id) => this.#leases.has(id));
   }
 
   /**
-   * Leases whose time is up. Each is told again if it is still there: after a while where the
-   * caller ends it, else with the next tick, because the caller may lead by then.
+   * Returns the expired leases. Each is reported again while it exists: after `RETRY_MS` if the
+   * caller is revoking it, and otherwise on the next tick, because the caller may be the leader by
+   * then.
    */
   takeDue(nowMs: number, { isEnding }: { readonly isEnding: boolean }): readonly LeaseId[] {
     const due: LeaseId[] = [];
@@ -118,13 +119,13 @@ export class LeaseTable {
         if (lease === undefined) continue;
         const isDue = lease.deadlineMs <= nowMs;
         if (isDue) due.push(id);
-        this.#await(id, isDue ? nowMs + (isEnding ? RETRY_MS : TICK_MS) : lease.deadlineMs);
+        this.#schedule(id, isDue ? nowMs + (isEnding ? RETRY_MS : TICK_MS) : lease.deadlineMs);
       }
     }
     return due;
   }
 
-  #await(id: LeaseId, atMs: number): void {
+  #schedule(id: LeaseId, atMs: number): void {
     const tick = Math.ceil(atMs / TICK_MS);
     const ids = this.#byTick.get(tick);
     if (ids === undefined) this.#byTick.set(tick, [id]);

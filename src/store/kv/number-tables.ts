@@ -1,11 +1,11 @@
 /**
- * Whole numbers by number, in typed memory that grows: a garbage collector does not look into it,
- * and it takes half of what an array takes.
+ * Growable integer arrays. Typed arrays take half the memory of plain ones, and the garbage
+ * collector does not scan them.
  */
 
 const LENGTH_MIN = 16;
 
-/** Numbers below 2^32. What was never set is 0. */
+/** Stores integers below 2^32. Unset elements are 0. */
 export class NumberTable {
   #values = new Uint32Array(LENGTH_MIN);
 
@@ -14,14 +14,14 @@ export class NumberTable {
   }
 
   set(at: number, value: number): void {
-    if (at >= this.#values.length) this.#values = grown(this.#values, at, Uint32Array);
+    if (at >= this.#values.length) this.#values = grow(this.#values, at, Uint32Array);
     this.#values[at] = value;
   }
 }
 
 /**
- * Numbers up to 2^53. What was never set is 0. A class of its own, because code that meets both
- * kinds of array takes twice as long for all that is written.
+ * Stores integers up to 2^53. Unset elements are 0. It is a separate class because code that
+ * handles both array types is polymorphic and takes twice as long.
  */
 export class LargeNumberTable {
   #values = new Float64Array(LENGTH_MIN);
@@ -31,16 +31,16 @@ export class LargeNumberTable {
   }
 
   set(at: number, value: number): void {
-    if (at >= this.#values.length) this.#values = grown(this.#values, at, Float64Array);
+    if (at >= this.#values.length) this.#values = grow(this.#values, at, Float64Array);
     this.#values[at] = value;
   }
 }
 
 type Numbers = Uint32Array<ArrayBuffer> | Float64Array<ArrayBuffer>;
 
-/** A copy that is at least twice as long and has a place for `at`. */
-function grown<T extends Numbers>(values: T, at: number, Longer: new (length: number) => T): T {
-  const longer = new Longer(Math.max(values.length * 2, at + 1));
+/** Returns a copy that is at least twice as long and includes index `at`. */
+function grow<T extends Numbers>(values: T, at: number, ArrayType: new (length: number) => T): T {
+  const longer = new ArrayType(Math.max(values.length * 2, at + 1));
   longer.set(values);
   return longer;
 }

@@ -1,10 +1,9 @@
-/** What the state keeps of a command with an idempotency key, to answer its retries. */
+/** The cached result of a command with an idempotency key, which is returned to its retries. */
 import type { Owner } from "../../model/account";
 import type { CommandResult } from "../../model/command";
 
 /**
- * 128 bits of a request in four words. Two requests under one idempotency key that differ have the
- * same fingerprint with a chance of about 2^-128.
+ * A 128-bit hash of a request. Two different requests collide with a probability of about 2^-128.
  */
 export interface Fingerprint {
   readonly a: number;
@@ -13,14 +12,13 @@ export interface Fingerprint {
   readonly d: number;
 }
 
-/** What is kept of a command. */
 export interface RememberedAnswer {
   /** The idempotency key. */
   readonly key: string;
   readonly owner: Owner;
-  /** Of the command, so that the key's use for another one is noticed. */
+  /** Detects reuse of the key for a different command. */
   readonly fingerprint: Fingerprint;
-  /** The entry's time. */
+  /** The timestamp of the command's entry. */
   readonly timeMs: number;
   readonly result: CommandResult;
 }

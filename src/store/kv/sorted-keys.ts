@@ -1,22 +1,22 @@
-/** Keys in the order of their bytes, each with its id. */
-// Not its default exports: in a compiled program those are the whole module.
+/** A B-tree that maps keys to their IDs in byte order. */
+// Use the named export, because in a compiled binary the default export is the whole module.
 import { BTreeEx } from "sorted-btree/extended";
 import type { Key } from "../../model/types";
 import type { KeyId } from "./key-index";
 
 type Tree = BTreeEx<Key, KeyId>;
 
-/** Children of a node of the tree; as many as in a tree that grew. */
+/** The maximum number of children per B-tree node. */
 const NODE_SIZE = 32;
-/** How many ids are taken out of the tree at once: to go on in it costs as much as a few. */
+/** The number of IDs per batch. Batching amortizes the cost of seeking in the tree. */
 const RUN_KEYS = 256;
-/** What tells the tree to go no further. */
+/** Stops `forRange`. */
 const STOP = { break: true };
 
 export class SortedKeys {
   #tree: Tree = new BTreeEx<Key, KeyId>(undefined, compare, NODE_SIZE);
 
-  /** Adds a key that is not there. */
+  /** Adds a key, which must be new. */
   add(key: Key, id: KeyId): void {
     this.#tree.set(key, id);
   }
@@ -25,25 +25,19 @@ export class SortedKeys {
     this.#tree.delete(key);
   }
 
-  /**
-   * Adds keys in their order, behind all that are there, and their ids: ten times faster than key
-   * by key.
-   */
+  /** Appends sorted keys that follow all existing ones. This is ten times faster than `add`. */
   append(keys: Key[], ids: KeyId[]): void {
     const run = BTreeEx.bulkLoad(keys, ids, NODE_SIZE, compare);
-    // The tree takes the run's nodes as they are.
+    // `union` reuses the nodes of `run` without copying them.
     this.#tree = this.#tree.union(run, (_key, id) => id);
   }
 
-  /** One by one, from the first key that is not before `start`. */
+  /** Iterates over the keys from `start` (inclusive). */
   from(start: Key): Iterable<readonly [key: Key, id: KeyId]> {
     return this.#tree.entries(start);
   }
 
-  /**
-   * The ids of all keys, in runs that are gathered when they are asked for. Keys may come and go in
-   * between.
-   */
+  /** Lazily yields the IDs of all keys in batches. Keys may be added or removed between batches. */
   *runs(): Generator<readonly KeyId[], void> {
     for (let first = this.#tree.minKey(); first !== undefined; ) {
       const run: KeyId[] = [];

@@ -1,7 +1,6 @@
 /**
- * The state as it was at one moment, while the projection goes on. It is a pinned revision, so it
- * takes no longer for a large state. The remembered answers are a chain that changes at its ends
- * alone.
+ * A point-in-time view of the state, which stays readable while entries are applied. It pins a
+ * revision instead of copying keys, so creating it is cheap even for a large state.
  */
 import { assert } from "../../base/assert";
 import type { ByteWriter } from "../../codec/byte-writer";
@@ -25,16 +24,17 @@ import {
   type StateMarks,
 } from "./state-hash";
 
-/** What a part of the history is: the byte before it. */
-/** A version without its change, kept because the next change replaced it. An item follows. */
+/**
+ * Tag of a version whose event was compacted, but which a retained event replaced. An item follows.
+ */
 export const KEPT_VERSION = 0;
-/** A change, and the version that it made. An item follows. */
+/** Tag of an event that created a historical version. An item follows. */
 export const VERSION_EVENT = 1;
-/** The change that made a key's present version. The key follows. */
+/** Tag of the event that created a key's current version. Only the key follows. */
 export const KEY_EVENT = 2;
 
 export class StateCut {
-  /** What a snapshot says of the state. */
+  /** The state's metadata for the snapshot header. */
   readonly head: StateHead;
   /** See `KvState`. */
   readonly clusterId: ClusterId | null;
@@ -42,13 +42,13 @@ export class StateCut {
   readonly #versions: KeyVersions;
   readonly #pin: Pin;
   readonly #events: Iterable<Slot>;
-  /** Of the oldest event. */
+  /** The revision of the oldest event. */
   readonly #firstRevision: Revision;
-  /** What events of that revision made: others of it may have been freed already. */
+  /** The retained events of that revision. Its other events may already be freed. */
   readonly #firstSlots = new Set<Slot>();
   readonly #answers: Iterable<RememberedAnswer>;
   readonly #marks: StateMarks;
-  /** Of what was written. */
+  /** Hash of everything that was written so far. */
   readonly #written = new HashSum();
   #isReleased = false;
 
@@ -87,7 +87,7 @@ export class StateCut {
     this.#pin = versions.pin(revision(Math.max(0, oldest - 1)), this.head.revision);
   }
 
-  /** The ids of all keys in order, and of some that the cut does not hold. */
+  /** Yields all key IDs in key order. Some may belong to keys that do not exist in this view. */
   *keys(): Generator<readonly KeyId[], void> {
     for (const run of this.#versions.runs()) {
       assert(!this.#isReleased, "a cut is read before it is released");
@@ -95,7 +95,7 @@ export class StateCut {
     }
   }
 
-  /** Writes a key's item as it was; nothing where there was none. */
+  /** Writes the key's version in this view, or nothing if it has none. */
   readonly writeItem = (writer: ByteWriter, id: KeyId): void => {
     const slot = this.#versions.at(id, this.head.revision);
     if (slot === NO_SLOT) return;
@@ -103,9 +103,9 @@ export class StateCut {
     if (!item.isTombstone) this.#copy(writer, item);
   };
 
-  readonly writeAnswer = (writer: ByteWriter, answer: RememberedAnswer): void => {
-    writeAnswer(writer, answer, this.head.level);
-    this.#written.add(hashAnswer(answer));
+  readonly writeAnswer = (writer: ByteWriter, cached: RememberedAnswer): void => {
+    writeAnswer(writer, cached, this.head.level);
+    this.#written.add(hashAnswer(cached));
   };
 
   readonly writeLease = (writer: ByteWriter, lease: Lease): void => {
@@ -113,12 +113,12 @@ export class StateCut {
     this.#written.add(hashLease(lease));
   };
 
-  /** Every change that is kept, from the oldest to the newest. */
+  /** All retained changes, oldest first. */
   events(): Iterable<Slot> {
     return this.#events;
   }
 
-  /** Writes a change: the key alone where `writeItem` writes its version. */
+  /** Writes an event. If `writeItem` already writes its version, only the key is written. */
   readonly writeEvent = (writer: ByteWriter, slot: Slot): void => {
     const versions = this.#versions;
     const replaced = versions.before(slot);
@@ -146,20 +146,20 @@ export class StateCut {
   }
 
   /**
-   * Whether all that was written has the hash of the state: else a byte has changed in memory, and
-   * the snapshot would be refused by whoever reads it.
+   * Whether the written data matches the state hash. If not, memory is corrupt and the snapshot
+   * could not be loaded.
    */
   get isWrittenTruly(): boolean {
     return digestOf(this.#written, this.#marks) === this.head.stateHash;
   }
 
-  /** Whether the event that made a version is kept, too. */
+  /** Whether the event that created a version is retained. */
   #hasEvent(slot: Slot): boolean {
-    const made = this.#versions.revisionOf(slot);
-    return made > this.#firstRevision || this.#firstSlots.has(slot);
+    const createdAt = this.#versions.revisionOf(slot);
+    return createdAt > this.#firstRevision || this.#firstSlots.has(slot);
   }
 
-  /** In key order. To be read before the release. */
+  /** Yields the items in key order. Call it before `release`. */
   *items(): Generator<KeyValue, void> {
     for (const run of this.keys()) {
       for (const id of run) {
@@ -171,12 +171,12 @@ export class StateCut {
     }
   }
 
-  /** From the oldest to the newest. */
+  /** The cached results, oldest first. */
   answers(): Iterable<RememberedAnswer> {
     return this.#answers;
   }
 
-  /** It is needed no longer. */
+  /** Releases the pinned revision. */
   release(): void {
     this.#isReleased = true;
     this.#pin.release();

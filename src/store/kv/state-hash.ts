@@ -1,13 +1,11 @@
 /**
- * A running hash of the applied state, by which nodes compare themselves: after the same entry it
- * is the same everywhere, or a node has gone wrong.
+ * An incremental hash of the applied state, which nodes compare to detect divergence.
  *
- * It is the sum of one hash per key, lease and remembered answer, and one of the accounts. A chain
- * over the log's commands would only show that two logs agree, which Raft already promises. The sum
- * is over what the projection really holds, and an item that goes is hashed anew from what was
- * stored: a wrong value, a wrong revision, a forgotten delete or a value that somebody changed in
- * place all show. And since it knows nothing of how the state came about, a state that was built
- * otherwise (from a snapshot) can be held against it.
+ * It is the sum of one hash per key version, lease and cached result, plus one for the accounts. A
+ * hash chain over the commands would show only that the logs agree, which Raft already guarantees.
+ * This sum covers the stored data itself, and a removed item is rehashed from its stored bytes, so
+ * it detects wrong values, wrong revisions, missed deletes and corruption in memory. It does not
+ * depend on the order of changes, so it also verifies a state loaded from a snapshot.
  */
 
 import { encodeAccess } from "../../codec/access";
@@ -22,13 +20,13 @@ import type { Slot } from "./item-memory";
 import type { Lease } from "./leases";
 import type { RememberedAnswer } from "./remembered-answer";
 
-/** Tells the sorts of member apart. */
+/** Domain separators for the kinds of hashed data. */
 const ITEM = 1;
 const ANSWER = 2;
 const LEASE = 3;
 const ACCESS = 4;
 
-/** The kinds of results by their numbers, which never change. */
+/** Result kinds are stored and hashed as their index in this list. Never reorder it. */
 export const RESULT_KINDS = [
   "set",
   "deleted",
@@ -44,12 +42,12 @@ export const RESULT_KINDS = [
   "accessChanged",
 ] as const;
 
-/** What a digest covers beside keys and answers. */
+/** The counters that the digest covers in addition to the contents. */
 export interface StateMarks {
   readonly revision: Revision;
   readonly index: LogIndex;
   readonly term: Term;
-  /** null below the level from which on there is one. */
+  /** null below `HISTORY_LEVEL`. */
   readonly history: {
     readonly level: number;
     readonly events: number;
@@ -58,7 +56,7 @@ export interface StateMarks {
   } | null;
 }
 
-/** Hashes added up, modulo 2^64 in two words: their order does not count. */
+/** An order-independent sum of hashes, in two 32-bit words. */
 export class HashSum {
   #low = 0;
   #high = 0;
@@ -70,7 +68,7 @@ export class HashSum {
     return this.#high;
   }
 
-  /** `sign` is -1 for a hash that goes. */
+  /** Adds a hash, or subtracts it if `sign` is -1. */
   add({ a, b }: Hash128, sign: 1 | -1 = 1): void {
     this.#low = (this.#low + sign * a) | 0;
     this.#high = (this.#high + sign * b) | 0;
@@ -78,7 +76,7 @@ export class HashSum {
   equals({ high, low }: HashSum): boolean {
     return this.#low === low && this.#high === high;
   }
-  /** Adds all that the other one holds. */
+  /** Adds another sum to this one. */
   join({ high, low }: HashSum): this {
     this.#low = (this.#low + low) | 0;
     this.#high = (this.#high + high) | 0;
@@ -92,24 +90,24 @@ export class HashSum {
 export class StateHash {
   readonly #items = new HashSum();
   readonly answers = new HashSum();
-  /** Of leases and accounts. */
+  /** Covers leases and accounts. */
   readonly #others = new HashSum();
-  /** What a scrub has read, and the slots from the next to the last that it has still to read. */
+  /** The sum of the items that the scrub has read. Slots `#next` to `#last` are still unread. */
   #read = new HashSum();
   #next: Slot = 1;
   #last: Slot = 0;
 
-  /** `sign` is -1 for an item that goes. */
+  /** Adds an item, or removes it if `sign` is -1. */
   addItem(item: ItemFields, slot: Slot, sign: 1 | -1 = 1): void {
     const hash = hashItem(item);
     this.#items.add(hash, sign);
     if (slot < this.#next || slot > this.#last) this.#read.add(hash, sign);
   }
-  addAnswer(answer: RememberedAnswer): void {
-    this.answers.add(hashAnswer(answer));
+  addAnswer(cached: RememberedAnswer): void {
+    this.answers.add(hashAnswer(cached));
   }
-  removeAnswer(answer: RememberedAnswer): void {
-    this.answers.add(hashAnswer(answer), -1);
+  removeAnswer(cached: RememberedAnswer): void {
+    this.answers.add(hashAnswer(cached), -1);
   }
 
   addLease(lease: Lease): void {
@@ -124,12 +122,12 @@ export class StateHash {
     if (after.index > 0) this.#others.add(hashAccess(after));
   }
 
-  /** Of all members. */
+  /** The sum over items, cached results, leases and accounts. */
   get sum(): HashSum {
     return this.#items.copy().join(this.answers).join(this.#others);
   }
 
-  /** Begins to read all items again: see `StateScrub`. */
+  /** Starts a new scrub of all items; see `StateScrub`. */
   readAgain(lastSlot: Slot): void {
     this.#read = new HashSum();
     this.#next = 1;
@@ -142,23 +140,23 @@ export class StateHash {
   get isRead(): boolean {
     return this.#next > this.#last;
   }
-  /** Whether those that were read are those that were written. */
+  /** Whether the scrubbed items match the incremental hash. */
   get isTrue(): boolean {
     return this.#read.equals(this.#items);
   }
-  /** The next slot holds this item. */
+  /** Adds the item in the next slot to the scrub. */
   read(item: ItemFields): void {
     this.#read.add(hashItem(item));
     this.#next++;
   }
-  /** The next slot holds none. */
+  /** Skips the next slot, which is free. */
   pass(): void {
     this.#next++;
   }
 }
 
-/** A number whose low 53 bits are all that is hashed, with the others folded into them. */
-const folded = (value: number | bigint): number =>
+/** Folds a 64-bit number into the 53 bits that `Hash128.numbers` accepts. */
+const foldTo53Bits = (value: number | bigint): number =>
   typeof value === "number" ? value : Number(BigInt.asUintN(53, value ^ (value >> 53n)));
 
 export function hashItem(item: ItemFields): Hash128 {
@@ -167,7 +165,7 @@ export function hashItem(item: ItemFields): Hash128 {
     .numbers(item.createRevision, item.modRevision)
     .within(item.view, item.keyStart, item.keyEnd)
     .valueWithin(item.kind, item.view, item.valueStart, item.valueEnd);
-  if (item.lease !== NO_LEASE) hash.numbers(folded(item.lease), 0);
+  if (item.lease !== NO_LEASE) hash.numbers(foldTo53Bits(item.lease), 0);
   return hash.finish();
 }
 
@@ -176,7 +174,7 @@ const finishOwned = (hash: Hash128, owner: Owner): Hash128 =>
   (owner === null ? hash : hash.text(owner)).finish();
 
 export const hashLease = ({ deadlineMs, id, owner, ttlMs }: Lease): Hash128 =>
-  finishOwned(new Hash128().numbers(LEASE, folded(id)).numbers(ttlMs, deadlineMs), owner);
+  finishOwned(new Hash128().numbers(LEASE, foldTo53Bits(id)).numbers(ttlMs, deadlineMs), owner);
 
 export const hashAccess = ({ access, index }: AccessTable): Hash128 =>
   new Hash128().numbers(ACCESS, index).bytes(encodeAccess(access)).finish();
@@ -186,14 +184,14 @@ export function hashAnswer({ fingerprint, key, owner, result, timeMs }: Remember
     .numbers(ANSWER, timeMs)
     .numbers(result.index, result.term)
     .numbers(result.revision, RESULT_KINDS.indexOf(result.kind))
-    .numbers(folded(detailOf(result)), 0)
+    .numbers(foldTo53Bits(detailOf(result)), 0)
     .numbers(fingerprint.a >>> 0, fingerprint.b >>> 0)
     .numbers(fingerprint.c >>> 0, fingerprint.d >>> 0)
     .text(key);
   return finishOwned(hash, owner);
 }
 
-/** 64 bits in hex: the sum, and how far the log and the store's own count have come. */
+/** Combines the sum with the log position and revision into 64 bits in hex. */
 export function digestOf(sum: HashSum, { history, index, revision, term }: StateMarks): string {
   const hash = new Hash128()
     .numbers(sum.low >>> 0, sum.high >>> 0)
@@ -208,7 +206,7 @@ export function digestOf(sum: HashSum, { history, index, revision, term }: State
   return hex(a) + hex(b);
 }
 
-/** What a result says beyond its kind and its decision. */
+/** Returns the kind-specific field of a result as a number. */
 export function detailOf(result: CommandResult): number | bigint {
   switch (result.kind) {
     case "deleted":

@@ -1,10 +1,9 @@
 /**
- * Reads the whole state again, a part at a time, and holds it against the running hash, which was
- * made of each item when it was written: so a byte that changed in memory shows, although nobody
- * has touched its item since.
+ * Incrementally rereads the state and compares it with the hash that was computed when each item
+ * was written. This detects memory corruption even in items that are never accessed.
  *
- * Entries are applied between two parts. The hash of the items that were read follows each change
- * of one of them, so nothing need be kept for the scrub, and at its end it is the hash of them all.
+ * Entries are applied between steps. Each change to an item that was already read also updates the
+ * scrub's hash, so the scrub needs no pinned revision.
  */
 import { MalformedError } from "../../codec/byte-reader";
 import { FatalError } from "../../model/errors";
@@ -12,12 +11,12 @@ import type { KvState } from "./kv-state";
 import type { RememberedAnswer } from "./remembered-answer";
 import { HashSum, hashAnswer } from "./state-hash";
 
-/** What an item, a free slot and an answer take beside their bytes, in bytes hashed meanwhile. */
+/** The fixed cost of an item, a free slot and a cached result, as an equivalent of hashed bytes. */
 const ITEM_COST = 1024;
 const FREE_SLOT_COST = 16;
-const ANSWER_COST = 1024;
+const RESULT_COST = 1024;
 
-/** Its disk is not to be doubted: no snapshot of a state that has changed so is ever finished. */
+/** The data on disk is still valid, because a snapshot of a corrupt state is never completed. */
 export const memoryCorrupted = (): FatalError =>
   new FatalError("memory_corrupted", "the state in memory is not what was written there", {
     nextStep:
@@ -27,22 +26,24 @@ export const memoryCorrupted = (): FatalError =>
 
 export type ScrubResult = "more" | "end" | "damaged";
 
-/** The answers as they were when all items had been read. */
-interface AnswersLeft {
+/** The second phase of a scrub, which checks the results that were cached when it began. */
+interface ResultsPhase {
   readonly answers: Iterator<RememberedAnswer>;
   readonly expected: HashSum;
   readonly read: HashSum;
 }
 
 export class StateScrub {
-  #left: AnswersLeft | null = null;
+  #resultsPhase: ResultsPhase | null = null;
 
   constructor(readonly state: KvState) {}
 
-  /** Reads about `bytes` more. What follows the end is the next scrub. */
+  /** Checks about `bytes` more. After "end", the next call starts a new scrub. */
   read(bytes: number): ScrubResult {
     try {
-      return this.#left === null ? this.#readItems(bytes) : this.#readAnswers(bytes, this.#left);
+      return this.#resultsPhase === null
+        ? this.#readItems(bytes)
+        : this.#readResults(bytes, this.#resultsPhase);
     } catch (error) {
       if (error instanceof MalformedError) return "damaged";
       throw error;
@@ -67,15 +68,19 @@ export class StateScrub {
     if (!hash.isRead) return "more";
     if (!hash.isTrue) return "damaged";
     const expected = hash.answers.copy();
-    this.#left = { answers: answers.cut()[Symbol.iterator](), expected, read: new HashSum() };
+    this.#resultsPhase = {
+      answers: answers.cut()[Symbol.iterator](),
+      expected,
+      read: new HashSum(),
+    };
     return "more";
   }
 
-  #readAnswers(bytes: number, { answers, expected, read }: AnswersLeft): ScrubResult {
-    for (let left = bytes; left > 0; left -= ANSWER_COST) {
+  #readResults(bytes: number, { answers, expected, read }: ResultsPhase): ScrubResult {
+    for (let left = bytes; left > 0; left -= RESULT_COST) {
       const next = answers.next();
       if (next.done) {
-        this.#left = null;
+        this.#resultsPhase = null;
         return read.equals(expected) ? "end" : "damaged";
       }
       read.add(hashAnswer(next.value));

@@ -1,6 +1,7 @@
 /**
- * Folds a transaction into the state: conditions are evaluated on the state as it is, then the
- * chosen branch is checked as a whole, then its operations run in order, each seeing those before.
+ * Applies a transaction. It evaluates the conditions on the current state, validates the chosen
+ * branch as a whole, and then runs its operations in order. Each one sees the effects of earlier
+ * ones.
  */
 import { type ValueInPlace, valueInPlace } from "../../codec/commands";
 import {
@@ -17,11 +18,11 @@ import type { ItemFields } from "./item-bytes";
 import type { KeyId } from "./key-index";
 import type { KvState } from "./kv-state";
 
-/** Keys that one entry may remove: so many take less than an election timeout. */
+/** Maximum number of keys that one entry deletes. This keeps it within an election timeout. */
 export const DELETED_KEYS_MAX = 100_000;
-/** Keys that the conditions of a transaction may look at, for the same reason. */
+/** Maximum number of keys that a transaction's conditions scan, for the same reason. */
 export const COMPARED_KEYS_MAX = 100_000;
-/** A deleted key that is still kept counts for less than a present one: it is passed over. */
+/** A retained tombstone costs less than a live key, because the scan only skips it. */
 const WEIGHT = { present: 10, deleted: 1 } as const;
 const DELETED_WEIGHT_MAX = DELETED_KEYS_MAX * WEIGHT.present;
 const COMPARED_WEIGHT_MAX = COMPARED_KEYS_MAX * WEIGHT.present;
@@ -32,16 +33,16 @@ export interface TxnOutcome {
   readonly changes: number;
 }
 
-/** What is to be done: the chosen operations, those of the transactions within among them. */
+/** An operation of a chosen branch, after nested transactions are flattened. */
 type Step = Exclude<Operation, { op: "txn" }>;
 
 export class TxnFold {
   readonly #state: KvState;
-  /** Of every change that the transaction makes. */
+  /** The revision of all changes that the transaction makes. */
   readonly #at: Revision;
   #path = "";
   #changes = 0;
-  /** The weight of the keys that conditions have looked at, and that deletes will remove. */
+  /** The total weight of the keys that conditions have scanned and that deletes will remove. */
   #compared = 0;
   #deleted = 0;
 
@@ -51,44 +52,42 @@ export class TxnFold {
   }
 
   run(txn: Txn): TxnOutcome {
-    const steps = this.#choose(txn);
+    const steps = this.#selectSteps(txn);
     let refusal: TxnRefusal | null = this.#compared > COMPARED_WEIGHT_MAX ? "tooManyKeys" : null;
-    for (const step of steps) refusal ??= this.#refusalOf(step);
+    for (const step of steps) refusal ??= this.#validateStep(step);
     if (refusal === null) for (const step of steps) this.#execute(step);
     return { refusal, path: this.#path, changes: this.#changes };
   }
 
-  #choose(txn: Txn): Step[] {
+  #selectSteps(txn: Txn): Step[] {
     const succeeded = txn.compares.every((compare) => this.#holds(compare));
     this.#path += succeeded ? "1" : "0";
     return (succeeded ? txn.success : txn.failure).flatMap((operation) =>
-      operation.op === "txn" ? this.#choose(operation) : [operation],
+      operation.op === "txn" ? this.#selectSteps(operation) : [operation],
     );
   }
 
   #holds(compare: Compare): boolean {
-    if (compare.end === null) return isRelated(this.#present(compare.key), compare);
+    if (compare.end === null) return satisfiesCompare(this.#present(compare.key), compare);
     let isEmpty = true;
     for (const [, id] of this.#within(compare)) {
       this.#compared += this.#weightOf(id);
       if (this.#compared > COMPARED_WEIGHT_MAX) return false;
       const item = this.#state.present(id);
       if (item === null) continue;
-      if (!isRelated(item, compare)) return false;
+      if (!satisfiesCompare(item, compare)) return false;
       isEmpty = false;
     }
-    return !isEmpty || isRelated(null, compare);
+    return !isEmpty || satisfiesCompare(null, compare);
   }
 
-  #refusalOf(step: Step): TxnRefusal | null {
+  #validateStep(step: Step): TxnRefusal | null {
     switch (step.op) {
       case "put": {
         const present = this.#present(step.key);
         const keeps = step.value === null || step.lease === null;
         if (keeps && present === null) return "keyNotFound";
-        return step.lease && step.lease !== present?.lease
-          ? this.#refusalOfLease(step.lease)
-          : null;
+        return step.lease && step.lease !== present?.lease ? this.#validateLease(step.lease) : null;
       }
       case "range": {
         const { compactedRevision, currentRevision } = this.#state;
@@ -105,7 +104,9 @@ export class TxnFold {
     }
   }
 
-  /** A freed key counts for nothing, because some nodes hold it longer than others. */
+  /**
+   * A freed key has no weight. Nodes hold freed keys for different times, so they must not count.
+   */
   #weightOf(id: KeyId): number {
     const { versions } = this.#state;
     const newest = versions.newest(id);
@@ -113,8 +114,8 @@ export class TxnFold {
     return versions.open(newest).isTombstone ? WEIGHT.deleted : WEIGHT.present;
   }
 
-  /** Why no key more can be attached. */
-  #refusalOfLease(id: LeaseId): TxnRefusal | null {
+  /** Returns the reason why no further key can be attached to the lease, or null. */
+  #validateLease(id: LeaseId): TxnRefusal | null {
     const { leases } = this.#state;
     if (leases.get(id) === undefined) return "leaseNotFound";
     return leases.keysOf(id).size >= DELETED_KEYS_MAX ? "leaseIsFull" : null;
@@ -132,7 +133,7 @@ export class TxnFold {
     const present = state.present(id);
     const item = {
       key,
-      value: value === null ? keptValue(present) : valueInPlace(value),
+      value: value === null ? copyCurrentValue(present) : valueInPlace(value),
       createRevision: present?.createRevision ?? this.#at,
       modRevision: this.#at,
       version: (present?.version ?? 0) + 1,
@@ -159,7 +160,7 @@ export class TxnFold {
   }
 }
 
-/** The keys of a span in their order, deleted ones too while a version is kept. */
+/** Yields the keys of a span in order, including deleted keys with retained versions. */
 function* keysWithin(
   { versions }: KvState,
   span: KeySpan,
@@ -175,9 +176,12 @@ function* keysWithin(
   }
 }
 
-/** Whether a key's present version stands in the relation. */
-function isRelated(item: ItemFields | null, { operand, relation, target }: Compare): boolean {
-  const order = orderOf(item, target, operand);
+/** Whether a key's current version satisfies the comparison. */
+function satisfiesCompare(
+  item: ItemFields | null,
+  { operand, relation, target }: Compare,
+): boolean {
+  const order = compareTarget(item, target, operand);
   if (order === null) return false;
   switch (relation) {
     case "equal":
@@ -191,8 +195,8 @@ function isRelated(item: ItemFields | null, { operand, relation, target }: Compa
   }
 }
 
-/** Negative where the key's is less than the operand; null where there is nothing to compare. */
-function orderOf(
+/** Three-way comparison of the key's target field with the operand; null if not comparable. */
+function compareTarget(
   item: ItemFields | null,
   target: Compare["target"],
   operand: Compare["operand"],
@@ -215,7 +219,7 @@ function orderOf(
   }
 }
 
-/** Subtraction can't mix numbers of both types. */
+/** Uses `<` and `>` because subtraction cannot mix `number` and `bigint`. */
 const compareNumbers = (left: number | bigint = 0, right: number | bigint): number =>
   left < right ? -1 : Number(left > right);
 
@@ -228,8 +232,8 @@ function compareBytes(left: Uint8Array, right: Uint8Array): number {
   return left.length - right.length;
 }
 
-/** A copy of the present value, because its place may move when the next version is written. */
-function keptValue(present: ItemFields | null): ValueInPlace | null {
+/** Copies the current value, because writing the next version may move its bytes. */
+function copyCurrentValue(present: ItemFields | null): ValueInPlace | null {
   if (present === null) return null;
   const bytes = present.bytes.slice(present.valueStart, present.valueEnd);
   return { kind: present.kind, bytes, start: 0, end: bytes.length };

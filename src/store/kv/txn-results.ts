@@ -1,6 +1,6 @@
 /**
- * What the operations of a committed transaction answer. It is read from the versions that the
- * transaction found and those that it made, so that every node, and every retry, answers the same.
+ * Computes the operation results of a committed transaction. They are read from the versions before
+ * and after it, so every node and every retry returns the same results.
  */
 
 import { AssertionError } from "../../base/assert";
@@ -90,18 +90,18 @@ function longResult(state: KvState, txn: Txn, stored: TxnDecision, bytesMax: num
     }).items();
     return singleKeyResult(stored, false, 0, item?.modRevision ?? revision(0));
   }
-  const { nested, succeeded } = branchOf(txn, path[Symbol.iterator]());
+  const { nested, succeeded } = parseBranch(txn, path[Symbol.iterator]());
   const before = revision(at - (changes > 0 ? 1 : 0));
-  const reading = new TxnReading(state, stored, before, bytesMax);
-  const read = isApplied && before >= state.compactedRevision ? reading.read(txn) : null;
-  const results = read !== null && reading.isWhole ? read.results : null;
+  const reader = new TxnResultReader(state, stored, before, bytesMax);
+  const read = isApplied && before >= state.compactedRevision ? reader.read(txn) : null;
+  const results = read !== null && reader.isWhole ? read.results : null;
   return {
     kind: "txn",
     succeeded,
     nested,
     changes,
     results,
-    resultsBytes: results === null ? 0 : reading.bytes,
+    resultsBytes: results === null ? 0 : reader.bytes,
     modRevision: undefined,
     revision: at,
     term,
@@ -109,24 +109,24 @@ function longResult(state: KvState, txn: Txn, stored: TxnDecision, bytesMax: num
   };
 }
 
-function branchOf({ failure, success }: Txn, path: Iterator<string>): TxnBranch {
+function parseBranch({ failure, success }: Txn, path: Iterator<string>): TxnBranch {
   const succeeded = path.next().value === "1";
   const inner = (succeeded ? success : failure).filter((operation) => operation.op === "txn");
-  return { succeeded, nested: inner.map((txn) => branchOf(txn, path)) };
+  return { succeeded, nested: inner.map((txn) => parseBranch(txn, path)) };
 }
 
-class TxnReading {
+class TxnResultReader {
   readonly #state: KvState;
-  /** One for each transaction, the outermost first: "1" where its conditions held. */
+  /** One digit per transaction, outermost first: "1" if its conditions held. */
   readonly #path: string;
   readonly #before: Revision;
   readonly #at: Revision;
   readonly #bytesMax: number;
-  #place = 0;
+  #pathIndex = 0;
   bytes = 0;
-  /** False once an operation asked for a revision that is compacted, or the answer is too large. */
+  /** False once an operation reads a compacted revision or the results exceed the size limit. */
   isWhole = true;
-  /** Keys that operations before this one have changed. */
+  /** Keys that earlier operations of the transaction changed. */
   readonly #changed = new Set<Key>();
 
   constructor(
@@ -143,7 +143,7 @@ class TxnReading {
   }
 
   read({ failure, success }: Txn): Extract<OperationResult, { op: "txn" }> {
-    const succeeded = this.#path[this.#place++] === "1";
+    const succeeded = this.#path[this.#pathIndex++] === "1";
     const results = (succeeded ? success : failure).map((operation) => this.#operation(operation));
     return { op: "txn", succeeded, results };
   }
@@ -185,7 +185,7 @@ class TxnReading {
     return { op: "delete", deleted: found.count, previous };
   }
 
-  /** Reads at `at`, or else the keys as the operations so far have left them. */
+  /** Reads at revision `at`, or by default the state after the preceding operations. */
   #find(query: RangeQuery, at = revision(0)): KeyRange {
     const revisionOf = (key: Key) => at || (this.#changed.has(key) ? this.#at : this.#before);
     return readRange(this.#state, query, revisionOf);

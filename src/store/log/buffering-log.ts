@@ -16,17 +16,17 @@ interface Batch {
 }
 
 /**
- * The log as a node uses it. The newest entries stay in memory, so that a batch is sent and applied
- * without reading it back.
+ * Wraps a log with an in-memory cache of the newest entries, so that they can be replicated and
+ * applied without reading the disk.
  *
- * So do those for which a full disk has no room: they are written, in order, once there is some.
- * Until then they are not durable, and never reported as such. Callers look at `isFull` before they
- * append more, so that little ever waits.
+ * It also buffers entries while the disk is full, and writes them in order once there is space.
+ * They are not reported as durable until then. Callers check `isFull` before appending, which keeps
+ * this buffer small.
  */
 export class BufferingLog implements LogStore {
   readonly #log: LogStore;
   readonly #recentBytesMax: number;
-  /** Without a gap up to the log's last one. All that wait are among them. */
+  /** A contiguous suffix of the log. It includes all buffered entries. */
   readonly #recent: LogEntry[] = [];
   #recentBytes = 0;
   #waiting: readonly Batch[] = [];
@@ -45,7 +45,7 @@ export class BufferingLog implements LogStore {
   get lastIndex(): LogIndex {
     return this.#recent.at(-1)?.index ?? this.#log.lastIndex;
   }
-  /** Invariant: below what waits, also where that replaces entries which were durable. */
+  /** Invariant: it is below every buffered entry, even one that replaces a durable entry. */
   get durableIndex(): LogIndex {
     const waiting = this.#waiting.map(({ entries }) => (entries[0]?.index ?? 0) - 1);
     return logIndex(Math.min(this.#log.durableIndex, ...waiting));
@@ -53,18 +53,19 @@ export class BufferingLog implements LogStore {
 
   append(entries: readonly LogEntry[], options: AppendOptions): void {
     const batch = { entries, options };
-    if (this.isFull || !this.#isWritten(batch)) this.#wait(batch);
-    this.#remember(entries);
+    if (this.isFull || !this.#tryWrite(batch)) this.#buffer(batch);
+    this.#cache(entries);
   }
 
   read(first: LogIndex, last: LogIndex, bytesMax: number): readonly LogEntry[] {
     assert(last <= this.lastIndex, "a range ends within the log");
     const start = this.#recent[0]?.index ?? indexPlus(this.#log.lastIndex, 1);
     const recent = this.#recent.slice(Math.max(0, first - start), Math.max(0, last - start + 1));
-    if (first >= start) return this.#recentBytes > bytesMax ? firstOf(recent, bytesMax) : recent;
+    if (first >= start)
+      return this.#recentBytes > bytesMax ? takeUpToBytes(recent, bytesMax) : recent;
     const older = this.#log.read(first, logIndex(Math.min(last, start - 1)), bytesMax);
     const isPage = first + older.length < start;
-    return isPage ? older : firstOf([...older, ...recent], bytesMax);
+    return isPage ? older : takeUpToBytes([...older, ...recent], bytesMax);
   }
 
   get baseIndex(): LogIndex {
@@ -98,7 +99,7 @@ export class BufferingLog implements LogStore {
     this.#log.close(done);
   }
 
-  /** What waits is dropped, for it stood behind what the snapshot replaces. */
+  /** Also drops the buffered entries, because the snapshot replaces the log that they extend. */
   reset(last: { readonly index: LogIndex; readonly term: Term }): void {
     this.#waiting = [];
     this.#recent.length = 0;
@@ -107,23 +108,23 @@ export class BufferingLog implements LogStore {
 
   restoreReserve(): void {
     this.#writeWaiting();
-    // What waits comes first: the room of a reserve may be just what it needs.
+    // Buffered entries have priority, because the reserve might take the space that they need.
     if (!this.isFull) this.#log.restoreReserve();
   }
 
-  #wait(batch: Batch): void {
+  #buffer(batch: Batch): void {
     assert((batch.entries[0]?.index ?? 0) <= this.lastIndex + 1, "an append leaves no gap");
     this.#waiting = [...this.#waiting, batch];
     if (this.#waiting.length > 1) this.#writeWaiting();
   }
 
   #writeWaiting(): void {
-    const left = this.#waiting.findIndex((batch) => !this.#isWritten(batch));
+    const left = this.#waiting.findIndex((batch) => !this.#tryWrite(batch));
     this.#waiting = left === -1 ? [] : this.#waiting.slice(left);
   }
 
-  /** Writes a batch; false where the disk has no room for it. */
-  #isWritten({ entries, options }: Batch): boolean {
+  /** Writes a batch. Returns false if the disk is full. */
+  #tryWrite({ entries, options }: Batch): boolean {
     try {
       this.#log.append(entries, options);
       return true;
@@ -133,8 +134,11 @@ export class BufferingLog implements LogStore {
     }
   }
 
-  /** Entries may replace others, and all behind those. Past the limit the newest batch is kept. */
-  #remember(entries: readonly LogEntry[]): void {
+  /**
+   * Caches entries, replacing any conflicting suffix. The cache is cleared once it is over its
+   * limit.
+   */
+  #cache(entries: readonly LogEntry[]): void {
     if (this.#recentBytes > this.#recentBytesMax && !this.isFull) {
       this.#recent.length = 0;
       this.#recentBytes = 0;
@@ -148,12 +152,12 @@ export class BufferingLog implements LogStore {
   }
 }
 
-/** The first of `entries` that fit `bytesMax`, but at least one. */
-function firstOf(entries: readonly LogEntry[], bytesMax: number): readonly LogEntry[] {
+/** Returns the longest prefix of `entries` that fits in `bytesMax`, but at least one entry. */
+function takeUpToBytes(entries: readonly LogEntry[], bytesMax: number): readonly LogEntry[] {
   let bytes = 0;
-  const end = entries.findIndex(({ record }, place) => {
+  const end = entries.findIndex(({ record }, position) => {
     bytes += record.length;
-    return bytes > bytesMax && place > 0;
+    return bytes > bytesMax && position > 0;
   });
   return end === -1 ? entries : entries.slice(0, end);
 }

@@ -1,6 +1,6 @@
 /**
- * One data sync at a time, for everything that was appended before it began. What is appended
- * meanwhile waits and shares the next one:
+ * Runs one sync at a time, which covers everything appended before it started. Appends that arrive
+ * during a sync share the next one:
  *
  *   append 1   append 2   append 3        append 4
  *   |--- sync of 1 ---------|--- sync of 2 and 3 ---|--- sync of 4 …
@@ -14,7 +14,7 @@ import { withReserve } from "../directory/reserve";
 import { type DurableListener, NoSpaceError, type SyncListener } from "../ports";
 import type { Segment } from "./segment";
 
-/** The newest append: a sync that begins now covers it and everything before it. */
+/** The newest append. A sync that starts now covers it and all earlier ones. */
 export interface Appended extends DurableMark {
   readonly generation: number;
   readonly segment: Segment;
@@ -26,22 +26,22 @@ export interface GroupCommitListeners {
   readonly onFatal: (error: FatalError) => void;
   /** Called after each sync, before `onDurable`. */
   readonly onSynced: (mark: DurableMark) => void;
-  /** Frees the room that was kept back; false when there is none. */
+  /** Frees the disk reserve. Returns false if there is none. */
   readonly releaseReserve: () => boolean;
 }
 
-/** Behind every last index. */
+/** Greater than any log index. */
 const WHOLE_LOG = logIndex(Number.POSITIVE_INFINITY);
 
 export class GroupCommit {
   syncs = 0;
   #unsynced: Appended | null = null;
   #syncing = false;
-  /** The disk is full, and what was appended waits for a sync. */
+  /** True while a sync cannot complete because the disk is full. */
   isStalled = false;
-  /** The lowest last index that truncations since the sync under way began have left standing. */
+  /** The lowest last index that any truncation has left since the current sync started. */
   #keptIndex = WHOLE_LOG;
-  /** What a sync covers that was appended before this batch counts no more: see `startAnew`. */
+  /** Syncs of earlier batches are not reported, because the log was reset; see `restart`. */
   #firstBatch = 0;
   #failed = false;
   #whenIdle: (() => void) | null = null;
@@ -52,10 +52,10 @@ export class GroupCommit {
     private readonly listeners: GroupCommitListeners,
   ) {}
 
-  /** A batch was written: begins its sync, or lets it join the next one. */
+  /** Starts a sync for a written batch, or adds the batch to the next sync. */
   appended(batch: Appended): void {
     this.#unsynced = batch;
-    this.#begin();
+    this.#startSync();
   }
 
   /** The next batch replaces everything from `firstIndex` on. */
@@ -65,17 +65,17 @@ export class GroupCommit {
     this.durable = { ...this.durable, index: logIndex(Math.min(this.durable.index, kept)) };
   }
 
-  /** Tries again a sync that found the disk full. */
+  /** Retries a sync that failed because the disk was full. */
   retry(): void {
-    this.#begin();
+    this.#startSync();
   }
 
-  /** Notes that all appended entries are durable, because a new segment was begun. */
+  /** Records that all appended entries are durable, because creating a segment synced them. */
   syncedBefore(mark: DurableMark): void {
     this.durable = mark;
   }
 
-  /** The log was replaced by nothing behind `mark`, durably: what was appended before is void. */
+  /** Records that the log was durably reset to `mark`, which invalidates earlier appends. */
   startAnew(mark: DurableMark): void {
     this.durable = mark;
     this.#unsynced = null;
@@ -83,10 +83,10 @@ export class GroupCommit {
     this.#firstBatch = mark.batch;
   }
 
-  /** Calls back once no sync is under way, nor due on a disk with room. Never after a failure. */
+  /** Calls back once no sync is running or able to start. Never calls back after a failure. */
   whenIdle(callback: () => void): void {
     this.#whenIdle = callback;
-    this.#settle();
+    this.#notifyIfIdle();
   }
 
   /** Ignores syncs that complete later. */
@@ -94,7 +94,7 @@ export class GroupCommit {
     this.#failed = true;
   }
 
-  #begin(): void {
+  #startSync(): void {
     const batch = this.#unsynced;
     if (!batch || this.#syncing || this.#failed) return;
     if (batch.segment.isLossy && !this.#rewriteLost(batch)) return;
@@ -113,9 +113,9 @@ export class GroupCommit {
     if (this.#failed) return;
     if (error instanceof NoSpaceError) {
       if (batch.batch >= this.#firstBatch) this.#unsynced ??= batch;
-      if (this.listeners.releaseReserve()) this.#begin();
+      if (this.listeners.releaseReserve()) this.#startSync();
       else this.isStalled = true;
-      this.#settle();
+      this.#notifyIfIdle();
       return;
     }
     if (error) {
@@ -129,13 +129,13 @@ export class GroupCommit {
       this.durable = { batch: batch.batch, index };
     }
     // Begin the next sync before the listeners run, so that the disk does not wait for them.
-    this.#begin();
+    this.#startSync();
     this.listeners.onSynced(this.durable);
     if (batch.batch >= this.#firstBatch) this.listeners.onDurable(batch.index, batch.generation);
-    if (this.#whenIdle) this.#settle();
+    if (this.#whenIdle) this.#notifyIfIdle();
   }
 
-  /** False while the disk has no room for what a sync has lost. */
+  /** Rewrites the data that a failed sync may have lost. Returns false if that fails. */
   #rewriteLost({ segment }: Appended): boolean {
     try {
       withReserve(this.listeners.releaseReserve, () => segment.rewriteLost());
@@ -152,7 +152,7 @@ export class GroupCommit {
     this.listeners.onFatal(error);
   }
 
-  #settle(): void {
+  #notifyIfIdle(): void {
     const isDue = this.#unsynced !== null && !this.isStalled;
     if (!this.#whenIdle || this.#syncing || isDue || this.#failed) return;
     const callback = this.#whenIdle;

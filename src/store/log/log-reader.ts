@@ -9,7 +9,7 @@ import { REPLACE_THIS_NODE } from "../directory/data-files";
 import type { Position, Positions } from "./positions";
 import type { SegmentRun } from "./segment-run";
 
-/** Read at a time; a longer record is read by itself. Units: bytes. */
+/** The size of one read. A larger record is read separately. */
 const PAGE_BYTES = 256 * 1024;
 
 export interface LogReaderParts {
@@ -24,7 +24,7 @@ export class LogReader {
     this.#parts = parts;
   }
 
-  /** The first entries of `range` that fit `bytesMax`, but at least one. */
+  /** Returns the longest prefix of `range` that fits in `bytesMax`, but at least one entry. */
   read({ firstIndex, lastIndex }: IndexRange, bytesMax: number): LogEntry[] {
     const entries: LogEntry[] = [];
     let bytes = 0;
@@ -40,7 +40,7 @@ export class LogReader {
     return entries;
   }
 
-  /** The first entries of `range`: at least one, and no more than fit `bytesMax` and a page. */
+  /** Like `read`, but stops at the end of one page. */
   #readPage(range: IndexRange, bytesMax: number): LogEntry[] {
     const { positions } = this.#parts;
     const start = positions.get(range.firstIndex);
@@ -51,7 +51,7 @@ export class LogReader {
       const position = positions.get(index);
       const offset = position.offset - start.offset;
       if (position.segment !== start.segment || offset < 0) break;
-      // What is left of a header where the page ends is no sign of anything, zeros least of all.
+      // A header that is split by the end of the page may look like zeros, so it is not checked.
       const isHeaderCut = page.bytes.length - offset < RECORD_HEADER_BYTES;
       const check = isHeaderCut ? "cut" : page.checkRecord(offset);
       if (check === "cut" && entries.length > 0) break;

@@ -1,19 +1,19 @@
 /**
- * Brings the log back after a stop or a crash, and decides what damage means.
+ * Recovers the log at startup and classifies any corruption.
  *
- * A batch that was never synced may reach the disk in any order and in parts, so a bad record with
- * good ones behind it can be an innocent torn tail; a bad record that was once acknowledged is a
- * broken promise. What tells them apart is the highest durable mark that can be found: in the batch
- * headers before the damage, in those behind it, and beside the hard state.
+ * An unsynced batch can reach the disk partially and out of order, so a bad record followed by good
+ * ones may be a harmless torn write. A bad record that was acknowledged is data loss. Recovery
+ * distinguishes them by the highest durable mark in any batch header or in the hard state file:
  *
- *   damage at or below the mark   the node stops: `log_corrupted`
- *   damage above the mark         trimmed from the first bad record on, and said so
- *   no damage, but an end below   `forgottenUpTo`: no vote and no count until it has caught up
+ * - Corruption at or below the mark stops the node with `log_corrupted`.
+ * - Corruption above the mark is trimmed from the first bad record on, and logged.
+ * - An intact log that ends below the mark sets `forgottenUpTo`. The node then neither votes nor
+ *   counts toward a quorum until it has caught up.
  *
- * A log that was cut goes on from a snapshot. Where it does not, it is no use:
+ * A log whose prefix was removed must connect to a snapshot:
  *
- *   it begins behind the snapshot             entries are lost: `log_corrupted`
- *   it ends before it, or has another entry   it starts anew with nothing behind the snapshot
+ * - A gap between the snapshot and the log stops the node with `log_corrupted`.
+ * - A log that ends before the snapshot or conflicts with it is reset to the snapshot.
  */
 
 import { ByteReader } from "../../codec/byte-reader";
@@ -35,8 +35,8 @@ export interface RecoveredLog {
 }
 
 /**
- * The lowest index that a snapshot must reach for the log to go on from it; 0 where the log begins
- * with its first entry. Reads no more than the segments' heads. Errors: as `recoverLog`.
+ * Returns the lowest index that a snapshot must reach to connect to the log, or 0 if the log starts
+ * at entry 1. Reads only the segment headers. Throws like `recoverLog`.
  */
 export function logReachesBackTo(fileSystem: FileSystem): LogIndex {
   const { run } = SegmentRun.open(fileSystem, Number.POSITIVE_INFINITY);
@@ -46,10 +46,11 @@ export function logReachesBackTo(fileSystem: FileSystem): LogIndex {
 }
 
 /**
- * Replays all segments, mends what may be mended and makes the result durable. `snapshot` is the
- * one that the state begins with, durable under its name.
- * Errors: `FatalError` `log_corrupted`, `fsync_failed`, `write_failed`; `StartupError`
- * `data_unreadable`; `NoSpaceError`, and it may be begun again.
+ * Replays all segments, repairs a torn tail and makes the result durable. `snapshot` is the
+ * published snapshot that the state was loaded from.
+ *
+ * Throws `FatalError` (`log_corrupted`, `fsync_failed`, `write_failed`), `StartupError`
+ * `data_unreadable`, or `NoSpaceError`, which can be retried.
  */
 export function recoverLog(
   fileSystem: FileSystem,
@@ -64,16 +65,16 @@ export function recoverLog(
   const isDamaged = end !== null && end.how !== "end";
   const trimmed = isDamaged ? repairTail({ run, log, damage: end, marks }) : null;
   if (log.incomplete) end?.segment.closeBatch(log.incomplete);
-  const forgottenUpTo = forgottenBy(log, mark, snapshot);
-  settle(fileSystem, run, log, marks);
-  // Only now: until here a start that fails leaves everything as it was found.
+  const forgottenUpTo = findLostUpTo(log, mark, snapshot);
+  makeDurable(fileSystem, run, log, marks);
+  // Remove obsolete segments only now, so that a failed start leaves them in place.
   removeSegments(fileSystem, stragglers);
   if (snapshot === null || log.continues(snapshot)) log.endReplay(snapshot);
-  else startAnew(run, log, snapshot, forgottenUpTo !== null);
+  else resetToSnapshot(run, log, snapshot, forgottenUpTo !== null);
   return { log, segments: run, trimmed, forgottenUpTo };
 }
 
-/** Reads segment after segment; null when there is none. */
+/** Replays the segments in order. Returns null if there are none. */
 function replay(run: SegmentRun, log: ReplayedLog): ReplayEnd | null {
   let end: ReplayEnd | null = null;
   for (const segment of run.segments) {
@@ -98,11 +99,11 @@ function checkConnected({ first }: SegmentRun, snapshot: SnapshotEnd | null): vo
 }
 
 /**
- * See `Recovered.forgottenUpTo`. What a snapshot stands for is not forgotten. Where a truncation is
- * lost, what it had replaced is back, and the log may seem to reach far enough: but only one that
- * goes beyond its end, as a leader has it, is known to hold what was acknowledged.
+ * Computes `Recovered.forgottenUpTo`. Entries that the snapshot covers are not lost. If a
+ * truncating batch was lost, the replaced entries reappear and the log may look long enough. It is
+ * then trusted only once a leader has extended it past its current end.
  */
-function forgottenBy(
+function findLostUpTo(
   log: ReplayedLog,
   mark: DurableMark,
   snapshot: SnapshotEnd | null,
@@ -114,17 +115,23 @@ function forgottenBy(
 }
 
 /**
- * Makes durable what was read: a killed process leaves bytes that only the cache holds. What no
- * mark covers is written again first, for a sync that failed before may have left pages that look
- * clean and are not on disk. The zeros behind the log are among them, or trimmed bytes come back.
+ * Makes the replayed log durable, because a killed process may leave data only in the page cache.
+ * Data above the durable mark is rewritten first, since a failed sync may have left pages that are
+ * marked clean but are not on disk. That includes the trailing zeros; otherwise trimmed bytes could
+ * reappear.
  */
-function settle(fileSystem: FileSystem, run: SegmentRun, log: ReplayedLog, marks: number): void {
+function makeDurable(
+  fileSystem: FileSystem,
+  run: SegmentRun,
+  log: ReplayedLog,
+  marks: number,
+): void {
   const { last } = run;
   try {
     last?.rewrite(last.isEmpty ? 0 : (log.offsetAfter(marks) ?? last.end));
     fileSystem.syncDirectory();
   } catch (error) {
-    // Nothing was changed, so the caller may free some room and try again.
+    // Nothing was changed, so the caller may free space and retry.
     if (error instanceof NoSpaceError) throw error;
     throw syncFailed(last?.path ?? fileSystem.describe(""), error);
   }
@@ -132,21 +139,20 @@ function settle(fileSystem: FileSystem, run: SegmentRun, log: ReplayedLog, marks
 }
 
 /**
- * A log that has forgotten something keeps its number of batches, so that a start after a crash
- * right here sees the same. Otherwise the replacement counts as one, as in `SegmentedLog.reset`.
+ * Resets the log to the snapshot. The reset counts as a batch, as in `SegmentedLog.reset`, unless
+ * entries were lost. Then the batch number is kept, so that recovery detects the loss again after a
+ * crash at this point.
  */
-function startAnew(
+function resetToSnapshot(
   run: SegmentRun,
   log: ReplayedLog,
   snapshot: SnapshotEnd,
-  hasForgotten: boolean,
+  hasLostEntries: boolean,
 ): void {
-  const previousBatch = log.lastBatch + (hasForgotten ? 0 : 1);
+  const previousBatch = log.lastBatch + (hasLostEntries ? 0 : 1);
   run.startAnew({ previousBatch, previousIndex: snapshot.lastIndex });
   log.startAnew(snapshot, previousBatch);
 }
-
-/** What to do about damage in the log: trim it where it was never acknowledged, else stop. */
 
 /** Where the replay stopped: at the end of the last segment, or at the first bad record. */
 export interface ReplayEnd extends ScanEnd {
@@ -154,24 +160,24 @@ export interface ReplayEnd extends ScanEnd {
   readonly bytes: Uint8Array;
 }
 
-interface Damaged {
+interface RepairInput {
   readonly run: SegmentRun;
   readonly log: ReplayedLog;
   readonly damage: ReplayEnd;
-  /** The highest durable mark known without looking behind the damage. */
+  /** The highest durable mark from the hard state and the records before the corruption. */
   readonly marks: number;
 }
 
-/** Trims the damage away and says so, or stops the node. Errors: `FatalError` `log_corrupted`. */
-export function repairTail({ run, log, damage, marks }: Damaged): string | null {
+/** Trims a torn tail and returns a line to log. Throws `FatalError` `log_corrupted` otherwise. */
+export function repairTail({ run, log, damage, marks }: RepairInput): string | null {
   const { path } = damage.segment;
-  const behind = marksBehind(run, damage);
-  const isCutShort = damage.how === "cut" && behind === null;
-  const isDurable = damage.batch <= Math.max(marks, behind ?? 0);
+  const laterMark = findLaterMark(run, damage);
+  const isCutShort = damage.how === "cut" && laterMark === null;
+  const isDurable = damage.batch <= Math.max(marks, laterMark ?? 0);
   if (damage.how === "foreign" || (isDurable && !isCutShort)) throw corrupted(log, damage);
 
   if (damage.offset === 0) {
-    // The first of a run was finished before those in front of it were removed.
+    // A segment is complete before its predecessors are removed, so this is not a torn write.
     if (run.segments.length === 1 && damage.segment.sequence > 1) throw corrupted(log, damage);
     run.dropLast();
     return null;
@@ -185,10 +191,10 @@ export function repairTail({ run, log, damage, marks }: Damaged): string | null 
 }
 
 /**
- * The highest durable mark behind the damage, or null where nothing whole is there. A later segment
- * vouches for all of its predecessors, for they were synced before it was created.
+ * Returns the highest durable mark after the corruption, or null if there is none. A later segment
+ * proves that all earlier ones are durable, because they were synced before it was created.
  */
-function marksBehind(run: SegmentRun, damage: ReplayEnd): number | null {
+function findLaterMark(run: SegmentRun, damage: ReplayEnd): number | null {
   if (run.last !== damage.segment) return Number.POSITIVE_INFINITY;
   let highest: number | null = null;
   for (const header of findBatchHeaders(new ByteReader("log", damage.bytes), damage.badOffset)) {

@@ -2,13 +2,13 @@
 import { assert } from "../../base/assert";
 import type { LogIndex } from "../../model/types";
 
-/** So few that a small log, of which tests and simulations open thousands, costs 8 KiB. */
+/** Small enough that a short log takes only 8 KiB. Tests and simulations open thousands of logs. */
 const CHUNK_ENTRIES = 1024;
-/** Offsets are below it, so that segment and offset share one exact number. */
+/** Offsets are below this limit, so the segment and offset can be packed into one safe integer. */
 const OFFSET_LIMIT = 2 ** 32;
 
 export interface Position {
-  /** Sequence of the segment. */
+  /** The segment's sequence number. */
   readonly segment: number;
   /** Bytes from the start of the segment. */
   readonly offset: number;
@@ -17,11 +17,11 @@ export interface Position {
 const chunkOf = (index: LogIndex): number => Math.floor((index - 1) / CHUNK_ENTRIES);
 
 /**
- * Where on disk each entry's record begins: one number an entry, in fixed chunks, so that a million
- * entries cost 8 MB, no chunk is ever copied to grow, and those of a log's cut part are freed.
+ * Stores one number per entry in fixed-size chunks. A million entries take 8 MB, growing never
+ * copies a chunk, and the chunks of a removed prefix are freed.
  */
 export class Positions {
-  /** By number: a log that was cut begins anywhere. */
+  /** Indexed by chunk number, because the log can start at any index. */
   readonly #chunks = new Map<number, Float64Array>();
 
   set(index: LogIndex, segment: number, offset: number): void {
@@ -41,7 +41,7 @@ export class Positions {
     return { segment: Math.floor(packed / OFFSET_LIMIT), offset: packed % OFFSET_LIMIT };
   }
 
-  /** Lets the memory go of the entries up to `index`, in whole chunks. */
+  /** Frees the chunks that contain only entries up to `index`. */
   cut(index: LogIndex): void {
     const kept = Math.floor(index / CHUNK_ENTRIES);
     for (const number of this.#chunks.keys()) if (number < kept) this.#chunks.delete(number);

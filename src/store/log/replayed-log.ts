@@ -1,4 +1,4 @@
-/** The log as far as its segments were replayed, and the scan that replays one. */
+/** Replays segments at startup and tracks the log that they contain. */
 import { assert } from "../../base/assert";
 import { ByteReader, isZero, MalformedError } from "../../codec/byte-reader";
 import { RECORD_HEADER_BYTES } from "../../codec/byte-writer";
@@ -22,10 +22,10 @@ import {
   type SegmentHead,
 } from "./segment-format";
 
-/** The entry up to which a snapshot stands for the log. */
+/** The last entry that a snapshot covers. */
 export type SnapshotEnd = Pick<SnapshotInfo, "lastIndex" | "lastTerm">;
 
-/** Where a log begins and ends, as the next append needs to know it. */
+/** The bounds of a log, which the next append needs. */
 export interface LogEnds {
   /** Invariant: `baseIndex <= lastIndex`. */
   readonly baseIndex: LogIndex;
@@ -37,30 +37,30 @@ export interface LogEnds {
 }
 
 /** Where a batch begins in the segment being replayed. */
-interface BatchPlace {
+interface BatchLocation {
   readonly number: number;
   readonly offset: number;
 }
 
-const WHOLE: Recovered["base"] = { index: logIndex(0), term: term(0) };
+const INITIAL_BASE: Recovered["base"] = { index: logIndex(0), term: term(0) };
 
 export class ReplayedLog {
   readonly positions = new Positions();
-  /** The last batch of which an entry survived, or what a segment says of those before it. */
+  /** The last batch with a surviving entry, or the `previousBatch` of the first segment. */
   lastBatch = 0;
   /** The highest durable mark in any intact header. */
   durableBatch = 0;
-  /** The last batch, where it lacks some of its entries and none follows. */
+  /** The last batch, if some of its entries are missing. */
   incomplete: OpenBatch | null = null;
-  /** What the segments hold, from `#firstIndex` on without a gap. */
-  #held: EntrySummary[] = [];
+  /** The replayed entries, contiguous from `#firstIndex`. */
+  #entries: EntrySummary[] = [];
   #firstIndex: LogIndex = logIndex(1);
-  #base = WHOLE;
+  #base = INITIAL_BASE;
   #commitIndex: LogIndex = logIndex(0);
-  /** Of the batch being read: it speaks of those of its own entries that are found. */
+  /** The commit index in the current batch's header. It applies only to entries that are found. */
   #batchCommitIndex: LogIndex = logIndex(0);
-  /** Of the last segment only. */
-  #batches: BatchPlace[] = [];
+  /** The batches of the last segment. */
+  #batches: BatchLocation[] = [];
   #segments = 0;
 
   /** The entry before the first of `entries`; see `Recovered`. */
@@ -68,27 +68,27 @@ export class ReplayedLog {
     return this.#base;
   }
 
-  /** Behind `base`, once `endReplay` or `startAnew` was called. */
+  /** The entries after `base`. Valid once `endReplay` or `reset` was called. */
   get entries(): readonly EntrySummary[] {
-    return this.#held;
+    return this.#entries;
   }
 
-  /** Invariant: at most `lastIndex`, also where the log was cut short. */
+  /** Invariant: at most `lastIndex`, even if the log was truncated. */
   get commitIndex(): LogIndex {
     return this.#commitIndex;
   }
 
   get lastIndex(): LogIndex {
-    return indexPlus(this.#firstIndex, this.#held.length - 1);
+    return indexPlus(this.#firstIndex, this.#entries.length - 1);
   }
 
-  /** What outlives the replay, without a reference to it. */
+  /** Returns the log's bounds without retaining the replayed entries. */
   get ends(): LogEnds {
     const { commitIndex, lastBatch, lastIndex } = this;
     return { baseIndex: this.#base.index, lastIndex, lastBatch, commitIndex };
   }
 
-  /** Turns to the next segment; says what is wrong when it cannot be the one with `head`. */
+  /** Starts the next segment. Returns an error message if it does not continue the log. */
   beginSegment(head: SegmentHead): string | null {
     const { previousBatch, previousIndex } = head;
     this.#batches = [];
@@ -99,11 +99,11 @@ export class ReplayedLog {
     }
     if (this.incomplete) return "the last batch before it lacks entries";
     if (previousBatch === this.lastBatch && previousIndex === this.lastIndex) return null;
-    const due = `batch ${previousBatch} and entry ${previousIndex}`;
-    return `the segment follows ${due}, which are not the last ones before it`;
+    const expected = `batch ${previousBatch} and entry ${previousIndex}`;
+    return `the segment follows ${expected}, which are not the last ones before it`;
   }
 
-  /** Whether `header` can be the next one: batches are numbered, and never leave a gap. */
+  /** Whether `header` is a valid next batch, without a gap in batch numbers or indexes. */
   continuesWith(header: BatchHeader): boolean {
     return (
       header.number === this.lastBatch + 1 &&
@@ -113,49 +113,49 @@ export class ReplayedLog {
     );
   }
 
-  /** Learns what a header says about the log before it; its own entries may be damaged. */
+  /** Applies what a header states about earlier batches. Its own entries may still be corrupt. */
   learn({ commitIndex, durableBatch, firstIndex }: BatchHeader): void {
     this.durableBatch = Math.max(this.durableBatch, durableBatch);
     this.#noteCommitted(logIndex(Math.min(commitIndex, firstIndex - 1)));
   }
 
-  /** The first entry of a batch has survived, and with it the batch. */
+  /** Starts a batch whose first entry is intact. */
   beginBatch({ commitIndex, firstIndex, number }: BatchHeader, offset: number): void {
     this.lastBatch = number;
     this.#batches.push({ number, offset });
-    this.#held.length = Math.max(0, firstIndex - this.#firstIndex);
-    // A truncation may reach back behind what was held: what it replaced was cut off before.
+    this.#entries.length = Math.max(0, firstIndex - this.#firstIndex);
+    // The batch may replace entries from before the first retained segment.
     if (firstIndex < this.#firstIndex) this.#firstIndex = firstIndex;
     this.#batchCommitIndex = commitIndex;
   }
 
   /**
-   * An entry of the batch has survived. Only now does the batch's commit index speak of it: where
-   * it is lost, what it replaced still stands in its place, or something else may come to stand.
+   * Adds an intact entry of the batch. Only then does the batch's commit index apply to its index,
+   * because a lost entry would leave a different, uncommitted entry at that index.
    */
   place(entry: LogEntry, segment: number, offset: number): void {
     const { index, term, kind, configuration } = entry;
     this.positions.set(index, segment, offset);
-    this.#held.push({ index, term, kind, byteLength: entry.record.length, configuration });
+    this.#entries.push({ index, term, kind, byteLength: entry.record.length, configuration });
     this.#noteCommitted(logIndex(Math.min(this.#batchCommitIndex, index)));
   }
 
-  /** Where, in the last segment, the first batch after `mark` begins; null when there is none. */
+  /** Returns the offset of the first batch after `mark` in the last segment, or null. */
   offsetAfter(mark: number): number | null {
     return this.#batches.find((batch) => batch.number > mark)?.offset ?? null;
   }
 
-  /** Whether the log goes on from `snapshot`: it reaches it, and holds no other entry there. */
+  /** Whether the log reaches the snapshot's last index without a conflicting entry there. */
   continues({ lastIndex, lastTerm }: SnapshotEnd): boolean {
     if (this.lastIndex < lastIndex) return false;
-    const held = this.#held[lastIndex - this.#firstIndex];
-    return held === undefined || held.term === lastTerm;
+    const entry = this.#entries[lastIndex - this.#firstIndex];
+    return entry === undefined || entry.term === lastTerm;
   }
 
   /**
-   * All is read, and the log goes on from `snapshot`. Of a log that does not begin with entry 1 the
-   * first entry still held becomes the base, for only of that one the term is known; where none is
-   * left that the snapshot stands for, the snapshot's last entry is the base itself.
+   * Finishes the replay of a log that connects to `snapshot`. If the log does not start at entry 1,
+   * its first entry becomes the base, because the term of the entry before it is unknown. If the
+   * snapshot covers none of the entries, its own last entry is the base.
    */
   endReplay(snapshot: SnapshotEnd | null): void {
     if (snapshot === null) return;
@@ -164,18 +164,20 @@ export class ReplayedLog {
     assert(this.continues(snapshot), "a log that contradicts its snapshot starts anew");
     this.#noteCommitted(index);
     if (this.#firstIndex === 1) return;
-    const [first] = this.#held;
-    const isHeld = first !== undefined && this.#firstIndex <= index;
-    this.#base = isHeld ? { index: first.index, term: first.term } : { index, term: lastTerm };
-    if (isHeld) this.#held.shift();
+    const [first] = this.#entries;
+    const hasBaseEntry = first !== undefined && this.#firstIndex <= index;
+    this.#base = hasBaseEntry
+      ? { index: first.index, term: first.term }
+      : { index, term: lastTerm };
+    if (hasBaseEntry) this.#entries.shift();
     this.#firstIndex = indexPlus(this.#base.index, 1);
     this.positions.cut(this.#base.index);
   }
 
-  /** Forgets all of it: the log goes on with nothing behind `snapshot`. */
+  /** Discards all entries, leaving an empty log after the snapshot. */
   startAnew({ lastIndex: index, lastTerm }: SnapshotEnd, lastBatch: number): void {
     this.#base = { index, term: lastTerm };
-    this.#held = [];
+    this.#entries = [];
     this.#firstIndex = indexPlus(index, 1);
     this.#batches = [];
     this.positions.clear();
@@ -189,31 +191,30 @@ export class ReplayedLog {
   }
 }
 
-/** Replays one segment, record by record, up to the first place that holds no good record. */
-
 /** Where and why the replay of a segment stopped. */
 export interface ScanEnd {
-  /** Bytes from the segment's start. From here on nothing was replayed. */
+  /** The offset in the segment at which the replay stopped. */
   readonly offset: number;
-  /** Where the bad record itself begins: behind `offset` when a batch is given up whole. */
+  /** The offset of the bad record. It exceeds `offset` if a whole batch is discarded. */
   readonly badOffset: number;
   /** The batch that the missing or bad record belongs to. */
   readonly batch: number;
   /**
-   * `end`: only zeros follow. `cut`: the file ends within a record. `damaged`: bytes that no writer
-   * wrote. `foreign`: a record that is whole, yet not the one due here; no torn write looks so.
+   * `end`: only zeros follow. `cut`: the file ends within a record. `damaged`: the bytes are
+   * corrupt. `foreign`: an intact but unexpected record, which a torn write cannot produce.
    */
   readonly how: "end" | "cut" | "damaged" | "foreign";
   readonly detail: string;
 }
 
+/** Replays a segment up to its end or its first invalid record. */
 export function scanSegment(segment: Segment, bytes: Uint8Array, log: ReplayedLog): ScanEnd {
   if (!segment.hasHead) {
     const how = bytes.length < FIRST_BATCH_OFFSET ? "cut" : "damaged";
     return stop(null, 0, log, how, "the segment's first bytes are not a head");
   }
-  const misfit = log.beginSegment(segment.head);
-  if (misfit) return stop(null, 0, log, "foreign", misfit);
+  const mismatch = log.beginSegment(segment.head);
+  if (mismatch) return stop(null, 0, log, "foreign", mismatch);
   const reader = new ByteReader("log", bytes);
   let batch: OpenBatch | null = null;
   for (let offset = FIRST_BATCH_OFFSET; ; offset = reader.recordEnd(offset)) {
@@ -222,8 +223,8 @@ export function scanSegment(segment: Segment, bytes: Uint8Array, log: ReplayedLo
       return stop(batch, offset, log, "damaged", "a record is missing before others");
     }
     if (check === "absent" && batch?.taken === 0) {
-      // Its header must go: new entries behind an old header would be read as its own. Where the
-      // file has no room for the record that is due, it was longer once: zeros are part of that.
+      // The header must be removed, or new entries after it would be read as part of its batch. If
+      // the file is too short for another record, it was truncated, because segments end in zeros.
       const how = bytes.length - offset < RECORD_HEADER_BYTES ? "cut" : "damaged";
       return stop(batch, offset, log, how, "a batch has none of its entries");
     }
@@ -264,7 +265,7 @@ function entryAt(reader: ByteReader, offset: number): LogEntry | null {
   }
 }
 
-/** Ends the scan. A batch without a surviving entry is given up whole, header included. */
+/** Ends the scan. A batch without an intact entry is discarded, including its header. */
 function stop(
   batch: OpenBatch | null,
   badOffset: number,

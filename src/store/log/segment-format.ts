@@ -1,4 +1,6 @@
-/** How a segment begins: a preamble, and a record that ties it to the log before it. */
+/**
+ * The format of a log segment: a preamble, a header that links it to the earlier log, and batches.
+ */
 
 import { ByteReader } from "../../codec/byte-reader";
 import { ByteWriter, RECORD_HEADER_BYTES } from "../../codec/byte-writer";
@@ -6,30 +8,31 @@ import { type LogEntry, type LogIndex, logIndex } from "../../model/types";
 import { encodePreamble, hasPreamble, PREAMBLE_BYTES } from "../directory/data-files";
 
 export interface SegmentHead {
-  /** Number of the last batch before the segment; all up to it are durable. */
+  /** The number of the last batch before this segment. It and all earlier batches are durable. */
   readonly previousBatch: number;
-  /** Where the log ended when the segment was created; 0 for an empty log. */
+  /** The log's last index when the segment was created; 0 for an empty log. */
   readonly previousIndex: LogIndex;
-  /** No earlier segment counts any more: a snapshot stands for all up to `previousIndex`. */
+  /** True if earlier segments are obsolete, because a snapshot covers up to `previousIndex`. */
   readonly startsAnew: boolean;
 }
 
 const FORMAT = { magic: "BALSALOG", version: 2 } as const;
-/** "HEAD" and "BTCH": no entry's payload begins so, and a scan behind damage can look for them. */
+/**
+ * "HEAD" and "BTCH". No entry starts with them, so recovery can search for them after corruption.
+ */
 const HEAD_MAGIC = 0x48_45_41_44;
 const BATCH_MAGIC = 0x42_54_43_48;
 const HEAD_PAYLOAD_BYTES = 24;
 const BATCH_PAYLOAD_BYTES = 40;
 
-/** Where the first batch of a segment begins. Units: bytes. */
+/** The offset of the first batch in a segment. */
 export const FIRST_BATCH_OFFSET = PREAMBLE_BYTES + RECORD_HEADER_BYTES + HEAD_PAYLOAD_BYTES;
-/** Units: bytes. */
 export const BATCH_HEADER_BYTES = RECORD_HEADER_BYTES + BATCH_PAYLOAD_BYTES;
 
-/** Used again for each head and batch, because nothing else runs meanwhile. */
+/** Shared between calls, which is safe because encoding is synchronous. */
 const writer = new ByteWriter();
 
-/** All bytes before the first batch. Numbers are float64, exact up to 2^53. */
+/** Encodes the preamble and the segment header. Numbers are float64, exact up to 2^53. */
 export function encodeSegmentHead(head: SegmentHead): Uint8Array {
   const start = writer.append(encodePreamble(FORMAT)).beginRecord();
   writer
@@ -41,8 +44,7 @@ export function encodeSegmentHead(head: SegmentHead): Uint8Array {
 }
 
 /**
- * What the first bytes of a segment say, or null where they are cut or damaged.
- * Errors: as `hasPreamble`.
+ * Decodes a segment header. Returns null if it is truncated or corrupt. Throws like `hasPreamble`.
  */
 export function decodeSegmentHead(bytes: Uint8Array, path: string): SegmentHead | null {
   if (!hasPreamble(bytes, FORMAT, path)) return null;
@@ -56,34 +58,33 @@ export function decodeSegmentHead(bytes: Uint8Array, path: string): SegmentHead 
 }
 
 /**
- * What one append writes: a header record and the entries' records, in one piece.
+ * Each append writes one batch, which is a header record followed by the records of its entries.
  *
- * Batches are numbered from 1 without a gap, truncating ones included, and each header names the
- * last batch that was durable when it was written: the *durable mark*. Recovery compares numbers of
- * batches, not of entries, for an index means another entry after every truncation.
+ * Batches are numbered consecutively from 1, including those that truncate the log. Each header
+ * names the last batch that was durable when it was written, called the durable mark. Recovery
+ * compares batch numbers instead of log indexes, because a truncation reuses indexes.
  */
-
 export interface BatchHeader {
   readonly number: number;
-  /** Invariant: at most the last index before the batch plus one; lower, it truncates. */
+  /** At most the previous last index plus one. A lower value truncates the log. */
   readonly firstIndex: LogIndex;
   readonly count: number;
   /** Everything up to this batch was durable. Invariant: `durableBatch < number`. */
   readonly durableBatch: number;
-  /** Known committed when the batch was written. */
+  /** The commit index when the batch was written. */
   readonly commitIndex: LogIndex;
 }
 
 /** A batch while it is being read. Invariant: `taken <= header.count`. */
 export interface OpenBatch {
   readonly header: BatchHeader;
-  /** Where its header stands, in bytes from the segment's start. */
+  /** The offset of its header in the segment. */
   readonly offset: number;
   /** How many of its entries were read. */
   taken: number;
 }
 
-/** Writes the header and, behind it, those of the batch's records that are not on disk yet. */
+/** Encodes a batch header followed by the records of `entries`. */
 export function encodeBatch(header: BatchHeader, entries: readonly LogEntry[] = []): Uint8Array {
   const start = writer.beginRecord();
   writer
@@ -98,7 +99,7 @@ export function encodeBatch(header: BatchHeader, entries: readonly LogEntry[] = 
   return writer.take();
 }
 
-/** The header in the intact record at `offset`, or null where that is something else. */
+/** Decodes the intact record at `offset` as a batch header. Returns null for any other record. */
 export function readBatchHeader(reader: ByteReader, offset: number): BatchHeader | null {
   if (reader.recordEnd(offset) - offset !== BATCH_HEADER_BYTES) return null;
   reader.position = offset + RECORD_HEADER_BYTES;
@@ -112,7 +113,7 @@ export function readBatchHeader(reader: ByteReader, offset: number): BatchHeader
   };
 }
 
-/** All intact headers at any place behind `offset`, where the order of records is lost. */
+/** Scans byte by byte for intact headers after `offset`, where record boundaries are unknown. */
 export function* findBatchHeaders(reader: ByteReader, offset: number): Generator<BatchHeader> {
   const { bytes } = reader;
   for (let at = offset + RECORD_HEADER_BYTES; ; at++) {

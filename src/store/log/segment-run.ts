@@ -1,12 +1,9 @@
 /**
- * The segments that make up the log: numbered without a gap, oldest first. It grows at its end, is
- * cut at its beginning, and is replaced as a whole when a snapshot takes its place.
+ * The consecutively numbered segments of the log, oldest first. The list grows at the end, loses
+ * its prefix after a snapshot, and is replaced entirely when a snapshot is installed.
  *
- * Whatever is removed, it is removed only when what follows is durable, so a crash can leave
- * segments that should be gone but never lacks one that is needed:
- *
- *   cut      1 2 3 4 5   →   4 5       a crash may leave 2, or 1 and 3, in front
- *   anew     4 5         →   6         a crash may leave 4, or 5, in front
+ * A segment is removed only once its successors are durable. A crash can therefore leave any subset
+ * of the obsolete segments behind, but never loses a needed one.
  */
 import { assert } from "../../base/assert";
 import type { LogIndex } from "../../model/types";
@@ -15,19 +12,19 @@ import { type FileSystem, NoSpaceError } from "../ports";
 import { Segment } from "./segment";
 import { FIRST_BATCH_OFFSET, type SegmentHead } from "./segment-format";
 
-/** Room for a segment's first bytes; becomes that segment. */
+/** Reserves the space for a segment header. It is renamed to become that segment. */
 const SPARE_FILE = temporaryName("spare.balsa");
 
-/** What a directory holds: the log, and older segments that were removed but came back. */
+/** The segments of the log, and obsolete segments whose removal a crash undid. */
 interface FoundSegments {
   readonly run: SegmentRun;
   readonly stragglers: readonly Segment[];
 }
 
 export class SegmentRun {
-  /** From the oldest to the newest. */
+  /** Oldest first. */
   readonly segments: Segment[];
-  /** The next batch begins a new segment. */
+  /** True if the next batch starts a new segment. */
   isRolling = false;
 
   constructor(
@@ -38,22 +35,26 @@ export class SegmentRun {
   }
 
   /**
-   * Finds the run that ends with the newest segment. It begins as early as it can, but where a
-   * snapshot up to `snapshotIndex` reaches: a cut that was lost in part may have left segments in
-   * front of which others are missing. Errors: as `Segment.openAll`.
+   * Finds the consecutive segments that end with the newest one. They start at the earliest segment
+   * that connects to a snapshot at `snapshotIndex`. Segments before a gap are left over from an
+   * interrupted removal. Throws like `Segment.openAll`.
    */
   static open(fileSystem: FileSystem, snapshotIndex: number): FoundSegments {
     const all = Segment.openAll(fileSystem);
     const first = all.findLastIndex(
-      (segment, place) => segment.startsAnew || all[place - 1]?.sequence !== segment.sequence - 1,
+      (segment, position) =>
+        segment.startsAnew || all[position - 1]?.sequence !== segment.sequence - 1,
     );
-    const unbroken = all.slice(Math.max(0, first));
-    // A damaged head may connect or not. It stays in front, and the replay stops there.
-    const connected = unbroken.findIndex(
+    const consecutive = all.slice(Math.max(0, first));
+    // A segment with a corrupt header might connect, so it is kept and the replay stops there.
+    const connected = consecutive.findIndex(
       (segment) => !segment.hasHead || segment.head.previousIndex <= snapshotIndex,
     );
-    const place = all.length - unbroken.length + Math.max(0, connected);
-    return { run: new SegmentRun(fileSystem, all.slice(place)), stragglers: all.slice(0, place) };
+    const position = all.length - consecutive.length + Math.max(0, connected);
+    return {
+      run: new SegmentRun(fileSystem, all.slice(position)),
+      stragglers: all.slice(0, position),
+    };
   }
 
   get first(): Segment | null {
@@ -70,18 +71,18 @@ export class SegmentRun {
   }
 
   /**
-   * Lets the next batch begin a new segment; but one that is less than half full of what was
-   * preallocated for it goes on, for each costs so much room: it is cut off a little later.
+   * Makes the next batch start a new segment, unless the current one has used less than half of its
+   * preallocated space. Rolling that one would waste the space, so it is removed later instead.
    */
   roll(preallocateBytes: number): void {
     if (this.last && this.last.end * 2 >= preallocateBytes) this.isRolling = true;
   }
 
   /**
-   * Creates the next one, durably; `bytes` are preallocated, in the file `spare` if it names one.
-   * What stands before it is made durable first, so that each segment vouches for all of its
-   * predecessors, and one sync is always enough; unless nothing before it counts any more.
-   * Errors: as `Segment.create` and `Segment.sync`.
+   * Durably creates the next segment with `bytes` preallocated, reusing the file `spare` if given.
+   * Unless the log is being reset, the previous segment is synced first. Each segment thus proves
+   * that its predecessors are durable, and later syncs need to cover only one file. Throws like
+   * `Segment.create` and `Segment.sync`.
    */
   add(head: SegmentHead, bytes: number, spare: string | null = null): Segment {
     if (!head.startsAnew) {
@@ -96,9 +97,9 @@ export class SegmentRun {
   }
 
   /**
-   * Removes the segments that hold nothing behind `baseIndex`, durably: those before the last one
-   * that was created when the log ended there at most. So whatever a crash leaves of what follows,
-   * it reaches back to `baseIndex`. The newest always stays. Errors: `FatalError`.
+   * Durably removes the segments before the last one whose `previousIndex` is at most `baseIndex`.
+   * The remaining log then reaches back to `baseIndex`, whatever a crash loses of its tail. The
+   * newest segment is never removed. Throws `FatalError`.
    */
   cut(baseIndex: LogIndex): void {
     const first = this.segments.findLastIndex(({ head }) => head.previousIndex <= baseIndex);
@@ -106,15 +107,15 @@ export class SegmentRun {
   }
 
   /**
-   * Lets a new segment take the place of all others, durably. It is small, for it may be needed on
-   * a disk that is nearly full. Errors: `NoSpaceError`, and nothing was changed; `FatalError`.
+   * Durably replaces all segments with a new one. Nothing is preallocated, because the disk may be
+   * nearly full. Throws `NoSpaceError` without changing anything, or `FatalError`.
    */
   startAnew(head: Omit<SegmentHead, "startsAnew">): void {
     const segment = this.add({ ...head, startsAnew: true }, 0, SPARE_FILE);
     removeSegments(this.fileSystem, this.segments.splice(0, this.segments.indexOf(segment)));
   }
 
-  /** Takes the room for that, so that nothing can be lacking then. Errors: `NoSpaceError`. */
+  /** Reserves the disk space for `reset`. Throws `NoSpaceError`. */
   prepareAnew(): void {
     const file = this.fileSystem.open(SPARE_FILE, { create: true });
     try {
@@ -128,7 +129,9 @@ export class SegmentRun {
     }
   }
 
-  /** Removes the newest, which was never finished; durable with the next directory sync. */
+  /**
+   * Removes the newest segment, which is incomplete. The next directory sync makes this durable.
+   */
   dropLast(): void {
     const segment = this.segments.pop();
     assert(segment !== undefined, "there is a segment to drop");
@@ -141,7 +144,7 @@ export class SegmentRun {
   }
 }
 
-/** Removes segments, oldest first, durably. Errors: `FatalError` `write_failed`, `fsync_failed`. */
+/** Durably removes segments, oldest first. Throws `FatalError` `write_failed` or `fsync_failed`. */
 export function removeSegments(fileSystem: FileSystem, segments: readonly Segment[]): void {
   if (segments.length === 0) return;
   for (const segment of segments) {

@@ -1,4 +1,4 @@
-/** One file of the log: a head, then batches, then zeros up to the preallocated end. */
+/** One file of the log: a header, batches, and zeros up to the preallocated size. */
 import { assert } from "../../base/assert";
 import { syncFailed, writeFailed, writeZeros } from "../directory/data-files";
 import { type File, type FileSystem, NoSpaceError } from "../ports";
@@ -11,7 +11,7 @@ import {
   type SegmentHead,
 } from "./segment-format";
 
-/** A batch where it stands in the file. */
+/** A batch and its offset in the file. */
 interface WrittenBatch {
   readonly offset: number;
   readonly bytes: Uint8Array;
@@ -20,27 +20,27 @@ interface WrittenBatch {
 const NAME = /^log-(\d{8,})-\d{16}\.balsa$/;
 
 export class Segment {
-  /** Where the next batch goes. Invariant: only zeros stand from here on. */
+  /** The offset of the next batch. Invariant: all bytes from here on are zero. */
   end = FIRST_BATCH_OFFSET;
   #allocated: number;
   readonly #head: SegmentHead | null;
   #isSyncing = false;
   #isClosed = false;
-  /** The batches that no sync has covered yet, with the places where they stand. */
+  /** The batches that no sync has covered yet. */
   #unsynced: WrittenBatch[] = [];
-  /** A sync found the disk full: the kernel may have dropped what it was to save. */
+  /** True after a sync failed on a full disk, because the kernel may have dropped unsynced data. */
   isLossy = false;
-  /** A blocking sync has succeeded since the one in the background began. */
+  /** True if a blocking sync has succeeded since the background sync started. */
   #isOvertaken = false;
-  /** A part of a refused batch may stand behind `end`. */
-  #hasRemains = false;
+  /** True if part of a failed write may remain after `end`. */
+  #hasPartialWrite = false;
 
   private constructor(
     readonly name: string,
     /** Segments are numbered from 1 in the order they were written, without a gap. */
     readonly sequence: number,
     readonly file: File,
-    /** For messages. */
+    /** Used in error messages. */
     readonly path: string,
     head: SegmentHead | null,
   ) {
@@ -49,10 +49,9 @@ export class Segment {
   }
 
   /**
-   * A new segment, durable under its name before this returns; in the room of the file `spare`, if
-   * it names one. The index in the name is for people: a segment that begins with a truncation
-   * begins lower.
-   * Errors: `NoSpaceError`, and nothing was created.
+   * Durably creates a segment, reusing the file `spare` if given. The index in the file name is
+   * only informative, because a segment that starts with a truncation starts at a lower index.
+   * Throws `NoSpaceError` without creating anything.
    */
   static create(
     fileSystem: FileSystem,
@@ -61,8 +60,8 @@ export class Segment {
     const sequence = String(options.sequence).padStart(8, "0");
     const firstIndex = String(options.head.previousIndex + 1).padStart(16, "0");
     const name = `log-${sequence}-${firstIndex}.balsa`;
-    const begunAs = options.spare ?? name;
-    let file = fileSystem.open(begunAs, { create: true });
+    const initialName = options.spare ?? name;
+    let file = fileSystem.open(initialName, { create: true });
     try {
       file.write(0, encodeSegmentHead(options.head));
       writeZeros(file, FIRST_BATCH_OFFSET, options.bytes);
@@ -70,29 +69,30 @@ export class Segment {
     } catch (error) {
       file.close();
       if (error instanceof NoSpaceError) {
-        // Durably, for appends go on in its predecessor, for which a later segment would vouch.
-        fileSystem.remove(begunAs);
+        // Remove it durably. Appends continue in the previous segment, and this file would make
+        // recovery treat them as synced.
+        fileSystem.remove(initialName);
         fileSystem.syncDirectory();
       }
       throw error;
     }
-    if (begunAs !== name) {
+    if (initialName !== name) {
       file.close();
-      fileSystem.rename(begunAs, name);
+      fileSystem.rename(initialName, name);
       file = fileSystem.open(name, { create: false });
     }
     fileSystem.syncDirectory();
     return new Segment(name, options.sequence, file, fileSystem.describe(name), options.head);
   }
 
-  /** Whether the directory holds any. */
+  /** Whether the directory contains any segment. */
   static exist(fileSystem: FileSystem): boolean {
     return fileSystem.list().some((name) => NAME.test(name));
   }
 
   /**
-   * All segments of the directory in the order they were written. Errors: `StartupError`
-   * `data_unreadable` where a later version wrote one.
+   * Opens all segments in sequence order. Throws `StartupError` `data_unreadable` if one has an
+   * unsupported format.
    */
   static openAll(fileSystem: FileSystem): Segment[] {
     const segments: Segment[] = [];
@@ -115,7 +115,7 @@ export class Segment {
     return this.file.read(0, this.file.size());
   }
 
-  /** False where a crash or damage spoiled its first bytes. */
+  /** False if the header is incomplete or corrupt. */
   get hasHead(): boolean {
     return this.#head !== null;
   }
@@ -125,14 +125,14 @@ export class Segment {
     return this.#head;
   }
 
-  /** Whether nothing before it counts any more. */
+  /** Whether this segment makes all earlier ones obsolete. */
   get startsAnew(): boolean {
     return this.#head?.startsAnew === true;
   }
 
   /**
-   * Makes everything in it durable, blocking. Errors: `NoSpaceError`, and it may be tried again;
-   * `FatalError` `fsync_failed`.
+   * Syncs the segment and blocks. Throws `NoSpaceError`, which can be retried, or `FatalError`
+   * `fsync_failed`.
    */
   sync(): void {
     this.rewriteLost();
@@ -147,7 +147,8 @@ export class Segment {
   }
 
   /**
-   * The same without blocking; one at a time, and after `rewriteLost`. As `File.startDataSync`.
+   * Starts a background sync; see `File.startDataSync`. Call `rewriteLost` first. Only one sync may
+   * run at a time.
    */
   startSync(done: (error: Error | null) => void): void {
     assert(!this.#isSyncing, "one data sync at a time");
@@ -158,13 +159,14 @@ export class Segment {
     this.file.startDataSync((error) => {
       this.#isSyncing = false;
       if (this.#isClosed) this.file.close();
-      done(this.#judgeSync(error, end));
+      done(this.#checkSyncResult(error, end));
     });
   }
 
   /**
-   * Writes again what a sync on a full disk may have lost. From memory, because the kernel may show
-   * readers the lost bytes or the old ones. Errors: `NoSpaceError`; `FatalError` `write_failed`.
+   * Rewrites the data that a sync on a full disk may have lost. It is written from memory, because
+   * reading the file may return either old or new bytes. Throws `NoSpaceError`, or `FatalError`
+   * `write_failed`.
    */
   rewriteLost(): void {
     if (!this.isLossy) return;
@@ -177,18 +179,18 @@ export class Segment {
     this.isLossy = false;
   }
 
-  /** What has become of a background sync of everything before `end`. */
-  #judgeSync(error: Error | null, end: number): Error | null {
-    // The kernel tells an error once: to this sync or to a blocking one at the same time.
+  /** Determines the outcome of a background sync that covers the bytes before `end`. */
+  #checkSyncResult(error: Error | null, end: number): Error | null {
+    // The kernel reports an error only once, and a concurrent blocking sync may have received it.
     if (error === null && this.isLossy) return new NoSpaceError("another sync found the disk full");
     if (error === null) this.#unsynced = this.#unsynced.filter(({ offset }) => offset >= end);
     if (!(error instanceof NoSpaceError)) return error;
     this.isLossy = true;
-    // The blocking sync has let go of the bytes, and may not have been told that they are lost.
+    // If a blocking sync succeeded meanwhile, the batches were released and cannot be rewritten.
     return this.#isOvertaken ? new Error("synced bytes may be lost", { cause: error }) : error;
   }
 
-  /** Closes the file once no data sync is under way: its number may soon be another file's. */
+  /** Closes the file once no sync is running, because its descriptor could be reused. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -196,12 +198,12 @@ export class Segment {
   }
 
   /**
-   * Writes a batch and returns where it begins. When the file is too short it grows by at least
-   * `growth` bytes of zeros first. Errors: `NoSpaceError`; then nothing of the batch is there,
-   * durably, unless the disk has no room for zeros either: see `removeRemains`.
+   * Writes a batch and returns its offset. If necessary, the file first grows by at least `growth`
+   * zero bytes. On `NoSpaceError` the partial write is durably erased, unless that needs space too;
+   * see `erasePartialWrite`.
    */
   append(batch: Uint8Array, growth: number): number {
-    if (this.#hasRemains) this.removeRemains();
+    if (this.#hasPartialWrite) this.removeRemains();
     const start = this.end;
     const end = start + batch.length;
     if (end > this.#allocated) this.#allocate(end, growth);
@@ -209,7 +211,7 @@ export class Segment {
       this.file.write(start, batch);
     } catch (error) {
       if (error instanceof NoSpaceError) {
-        this.#hasRemains = true;
+        this.#hasPartialWrite = true;
         this.removeRemains();
       }
       throw error;
@@ -220,19 +222,19 @@ export class Segment {
   }
 
   /**
-   * Removes what a refused batch may have left behind `end`, durably: before the next batch, and
-   * before a segment follows. Errors: `NoSpaceError` where an overwrite needs room, as on btrfs and
-   * ZFS, and it may be tried again; `FatalError`.
+   * Durably erases what a failed write left after `end`. This must happen before the next batch or
+   * segment. Throws `FatalError`, or a retryable `NoSpaceError` on file systems such as btrfs and
+   * ZFS, where an overwrite needs space.
    */
   removeRemains(): void {
-    if (!this.#hasRemains) return;
+    if (!this.#hasPartialWrite) return;
     this.zeroFrom(this.end);
-    this.#hasRemains = false;
+    this.#hasPartialWrite = false;
   }
 
   /**
-   * Overwrites everything from `offset` on with zeros, durably. Errors: `NoSpaceError`, and it may
-   * be tried again; `FatalError`.
+   * Durably overwrites everything from `offset` on with zeros. Throws `NoSpaceError`, which can be
+   * retried, or `FatalError`.
    */
   zeroFrom(offset: number): void {
     this.#allocated = this.file.size();
@@ -246,14 +248,14 @@ export class Segment {
   }
 
   /**
-   * Lets a batch that lacks entries end with those it has, so that damage to what is written behind
-   * it is never taken for damage to this one, which the next mark will cover.
+   * Corrects the entry count of an incomplete batch. Otherwise a later torn write would be
+   * attributed to this batch, which is below the durable mark by then.
    */
   closeBatch({ header, offset, taken }: OpenBatch): void {
     this.file.write(offset, encodeBatch({ ...header, count: taken }));
   }
 
-  /** Writes all that stands from `offset` on once more, so that the next sync surely covers it. */
+  /** Rewrites everything from `offset` on, so that the next sync is certain to cover it. */
   rewrite(offset: number): void {
     this.file.write(offset, this.file.read(offset, this.file.size() - offset));
   }
@@ -263,7 +265,7 @@ export class Segment {
     try {
       writeZeros(this.file, this.#allocated, target);
     } catch (error) {
-      // What was taken are zeros, and zeros are the end of a segment; they may even be enough.
+      // A partial allocation is harmless because it is all zeros, and it may be large enough.
       if (!(error instanceof NoSpaceError) || this.file.size() < end) throw error;
     } finally {
       this.#allocated = this.file.size();

@@ -1,6 +1,6 @@
 /**
- * The event-sourced log on disk: append-only segments and group commit.
- * Recovery is elsewhere (`open-store.ts`): this begins with a log that is whole and durable.
+ * The Raft log on disk, with append-only segments and group commit. It starts from an intact,
+ * durable log that `open-store.ts` has recovered.
  */
 import { AssertionError, assert } from "../../base/assert";
 import { FatalError } from "../../model/errors";
@@ -25,14 +25,14 @@ import { BATCH_HEADER_BYTES, encodeBatch } from "./segment-format";
 import type { SegmentRun } from "./segment-run";
 
 /**
- * What `openStore` hands over: nothing of the recovered entries but their positions, for this is
- * kept as long as the store lives.
+ * The dependencies that `openStore` provides. They live as long as the store, so they include only
+ * the positions of the recovered entries.
  */
 export interface StoreParts extends Pick<GroupCommitListeners, "onDurable" | "onSyncing"> {
   readonly fileSystem: FileSystem;
   readonly segments: SegmentRun;
   readonly positions: Positions;
-  /** Where the recovered log begins and ends; all of it is durable. */
+  /** The bounds of the recovered log, all of which is durable. */
   readonly ends: LogEnds;
   readonly hardState: HardStateFile;
   readonly reserve: Reserve;
@@ -47,8 +47,8 @@ export class SegmentedLog implements LogStore {
   #ends: LogEnds;
   #bytesWritten = 0;
   #bytesSinceMark = 0;
-  #markIsRepeated = true;
-  /** Set by the first fault: from then on nothing is written and nothing is promised. */
+  #isMarkPersisted = true;
+  /** The first fault. Once it is set, nothing more is written or reported as durable. */
   #fault: FatalError | AssertionError | null = null;
   #closed: (() => void) | null = null;
 
@@ -96,7 +96,7 @@ export class SegmentedLog implements LogStore {
     assert(first.index <= this.#ends.lastIndex + 1, "an append leaves no gap in the log");
     assert(first.index > this.#ends.commitIndex, "a committed entry is never replaced");
     if (this.#fault) throw this.#fault;
-    // What is written without a sync stays in memory, and must not pile up there.
+    // Unsynced batches stay in memory, so reject appends while syncs are stalled.
     if (this.#commit.isStalled) throw new NoSpaceError("a sync of the log waits for room");
     this.#orFail(() => this.#write(entries, first.index, options));
   }
@@ -127,14 +127,14 @@ export class SegmentedLog implements LogStore {
     assert(last.index >= this.#ends.commitIndex, "a snapshot replaces no entry known committed");
     if (this.#fault) throw this.#fault;
     const { fileSystem, hardState, positions, segments } = this.#parts;
-    // It counts as a batch: a mark of the log before, with a higher index, is no promise any more.
+    // The reset counts as a batch, so that it supersedes any earlier mark with a higher index.
     const mark = { batch: this.#ends.lastBatch + 1, index: last.index };
     const head = { previousBatch: mark.batch, previousIndex: mark.index };
     try {
       this.#orFail(() => segments.startAnew(head));
     } catch (error) {
       if (!(error instanceof NoSpaceError)) throw error;
-      // The snapshot has its name already, so that the next start resets the log.
+      // The snapshot is already published, so the next start will reset the log.
       const fatal = writeFailed(fileSystem.describe(""), error);
       this.fail(fatal);
       throw fatal;
@@ -144,7 +144,7 @@ export class SegmentedLog implements LogStore {
     this.#ends = { baseIndex: index, lastIndex: index, lastBatch: batch, commitIndex: index };
     this.#commit.startAnew(mark);
     hardState.note(mark);
-    this.#markIsRepeated = false;
+    this.#isMarkPersisted = false;
     this.repeatMark();
   }
 
@@ -167,8 +167,8 @@ export class SegmentedLog implements LogStore {
     if (this.#fault) return;
     this.#commit.retry();
     this.#parts.hardState.retry();
-    if (this.#markIsRepeated) return;
-    this.#markIsRepeated = true;
+    if (this.#isMarkPersisted) return;
+    this.#isMarkPersisted = true;
     this.#bytesSinceMark = 0;
     this.#parts.hardState.repeatMark();
   }
@@ -200,7 +200,7 @@ export class SegmentedLog implements LogStore {
   /** Stops the store. Also called when work in the background fails. */
   fail(error: FatalError): void {
     if (this.#fault) return;
-    this.#die(error);
+    this.#setFault(error);
     this.#parts.onFatal(error);
     this.#release();
   }
@@ -209,8 +209,8 @@ export class SegmentedLog implements LogStore {
     const { hardState, limits, positions } = this.#parts;
     const before = this.#ends;
     const lastIndex = indexPlus(firstIndex, entries.length - 1);
-    // What a leader said is no use to a node that may forget the leader's term: it could follow one
-    // of an earlier term then, who knows of no such commit.
+    // Store the commit index only if the term is durable. Otherwise the node could restart in an
+    // earlier term and follow a leader whose log lacks the committed entries.
     const isKept = hardState.isDurable && options.commitIndex > before.commitIndex;
     const commitIndex = isKept ? options.commitIndex : before.commitIndex;
     const number = before.lastBatch + 1;
@@ -221,7 +221,7 @@ export class SegmentedLog implements LogStore {
     const growth = Math.min(limits.preallocateBytes, limits.segmentBytesMax - segment.end);
     let offset = segment.append(bytes, growth) + BATCH_HEADER_BYTES;
 
-    // It is written: from here on nothing fails.
+    // The batch is written. Nothing below can fail.
     if (firstIndex <= before.lastIndex) this.#commit.truncated(firstIndex);
     for (const entry of entries) {
       positions.set(entry.index, segment.sequence, offset);
@@ -233,7 +233,7 @@ export class SegmentedLog implements LogStore {
     this.#commit.appended({ ...options, batch: number, index: lastIndex, segment });
   }
 
-  /** The segment that a batch of `length` bytes goes to: the last one, or a new one. */
+  /** Returns the segment for a batch of `length` bytes, creating a new one if necessary. */
   #segmentFor(length: number): Segment {
     const { limits, segments } = this.#parts;
     const last = segments.segments.at(-1);
@@ -250,16 +250,18 @@ export class SegmentedLog implements LogStore {
 
   #noteMark(): void {
     this.#parts.hardState.note(this.#commit.durable);
-    this.#markIsRepeated = false;
+    this.#isMarkPersisted = false;
     if (this.#bytesSinceMark >= this.#parts.limits.markEveryBytes) this.repeatMark();
   }
 
-  #die(fault: FatalError | AssertionError): void {
+  #setFault(fault: FatalError | AssertionError): void {
     this.#fault = fault;
     this.#commit.stop();
   }
 
-  /** Stops the store on any error but a full disk, which the reserve's room may mend. */
+  /**
+   * Runs `work`. On a full disk it releases the reserve and retries. Other errors stop the store.
+   */
   #orFail<Result>(work: () => Result): Result {
     try {
       return work();
@@ -269,7 +271,7 @@ export class SegmentedLog implements LogStore {
         throw error;
       }
       if (error instanceof AssertionError) {
-        this.#die(error);
+        this.#setFault(error);
         this.#release();
         throw error;
       }

@@ -1,4 +1,4 @@
-/** The files of snapshots: one that grows, and which ones a data directory holds. */
+/** Writes a snapshot file atomically, and finds and removes the snapshot files of a directory. */
 import { AssertionError, assert } from "../../base/assert";
 import { FatalError } from "../../model/errors";
 import { type LogIndex, logIndex, type SnapshotInfo, type Term, term } from "../../model/types";
@@ -9,19 +9,19 @@ import { END_BYTES, readEnd } from "./snapshot-format";
 
 export interface SnapshotFileOptions {
   readonly fileSystem: FileSystem;
-  /** Of the temporary file, without its ending. */
+  /** The name of the temporary file, without its suffix. */
   readonly name: string;
-  /** Frees the room that was kept back for this; false when there is none. */
+  /** Frees the disk reserve. Returns false if there is none. */
   readonly releaseReserve: () => boolean;
   readonly onFatal: (error: FatalError) => void;
 }
 
 /**
- * A file that grows under a temporary name and gets its own once it is whole and durable. It is
- * created by its first write, for that may find the disk full.
+ * A file that is written under a temporary name and renamed once it is complete and durable. It is
+ * created lazily on the first write, because creating it can fail on a full disk.
  */
 export class SnapshotFile {
-  /** For messages. */
+  /** Used in error messages. */
   readonly path: string;
   readonly #options: SnapshotFileOptions;
   readonly #name: string;
@@ -30,7 +30,7 @@ export class SnapshotFile {
   /** Everything up to here is durable. */
   #synced = 0;
   #isSyncing = false;
-  #isOver = false;
+  #isClosed = false;
 
   constructor(options: SnapshotFileOptions) {
     this.#options = options;
@@ -42,21 +42,20 @@ export class SnapshotFile {
     return this.#length;
   }
 
-  /** Errors: any that the disk has, for the reader to judge. */
+  /** Passes I/O errors on to the caller. */
   read(position: number, length: number): Uint8Array {
     return this.#open().read(position, Math.min(length, this.#length - position));
   }
 
-  /** Errors: `NoSpaceError`; it may be tried again. */
+  /** Throws `NoSpaceError`, which can be retried. */
   append(bytes: Uint8Array): void {
     this.#orFail(() => this.#open().write(this.#length, bytes));
     this.#length += bytes.length;
   }
 
   /**
-   * Calls `done` with whether what was written is durable: on a full disk it may be lost, and is
-   * kept nowhere else, so that the file is to be abandoned. Of an abandoned file only a fault is
-   * told, because a disk that fails a sync has failed.
+   * Syncs the file and reports whether it is durable. On a full disk the data may be lost, and the
+   * caller must abandon the file. Any other sync error is fatal, even if the file was abandoned.
    */
   sync(done: (isDurable: boolean) => void): void {
     const length = this.#length;
@@ -65,17 +64,17 @@ export class SnapshotFile {
       const file = this.#open();
       file.startDataSync((error) => {
         this.#isSyncing = false;
-        if (this.#isOver) file.close();
+        if (this.#isClosed) file.close();
         else if (error === null) this.#synced = length;
         const isFull = error instanceof NoSpaceError;
         if (error !== null && !isFull) this.#options.onFatal(syncFailed(this.path, error));
-        else if (isFull || !this.#isOver) done(!isFull);
+        else if (isFull || !this.#isClosed) done(!isFull);
       });
       this.#isSyncing = true;
     });
   }
 
-  /** Durable when it returns. Here not even a full disk can be waited out. */
+  /** Durably renames the file to its final name. A full disk is fatal here. */
   publish(info: SnapshotInfo): void {
     assert(this.#length > 0 && this.#synced === this.#length, "only durable bytes get their name");
     const { fileSystem } = this.#options;
@@ -91,24 +90,24 @@ export class SnapshotFile {
   }
 
   abandon(): void {
-    if (this.#isOver) return;
+    if (this.#isClosed) return;
     if (this.#file !== null) this.#orFail(() => this.#options.fileSystem.remove(this.#name));
     this.#close();
   }
 
   #open(): File {
-    assert(!this.#isOver, "a file is not used when it is over");
+    assert(!this.#isClosed, "a file is not used when it is over");
     this.#file ??= this.#options.fileSystem.open(this.#name, { create: true });
     return this.#file;
   }
 
-  /** A file whose sync is under way is closed when that is over: its number may be used again. */
+  /** If a sync is running, the file is closed after it, because the descriptor could be reused. */
   #close(): void {
-    this.#isOver = true;
+    this.#isClosed = true;
     if (!this.#isSyncing) this.#file?.close();
   }
 
-  /** Snapshots may use the reserve: they are what makes room in the end. */
+  /** Snapshots may use the disk reserve, because they allow log segments to be removed. */
   #orFail(work: () => void): void {
     try {
       withReserve(this.#options.releaseReserve, work);
@@ -128,21 +127,21 @@ export class SnapshotFile {
 const NAME = /^snapshot-(\d{16})-(\d{16})\.balsa$/;
 const DAMAGED_SUFFIX = ".damaged";
 
-/** A file that bears the name of a snapshot. */
+/** A file whose name matches the snapshot pattern. */
 export interface FoundSnapshot {
   readonly name: string;
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
 }
 
-type Place = Pick<SnapshotInfo, "lastIndex" | "lastTerm">;
+type SnapshotPosition = Pick<SnapshotInfo, "lastIndex" | "lastTerm">;
 
-export const snapshotName = ({ lastIndex, lastTerm }: Place): string =>
+export const snapshotName = ({ lastIndex, lastTerm }: SnapshotPosition): string =>
   `snapshot-${digits(lastIndex)}-${digits(lastTerm)}.balsa`;
 
 const digits = (value: number): string => String(value).padStart(16, "0");
 
-/** Newest first, whether they can be used or not. */
+/** Lists the snapshot files, newest first, without validating them. */
 export function findSnapshots(fileSystem: FileSystem): FoundSnapshot[] {
   const found: FoundSnapshot[] = [];
   for (const name of fileSystem.list()) {
@@ -153,7 +152,7 @@ export function findSnapshots(fileSystem: FileSystem): FoundSnapshot[] {
   return found.sort((a, b) => b.lastIndex - a.lastIndex || b.lastTerm - a.lastTerm);
 }
 
-/** What the end of the file says of it; null where it is no end of a snapshot. */
+/** Reads a snapshot's metadata from its last record. Returns null if that record is invalid. */
 export function readInfo(fileSystem: FileSystem, found: FoundSnapshot): SnapshotInfo | null {
   const file = fileSystem.open(found.name, { create: false });
   try {
@@ -168,8 +167,8 @@ export function readInfo(fileSystem: FileSystem, found: FoundSnapshot): Snapshot
 }
 
 /**
- * Removes damaged files, newest first, but keeps the newest under another name for analysis. May be
- * repeated after a full disk has refused a part of it.
+ * Removes corrupt files, but keeps the first (newest) one under another name for analysis. It is
+ * safe to retry after a full disk.
  */
 export function setAside(fileSystem: FileSystem, names: readonly string[]): void {
   const [newest, ...others] = names;
@@ -182,7 +181,9 @@ export function setAside(fileSystem: FileSystem, names: readonly string[]): void
   if (fileSystem.exists(newest)) fileSystem.rename(newest, kept);
 }
 
-/** Removes all others. Not durably: what a crash brings back is removed at the next start. */
+/**
+ * Removes all other snapshots without a sync. If a crash restores any, the next start removes them.
+ */
 export function keepOnly(fileSystem: FileSystem, kept: readonly SnapshotInfo[]): void {
   const names = new Set(kept.map(snapshotName));
   for (const { name } of findSnapshots(fileSystem)) {

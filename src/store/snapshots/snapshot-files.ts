@@ -1,4 +1,4 @@
-/** The snapshots of a data directory: those that are there, are being written, and come in. */
+/** Manages the snapshots of a data directory: publishing, writing and receiving them. */
 import { assert } from "../../base/assert";
 import { FatalError, StartupError } from "../../model/errors";
 import { type ClusterId, isSameSnapshot, type SnapshotInfo } from "../../model/types";
@@ -17,17 +17,17 @@ export interface SnapshotFilesOptions {
   readonly clusterId: ClusterId;
   /** Newest first. */
   readonly published: readonly SnapshotInfo[];
-  /** A blank one, for a snapshot that comes in. */
+  /** Creates an empty store for a received snapshot. */
   readonly makeProjection: () => KvProjection;
   /** See `StoreLimits`. */
   readonly snapshotBlockBytes: number;
   readonly snapshotsKept: number;
-  /** Frees the room that was kept back for this; false when there is none. */
+  /** Frees the disk reserve. Returns false if there is none. */
   readonly releaseReserve: () => boolean;
   readonly onFatal: (error: FatalError) => void;
 }
 
-/** What others see of these classes, so that a simulation can stand in between. */
+/** The public interfaces of these classes, so that the simulator can wrap them. */
 export type SnapshotStore = Pick<SnapshotFiles, keyof SnapshotFiles>;
 export type SnapshotWriting = Pick<SnapshotWriter, keyof SnapshotWriter>;
 export type SnapshotReceiving = Pick<SnapshotReceiver, keyof SnapshotReceiver>;
@@ -35,9 +35,7 @@ export type SnapshotReceiving = Pick<SnapshotReceiver, keyof SnapshotReceiver>;
 export class SnapshotFiles {
   readonly #options: SnapshotFilesOptions;
   #published: readonly SnapshotInfo[];
-  /**
-   * Asked before an old snapshot's file is removed: true keeps it, for it is being sent to a peer.
-   */
+  /** Returns true to keep an old snapshot that is still being sent to a peer. */
   isNeeded: (info: SnapshotInfo) => boolean = () => false;
 
   constructor(options: SnapshotFilesOptions) {
@@ -50,28 +48,30 @@ export class SnapshotFiles {
     return this.#published;
   }
 
-  /** Begins to write the cut, and releases it in the end; at most one is written at a time. */
+  /**
+   * Starts writing a view of the state, and releases it when done. Only one write runs at a time.
+   */
   write(cut: StateCut, about: Pick<SnapshotHead, "configuration">): SnapshotWriting {
     const { clusterId, snapshotBlockBytes } = this.#options;
-    const file = this.#growing(snapshotName(cut.head));
+    const file = this.#createFile(snapshotName(cut.head));
     return new SnapshotWriter({
       cut,
       pieces: encodeSnapshot(cut, { ...about, clusterId }, snapshotBlockBytes),
       file,
-      publish: (info) => this.#publish(file, info, this.#kept(info)),
+      publish: (info) => this.#publish(file, info, this.#selectRetained(info)),
     });
   }
 
-  /** Begins to receive; at most one at a time. */
+  /** Starts receiving a snapshot. Only one transfer runs at a time. */
   receive(info: SnapshotInfo): SnapshotReceiving {
     const { clusterId, makeProjection } = this.#options;
-    // A name of its own: a snapshot of the same entry may be on its way here.
-    const file = this.#growing(`${snapshotName(info)}.received`);
+    // It needs a distinct name, because a local snapshot of the same entry may be in progress.
+    const file = this.#createFile(`${snapshotName(info)}.received`);
     const publish = () => this.#publish(file, info, [info]);
     return new SnapshotReceiver({ info, clusterId, makeProjection, file, publish });
   }
 
-  /** `byteLength` bytes of a published snapshot's file, fewer only at its end. */
+  /** Reads `byteLength` bytes of a published snapshot, or fewer at the end of the file. */
   read(info: SnapshotInfo, offset: number, byteLength: number): Uint8Array {
     const isPublished = this.#published.some((published) => isSameSnapshot(published, info));
     assert(isPublished, "only a published snapshot is read");
@@ -91,7 +91,7 @@ export class SnapshotFiles {
     }
   }
 
-  /** Notes that the state is wrong: the next start discards it. Errors: `FatalError`. */
+  /** Marks the state as corrupt, so that the next start discards it. Throws `FatalError`. */
   distrust(distrust: Distrust): void {
     const { fileSystem, onFatal, releaseReserve } = this.#options;
     try {
@@ -103,7 +103,7 @@ export class SnapshotFiles {
     }
   }
 
-  #growing(name: string): SnapshotFile {
+  #createFile(name: string): SnapshotFile {
     const { fileSystem, onFatal, releaseReserve } = this.#options;
     return new SnapshotFile({ fileSystem, name, onFatal, releaseReserve });
   }
@@ -116,10 +116,12 @@ export class SnapshotFiles {
     this.#removeOthers();
   }
 
-  /** The newest ones with `newest`, and those that a peer is being sent. */
-  #kept(newest: SnapshotInfo): readonly SnapshotInfo[] {
+  /** Returns the newest snapshots including `newest`, plus any that are being sent to a peer. */
+  #selectRetained(newest: SnapshotInfo): readonly SnapshotInfo[] {
     const all = [newest, ...this.#published];
-    return all.filter((info, place) => place < this.#options.snapshotsKept || this.isNeeded(info));
+    return all.filter(
+      (info, position) => position < this.#options.snapshotsKept || this.isNeeded(info),
+    );
   }
 
   #removeOthers(): void {
@@ -142,7 +144,7 @@ const readFailed = (path: string, cause: unknown): FatalError =>
   });
 
 interface SnapshotWriterOptions {
-  /** Released as soon as all of it is written, or the snapshot is abandoned. */
+  /** Released once it is fully written or the snapshot is abandoned. */
   readonly cut: StateCut;
   readonly pieces: Generator<Uint8Array, SnapshotInfo>;
   readonly file: SnapshotFile;
@@ -152,7 +154,7 @@ interface SnapshotWriterOptions {
 /** Writes a snapshot under a temporary name. Any error but a full disk is fatal. */
 class SnapshotWriter {
   readonly #options: SnapshotWriterOptions;
-  /** Encoded, and not written yet: the disk was full when it was tried. */
+  /** An encoded slice that could not be written because the disk was full. */
   #waiting: Uint8Array | null = null;
   #info: SnapshotInfo | null = null;
 
@@ -160,12 +162,12 @@ class SnapshotWriter {
     this.#options = options;
   }
 
-  /** Of what is written. */
+  /** The number of bytes written so far. */
   get byteLength(): number {
     return this.#options.file.size();
   }
 
-  /** Encodes and writes one slice more; true once all is written. Errors: `NoSpaceError`. */
+  /** Encodes and writes the next slice. Returns true when done. Throws `NoSpaceError`. */
   writeSlice(): boolean {
     const { cut, file, pieces } = this.#options;
     assert(this.#info === null, "nothing follows the whole");
@@ -184,8 +186,8 @@ class SnapshotWriter {
   }
 
   /**
-   * Begins a data sync; `done` is called once, never synchronously. Where the disk was full nothing
-   * is durable, and the snapshot is to be abandoned.
+   * Starts a sync and calls `done` once, never synchronously. If the disk was full, the snapshot is
+   * not durable and must be abandoned.
    */
   sync(done: (isDurable: boolean) => void): void {
     assert(this.#info !== null, "a snapshot is synced when all of it is written");
@@ -193,8 +195,8 @@ class SnapshotWriter {
   }
 
   /**
-   * Gives it its name, durably: from here on a restart finds it. Blocking. Only after `sync`.
-   * Removes those that are no longer kept.
+   * Durably renames the file to its final name and removes obsolete snapshots. It blocks, and must
+   * be called after `sync`.
    */
   publish(): SnapshotInfo {
     assert(this.#info !== null, "a snapshot is published when all of it is written");
@@ -202,7 +204,7 @@ class SnapshotWriter {
     return this.#info;
   }
 
-  /** Removes what was written. */
+  /** Removes the temporary file. */
   abandon(): void {
     this.#options.cut.release();
     this.#options.file.abandon();
@@ -231,7 +233,7 @@ class SnapshotReceiver {
     return this.#options.info;
   }
 
-  /** Writes a chunk that begins where the last one ended. Errors: `NoSpaceError`. */
+  /** Writes a chunk, which must start where the previous one ended. Throws `NoSpaceError`. */
   write(offset: number, bytes: Uint8Array): void {
     const { file, info } = this.#options;
     assert(this.#loader === null, "nothing comes in once it is read");
@@ -242,14 +244,14 @@ class SnapshotReceiver {
     file.append(bytes);
   }
 
-  /** As of `SnapshotWriter`. */
+  /** See `SnapshotWriter.sync`. */
   sync(done: (isDurable: boolean) => void): void {
     this.#options.file.sync(done);
   }
 
   /**
-   * Reads, checks and decodes one slice more of what was received; the whole once it is there, null
-   * before. Errors: `SnapshotDamagedError`.
+   * Verifies and decodes the next slice. Returns the snapshot once it is fully loaded, and null
+   * until then. Throws `SnapshotDamagedError`.
    */
   loadSlice(): LoadedSnapshot | null {
     assert(!this.#isLoaded, "a snapshot is loaded once");
@@ -265,7 +267,7 @@ class SnapshotReceiver {
     }
   }
 
-  /** As of `SnapshotWriter`; every other snapshot goes, for the log behind it is gone. */
+  /** Publishes the snapshot and removes all others, because the log no longer connects to them. */
   publish(): SnapshotInfo {
     assert(this.#isLoaded, "only a snapshot that could be loaded is published");
     this.#options.publish();

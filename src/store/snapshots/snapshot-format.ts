@@ -1,17 +1,17 @@
 /**
- * A snapshot's file, the same on disk, on the wire and as a backup:
+ * The snapshot file format, which is also used for transfers and backups:
  *
  *     preamble                                            magic and version
- *     record: HEAD     · msgpack fields                   what it is a snapshot of
- *     record: ITEMS    · u32 length · compressed items    in key order; as many as it takes
- *     record: ANSWERS  · u32 length · compressed answers  from the oldest; as many as it takes
- *     record: HISTORY  · u32 length · compressed changes  likewise; from format 5 on
- *     record: LEASES   · u32 length · compressed leases   likewise; from format 5 on
+ *     record: HEAD     · msgpack fields                   metadata
+ *     record: ITEMS    · u32 length · compressed items    repeated, in key order
+ *     record: ANSWERS  · u32 length · compressed answers  cached results; repeated, oldest first
+ *     record: HISTORY  · u32 length · compressed changes  repeated; from format 5 on
+ *     record: LEASES   · u32 length · compressed leases   repeated; from format 5 on
  *     record: END      · u32 records before it · u32 CRC-32 of all bytes before it
  *
- * Each record carries its own checksum (see `ByteWriter.beginRecord`). `length` is that of the
- * block before it was compressed. The last record tells a whole file from one that was cut, and its
- * checksum over all the others stands for the file: it can be read from the end at once.
+ * Each record carries its own checksum (see `ByteWriter.beginRecord`). `length` is the block's
+ * uncompressed size. The `END` record detects truncation. Its checksum identifies the file and can
+ * be read without scanning the rest.
  */
 
 import { assert } from "../../base/assert";
@@ -38,8 +38,8 @@ import type { SnapshotHead } from "../ports";
 import { compress, decompress } from "./zstd";
 
 /**
- * A file has the format of its state's level, so that every member can read it: format 1 holds keys
- * and cached results, and format 5 adds history, leases and accounts. Format 6 adds the owners of
+ * The format depends on the state's level, so that every member can read it. Format 1 has keys and
+ * cached results, and format 5 adds history, leases and accounts. Format 6 adds the owners of
  * leases and cached results, and its cluster ID is part of the state.
  */
 export const SNAPSHOT_FORMAT = { magic: "BALSASNP", version: 6 } as const;
@@ -50,7 +50,7 @@ export const formatOf = (level: number): FileFormat => ({
   version: Math.min(level + 1, SNAPSHOT_FORMAT.version),
 });
 
-/** What a record holds: the first byte of its payload. The order is that of the file. */
+/** Record types, stored in the first byte of the payload. `END` is always the last record. */
 export const HEAD = 1;
 export const ITEMS = 2;
 export const ANSWERS = 3;
@@ -58,26 +58,26 @@ export const END = 4;
 export const HISTORY = 5;
 export const LEASES = 6;
 
-/** No block holds more, however little it was compressed to. Units: bytes. */
+/** Maximum uncompressed size of a block. */
 export const BLOCK_BYTES_MAX = RECORD_PAYLOAD_BYTES_MAX - 64 * 1024;
-/** The whole last record. Units: bytes. */
+/** Size of the `END` record, including its header. */
 export const END_BYTES = RECORD_HEADER_BYTES + 9;
-/** Longest id, address or hash. Units: UTF-16 units. */
+/** Maximum length of an ID, address or hash, in UTF-16 code units. */
 const TEXT_MAX = 512;
 
-/** What the last record says: number and checksum of all that stands before it. */
+/** The `END` record: the number of preceding records and the checksum of all preceding bytes. */
 export interface LastRecord {
   readonly records: number;
   readonly checksum: number;
 }
 
-/** Used again for each record, because nothing else runs meanwhile. */
+/** Shared between calls, which is safe because encoding is synchronous. */
 const writer = new ByteWriter();
 
 export function encodeHead(head: SnapshotHead): Uint8Array {
   const { index, configuration } = head.configuration;
   const { learners, removed, voters } = configuration;
-  // A leader's clock may stand before the epoch or between two milliseconds.
+  // The time is a float, because a leader's clock may be negative or fractional.
   const time = writer.f64(head.timeMs).take();
   const fields = packFields([
     head.clusterId,
@@ -103,7 +103,7 @@ export function encodeHead(head: SnapshotHead): Uint8Array {
   return encodeRecord(HEAD, fields);
 }
 
-/** Errors: `MalformedError`. */
+/** Throws `MalformedError`. */
 export function decodeHead(payload: Uint8Array): SnapshotHead {
   const reader = unpackFields(payload.subarray(1), "snapshot");
   const head = {
@@ -147,7 +147,7 @@ export function encodeBlock(kind: number, block: Uint8Array): Uint8Array {
   return writer.u8(kind).u32(block.length).append(compress(block)).endRecord(start).take();
 }
 
-/** What was compressed. Errors: `MalformedError`. */
+/** Decompresses a block. Throws `MalformedError`. */
 export function decodeBlock(payload: Uint8Array): Uint8Array {
   const reader = new ByteReader("snapshot", payload);
   reader.skip(1);
@@ -162,7 +162,7 @@ export function encodeEnd({ records, checksum }: LastRecord): Uint8Array {
   return writer.u8(END).u32(records).u32(checksum).endRecord(start).take();
 }
 
-/** Errors: `MalformedError`. */
+/** Throws `MalformedError`. */
 export function decodeEnd(payload: Uint8Array): LastRecord {
   const reader = new ByteReader("snapshot", payload);
   reader.skip(1);
@@ -171,7 +171,7 @@ export function decodeEnd(payload: Uint8Array): LastRecord {
   return end;
 }
 
-/** What the last bytes of a file say of the whole; null where no snapshot ends so. */
+/** Decodes the last bytes of a file as an `END` record. Returns null if they are not one. */
 export function readEnd(tail: Uint8Array): LastRecord | null {
   const reader = new ByteReader("snapshot", tail);
   if (tail.length !== END_BYTES || reader.checkRecord(0) !== "intact") return null;
@@ -184,16 +184,14 @@ function encodeRecord(kind: number, body: Uint8Array): Uint8Array {
   return writer.u8(kind).append(body).endRecord(start).take();
 }
 
-/** Encodes a cut as a snapshot, piece by piece, with no file: a backup is a stream of the same. */
-
-/** What a snapshot says of itself that the state does not know. */
+/** The fields of the header that do not come from the state. */
 export type SnapshotAbout = Pick<SnapshotHead, "clusterId" | "configuration">;
 
 /**
- * The pieces of the snapshot's file in their order, each the work of a moment: at most about
- * `blockBytes` of state, or one item where it is longer; then what it is called. The same cut
- * always gives the same bytes. The caller releases the cut. Errors: `FatalError`
- * `memory_corrupted` before the end of one that nobody could load.
+ * Yields the bytes of a snapshot file in pieces, and returns its `SnapshotInfo`. Each piece holds
+ * about `blockBytes` of state, or one larger item. The output is deterministic, and backups use it
+ * too. The caller releases the view. If the state does not match its hash, this throws `FatalError`
+ * `memory_corrupted` before the last record.
  */
 export function* encodeSnapshot(
   cut: StateCut,

@@ -1,6 +1,6 @@
 /**
- * Reads a snapshot back, one record for each step, so that other work can run in between. The state
- * is used only after all of it was read and its hash is right.
+ * Loads a snapshot one record per step, so that other work can run in between. The state is used
+ * only after it is fully loaded and its hash is verified.
  */
 
 import { readLatin1 } from "../../base/bytes";
@@ -34,13 +34,13 @@ import {
   SNAPSHOT_FORMAT,
 } from "./snapshot-format";
 
-/** What a snapshot is read from. */
+/** A readable snapshot file or backup. */
 export interface SnapshotSource extends Pick<File, "read" | "size"> {
-  /** For messages. */
+  /** Used in error messages. */
   readonly path: string;
 }
 
-/** What the snapshot must be, as far as the caller knows. */
+/** The properties that the snapshot must have. Omitted ones are not checked. */
 export interface ExpectedSnapshot {
   readonly clusterId?: ClusterId;
   readonly lastIndex?: LogIndex;
@@ -56,7 +56,7 @@ export interface LoadedSnapshot {
 export interface SnapshotLoaderOptions {
   readonly file: SnapshotSource;
   readonly expected: ExpectedSnapshot;
-  /** A blank one, to be filled. */
+  /** Creates the empty store that receives the state. */
   readonly makeProjection: () => KvProjection;
 }
 
@@ -68,11 +68,11 @@ export class SnapshotLoader {
   readonly #byteLength: number;
   /** Where the next record begins. */
   #offset = 0;
-  /** Over everything before `#offset`. */
+  /** The checksum of all bytes before `#offset`. */
   #checksum = 0;
   #records = 0;
   #head: SnapshotHead | null = null;
-  /** Of the last record: kinds never go back. */
+  /** The type of the previous record. Types must appear in order. */
   #kind = 0;
 
   constructor(options: SnapshotLoaderOptions) {
@@ -83,8 +83,8 @@ export class SnapshotLoader {
   }
 
   /**
-   * Reads one record more; the whole once it is there, null before. Errors: `SnapshotDamagedError`;
-   * `StartupError` for a snapshot of a later version.
+   * Reads the next record. Returns the snapshot once it is fully loaded, and null until then.
+   * Throws `SnapshotDamagedError`, or `StartupError` for an unsupported format.
    */
   step(): LoadedSnapshot | null {
     try {
@@ -96,7 +96,7 @@ export class SnapshotLoader {
     }
   }
 
-  /** Of the whole, once it is there. */
+  /** Returns the snapshot's metadata. Valid once it is fully loaded. */
   infoOf({ lastIndex, lastTerm }: SnapshotHead): SnapshotInfo {
     return { lastIndex, lastTerm, byteLength: this.#byteLength, checksum: this.#checksum };
   }
@@ -106,28 +106,28 @@ export class SnapshotLoader {
     if (!hasPreamble(bytes, SNAPSHOT_FORMAT, this.#options.file.path, EARLIER_SNAPSHOT_VERSIONS)) {
       fail("it does not begin as a snapshot does");
     }
-    this.#passed(bytes);
+    this.#advance(bytes);
   }
 
   #readRecord(): LoadedSnapshot | null {
     const header = this.#read(RECORD_HEADER_BYTES);
     if (header.length < RECORD_HEADER_BYTES) fail("the file ends before its last record");
-    // A length that is damaged is never read to its end: a record is only read where it fits.
-    const claimed = new ByteReader("snapshot", header).recordEnd(0);
-    if (claimed > this.#byteLength - this.#offset) fail("the file ends within a record");
-    const record = this.#read(claimed);
+    // Check the length against the file size first, because it may be corrupt.
+    const recordBytes = new ByteReader("snapshot", header).recordEnd(0);
+    if (recordBytes > this.#byteLength - this.#offset) fail("the file ends within a record");
+    const record = this.#read(recordBytes);
     if (new ByteReader("snapshot", record).checkRecord(0) !== "intact")
       fail("a record's checksum does not hold");
     const payload = record.subarray(RECORD_HEADER_BYTES);
     const kind = payload[0];
     if (kind === END) return this.#finish(payload, record.length);
-    this.#take(kind, payload);
+    this.#loadRecord(kind, payload);
     this.#records++;
-    this.#passed(record);
+    this.#advance(record);
     return null;
   }
 
-  #take(kind: number | undefined, payload: Uint8Array): void {
+  #loadRecord(kind: number | undefined, payload: Uint8Array): void {
     if (kind === HEAD && this.#head === null) {
       this.#head = this.#check(decodeHead(payload));
     } else if (kind === ITEMS && this.#head !== null && this.#kind <= ITEMS) {
@@ -161,10 +161,10 @@ export class SnapshotLoader {
     if (clusterId !== undefined && !isSameCluster(head.clusterId, clusterId)) {
       fail(`it belongs to cluster ${head.clusterId}, not to ${clusterId}`);
     }
-    const isDue =
+    const isExpected =
       head.lastIndex === (lastIndex ?? head.lastIndex) &&
       head.lastTerm === (lastTerm ?? head.lastTerm);
-    if (!isDue) fail(`it ends with entry ${head.lastIndex} of term ${head.lastTerm}`);
+    if (!isExpected) fail(`it ends with entry ${head.lastIndex} of term ${head.lastTerm}`);
     return head;
   }
 
@@ -186,12 +186,12 @@ export class SnapshotLoader {
     try {
       return this.#options.file.read(this.#offset, length);
     } catch (error) {
-      // A sector that cannot be read is as good as one that was overwritten.
+      // An unreadable sector is treated as corruption.
       return fail(`it cannot be read: ${error}`);
     }
   }
 
-  #passed(bytes: Uint8Array): void {
+  #advance(bytes: Uint8Array): void {
     this.#checksum = crc32(bytes, this.#checksum);
     this.#offset += bytes.length;
   }
@@ -202,7 +202,7 @@ export class SnapshotLoader {
   }
 }
 
-/** Loads the whole at once, and tells what it is called. Errors: as `SnapshotLoader.step`. */
+/** Loads a whole snapshot synchronously. Throws like `SnapshotLoader.step`. */
 export function loadSnapshot(
   options: SnapshotLoaderOptions,
 ): LoadedSnapshot & { readonly info: SnapshotInfo } {
@@ -222,13 +222,13 @@ function fail(detail: string): never {
   throw new MalformedError("snapshot", detail);
 }
 
-/** How many keys enter the order at once: a moment's work, on keys that were just read. */
+/** Keys are added to the sorted order in batches of this size, which keeps each step short. */
 export const RUN_KEYS = 4096;
 
-/** Builds a state out of a snapshot's parts, and holds it against what the snapshot says of it. */
+/** Builds a state from a snapshot's records and verifies it against the header. */
 export class StateBuilder {
   readonly #state: KvState;
-  /** Keys in their order that the state's order lacks yet, and their ids. */
+  /** Loaded keys and their IDs that have not been added to the sorted order yet. */
   #run: Key[] = [];
   #runIds: KeyId[] = [];
   #lastKey: Key | null = null;
@@ -237,7 +237,9 @@ export class StateBuilder {
     this.#state = new KvState(limits);
   }
 
-  /** Errors: `MalformedError` unless it is what it says, and comes behind all keys before it. */
+  /**
+   * Adds a current version. Throws `MalformedError` for a tombstone or a key that is out of order.
+   */
   addItem(item: ItemFields): void {
     if (item.isTombstone) fail("a deleted key is among the present ones");
     const key = item.key();
@@ -245,38 +247,38 @@ export class StateBuilder {
     this.#lastKey = key;
     this.#run.push(key);
     this.#runIds.push(this.#state.take(key, item));
-    if (this.#run.length === RUN_KEYS) this.#closeRun();
+    if (this.#run.length === RUN_KEYS) this.#flushRun();
   }
 
-  /** From the oldest to the newest. Errors: `MalformedError` for a key that was there before. */
-  addAnswer(answer: RememberedAnswer): void {
-    const earlier = this.#state.answers.get(answer.key);
-    if (earlier.some(({ owner }) => owner === answer.owner)) fail("an answer is there twice");
-    this.#state.remember(answer);
+  /** Adds cached results, oldest first. Throws `MalformedError` for a duplicate. */
+  addAnswer(cached: RememberedAnswer): void {
+    const earlier = this.#state.answers.get(cached.key);
+    if (earlier.some(({ owner }) => owner === cached.owner)) fail("an answer is there twice");
+    this.#state.remember(cached);
   }
 
-  /** A version that is no key's present one; `isEvent`: its change is kept. */
+  /** Adds a historical version. `isEvent` also adds it to the event queue. */
   addVersion(item: ItemFields, isEvent: boolean): void {
-    this.#closeRun();
+    this.#flushRun();
     this.#state.takeVersion(item, isEvent);
   }
 
-  /** The change that made the key's present version. Errors: `MalformedError` for another key. */
+  /** Adds the event of the key's current version. Throws `MalformedError` if the key is missing. */
   addPresent(key: Key): void {
-    this.#closeRun();
+    this.#flushRun();
     if (!this.#state.addPresentEvent(key)) fail("a change speaks of a key that is not there");
   }
 
-  /** In the order in which they were granted. Errors: `MalformedError` for one that was there. */
+  /** Adds leases in the order of their grants. Throws `MalformedError` for a duplicate. */
   addLease(lease: Lease): void {
     if (this.#state.leases.get(lease.id) !== undefined) fail("a lease is there twice");
     this.#state.setLease(lease);
   }
 
-  /** Errors: `MalformedError` where the whole is not the state that `head` speaks of. */
+  /** Returns the state. Throws `MalformedError` if it does not match `head`. */
   finish(head: SnapshotHead): KvState {
     const state = this.#state;
-    this.#closeRun();
+    this.#flushRun();
     state.currentRevision = head.revision;
     state.lastIndex = head.lastIndex;
     state.lastTerm = head.lastTerm;
@@ -297,7 +299,7 @@ export class StateBuilder {
     return state;
   }
 
-  #closeRun(): void {
+  #flushRun(): void {
     if (this.#run.length === 0) return;
     this.#state.versions.appendOrder(this.#run, this.#runIds);
     this.#run = [];

@@ -1,16 +1,16 @@
 /**
- * The compression of snapshots: Zstandard, which is native in Bun. A browser has none, so there the
- * bytes are stored as they are, in frames that any decoder reads; of such it reads no others.
+ * Zstandard compression for snapshots, using Bun's native implementation. Browsers have none, so
+ * they write valid uncompressed frames and can read only such frames.
  *
- * Source: https://www.rfc-editor.org/rfc/rfc8878
+ * Specification: https://www.rfc-editor.org/rfc/rfc8878
  */
 import { bun } from "../../base/bun";
 
-/** The fastest one: it packs text to a third, at some 250 MB/s. */
+/** The fastest level. It compresses text to a third at about 250 MB/s. */
 const LEVEL = 1;
 
 const MAGIC = Uint8Array.of(0x28, 0xb5, 0x2f, 0xfd);
-/** Of a frame with its length in four bytes and no window. */
+/** The descriptor of a single-segment frame with a four-byte content size. */
 const STORED = 0xa0;
 const STORED_HEAD_BYTES = 9;
 const BLOCK_HEAD_BYTES = 3;
@@ -20,8 +20,8 @@ export const compress = (bytes: Uint8Array): Uint8Array =>
   bun === undefined ? store(bytes) : bun.zstdCompressSync(bytes, { level: LEVEL });
 
 /**
- * The `byteLength` bytes that were compressed; null where `packed` holds anything else. No more is
- * ever unpacked: a frame is refused unless it says that it holds as much, and Bun keeps to that.
+ * Decompresses exactly `byteLength` bytes, or returns null for invalid input. The frame must
+ * declare that size and Bun enforces it, so the output is bounded.
  */
 export function decompress(packed: Uint8Array, byteLength: number): Uint8Array | null {
   if (contentLength(packed) !== byteLength) return null;
@@ -30,24 +30,24 @@ export function decompress(packed: Uint8Array, byteLength: number): Uint8Array |
     const bytes = bun.zstdDecompressSync(packed);
     return bytes.length === byteLength ? bytes : null;
   } catch {
-    // Its errors speak of its internals: what matters is that these are not the bytes.
+    // The error describes only the decoder's internals, so it is discarded.
     return null;
   }
 }
 
-/** What the head of a frame says of its content's length; null where it says nothing. */
+/** Returns the content size in the frame header, or null if it has none. */
 function contentLength(packed: Uint8Array): number | null {
   if (!MAGIC.every((byte, at) => packed[at] === byte)) return null;
   const descriptor = packed[4] ?? 0;
   const hasWindow = (descriptor & 0x20) === 0;
   const size = [hasWindow ? 0 : 1, 2, 4, 0][descriptor >> 6] ?? 0;
-  // No frame here needs a dictionary.
+  // Dictionaries are not supported.
   if (size === 0 || (descriptor & 0x03) !== 0) return null;
   const length = littleEndian(packed, hasWindow ? 6 : 5, size);
   return size === 2 ? length + 256 : length;
 }
 
-/** The same without native help: each block is stored. */
+/** Writes a frame of uncompressed blocks. */
 export function store(bytes: Uint8Array): Uint8Array {
   const blocks = Math.max(1, Math.ceil(bytes.length / BLOCK_BYTES_MAX));
   const frame = new Uint8Array(STORED_HEAD_BYTES + blocks * BLOCK_HEAD_BYTES + bytes.length);
@@ -86,6 +86,6 @@ export function unpackStored(packed: Uint8Array, byteLength: number): Uint8Array
 
 function littleEndian(bytes: Uint8Array, at: number, count: number): number {
   let value = 0;
-  for (let place = count - 1; place >= 0; place--) value = value * 0x100 + (bytes[at + place] ?? 0);
+  for (let index = count - 1; index >= 0; index--) value = value * 0x100 + (bytes[at + index] ?? 0);
   return value;
 }
