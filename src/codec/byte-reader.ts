@@ -81,20 +81,20 @@ export class ByteReader {
 
   /** Checks that there are no trailing bytes, and releases the input. */
   end(): void {
-    if (!this.isAtEnd) this.fail("more follows its last field");
+    if (!this.isAtEnd) this.fail("unexpected bytes after the last field");
     this.open(EMPTY);
   }
 
   /** Skips `count` bytes and returns their offset. */
   skip(count: number): number {
     const start = this.position;
-    if (count > this.bytes.length - start) this.fail("it ends within a field");
+    if (count > this.bytes.length - start) this.fail("unexpected end of input");
     this.position = asInteger(start + count);
     return start;
   }
 
   u8(): number {
-    return this.bytes[this.position++] ?? this.fail("it ends within a field");
+    return this.bytes[this.position++] ?? this.fail("unexpected end of input");
   }
   u16(): number {
     return (this.u8() << 8) | this.u8();
@@ -110,8 +110,9 @@ export class ByteReader {
     for (let factor = 1; ; factor *= 0x80) {
       const byte = this.u8();
       value += (byte & 0x7f) * factor;
-      if (byte < 0x80) return Number.isSafeInteger(value) ? value : this.fail("an unsafe number");
-      if (factor > Number.MAX_SAFE_INTEGER) this.fail("an endless number");
+      if (byte < 0x80)
+        return Number.isSafeInteger(value) ? value : this.fail("a varint is too large");
+      if (factor > Number.MAX_SAFE_INTEGER) this.fail("a varint is too long");
     }
   }
 
@@ -121,7 +122,7 @@ export class ByteReader {
     while ((this.bytes[last] ?? 0) >= 0x80) last++;
     const length = last + 1 - this.position;
     if (length <= 7) return this.varint();
-    if (length > 10) this.fail("an endless number");
+    if (length > 10) this.fail("a varint is too long");
     let value = 0n;
     for (const first = this.skip(length); last >= first; last--) {
       value = (value << 7n) | BigInt((this.bytes[last] ?? 0) & 0x7f);
@@ -161,7 +162,7 @@ export class ByteReader {
   integer(): number {
     const mark = this.u8();
     if (mark <= SHORT_INTEGER_MAX) return mark;
-    if (mark !== MARK.float) return this.#size(mark - MARK.integer, "a whole number");
+    if (mark !== MARK.float) return this.#size(mark - MARK.integer, "an integer");
     const value = this.f64();
     return Number.isSafeInteger(value) && value >= 0 ? value : this.fail(NOT_INTEGER);
   }
@@ -186,14 +187,14 @@ export class ByteReader {
     const start = this.skipText();
     const text = readUtf8(this.bytes, start, this.position);
     if (lengthMax !== undefined && text.length > lengthMax) {
-      this.fail(`a text is longer than ${lengthMax}`);
+      this.fail(`a string is longer than ${lengthMax}`);
     }
     return text;
   }
   /** Reads a string that must be one of `words`. */
   word<Word extends string>(words: readonly Word[]): Word {
     const text = this.text();
-    return words.find((word) => word === text) ?? this.fail("a field is an unknown word");
+    return words.find((word) => word === text) ?? this.fail("a field has an unknown value");
   }
   /** Reads a string and returns its bytes as a key. */
   textAsKey(): Key {
@@ -248,7 +249,7 @@ export class ByteReader {
   }
 }
 
-const NOT_INTEGER = "a field is not a whole number";
+const NOT_INTEGER = "a field is not an integer";
 
 export const viewOf = ({ buffer, byteOffset, length }: Uint8Array): DataView =>
   new DataView(buffer, byteOffset, length);

@@ -163,7 +163,7 @@ export class ByteWriter {
     if (value < 2 ** 32) return this.#sized(MARK.integer, value);
     // Readers reject unsafe integers, so a log entry with one would crash every node on every
     // start.
-    assert(Number.isSafeInteger(value), "a whole number is written as it will be read");
+    assert(Number.isSafeInteger(value), "a written integer is a safe integer");
     return this.float(value);
   }
   integer64(value: bigint): this {
@@ -214,7 +214,7 @@ export class ByteWriter {
     const payload = start + RECORD_HEADER_BYTES;
     const length = this.#length - payload;
     assert(length > 0, "a record's payload is not empty");
-    assert(length <= RECORD_PAYLOAD_BYTES_MAX, "a record's payload keeps to its limit");
+    assert(length <= RECORD_PAYLOAD_BYTES_MAX, "a record's payload is within the size limit");
     this.#view.setUint32(start, length);
     this.#view.setInt32(start + 4, crc32(this.#bytes.subarray(payload, this.#length)) | 0);
     return this;

@@ -242,7 +242,7 @@ function readOperation(reader: ByteReader, depth: number): Operation {
     case DELETE:
       return { op: "delete", ...readSpan(reader), wantsPrevious: reader.boolean() };
     case NESTED_TXN:
-      if (depth === DEPTH_MAX) reader.fail("transactions within transactions without end");
+      if (depth === DEPTH_MAX) reader.fail("transactions are nested too deeply");
       return { op: "txn", ...readTxn(reader, depth + 1) };
     default:
       return reader.fail(`unknown operation ${kind}`);

@@ -53,6 +53,6 @@ export function readConfiguration(reader: ByteReader): Configuration {
     removed: readList(2, readRemoved),
   };
   const ids = Object.values(configuration).flatMap((list) => list.map(({ id }) => id));
-  if (new Set(ids).size !== ids.length) reader.fail("a member is named twice");
+  if (new Set(ids).size !== ids.length) reader.fail("duplicate member ID");
   return configuration;
 }

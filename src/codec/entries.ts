@@ -106,7 +106,7 @@ export function decodeEntryAt(reader: ByteReader, offset: number): LogEntry {
   reader.position = offset + RECORD_HEADER_BYTES;
   reader.list(ENTRY_FIELDS);
   const version = reader.integer();
-  if (version !== ENTRY_VERSION) reader.fail(`entry version ${version} is not known here`);
+  if (version !== ENTRY_VERSION) reader.fail(`entry version ${version} is not supported`);
   const index = logIndex(asInteger(reader.float()) || reader.fail("the index is 0"));
   const entryTerm = term(reader.float());
   const kind = KINDS[reader.integer()] ?? reader.fail("unknown kind of entry");

@@ -24,7 +24,7 @@ export const unpackFields = (bytes: Uint8Array, subject: string): ByteReader =>
 export function openFields(reader: ByteReader): ByteReader {
   reader.list();
   const version = reader.integer();
-  if (version !== FIELDS_VERSION) reader.fail(`version ${version} is not spoken here`);
+  if (version !== FIELDS_VERSION) reader.fail(`version ${version} is not supported`);
   return reader;
 }
 

@@ -187,7 +187,7 @@ export class FrameReader {
     const type = typeNames.get(typeNumber) ?? reader.fail(`type ${typeNumber}`);
     const bodyBytes = reader.u32();
     if (bodyBytes > this.bodyBytesMax) {
-      reader.fail(`${bodyBytes} bytes where at most ${this.bodyBytesMax} are taken`);
+      reader.fail(`${bodyBytes} bytes exceed the limit of ${this.bodyBytesMax}`);
     }
     return { type, bodyBytes, checksum };
   }

@@ -106,7 +106,8 @@ const appendEntries: MessageTable<RaftMessage>["AppendEntries"][1] = {
     };
     // The entries must follow `prevLogIndex`, or the consistency check (§5.3) is void.
     const first = message.entries[0]?.index;
-    if (first && first !== message.prevLogIndex + 1) reader.fail(`entry ${first} behind a gap`);
+    if (first && first !== message.prevLogIndex + 1)
+      reader.fail(`entry ${first} does not follow prevLogIndex`);
     // Messages of earlier versions end before the time.
     return reader.isAtEnd ? message : { ...message, timeMs: reader.integer() };
   },
@@ -136,7 +137,7 @@ const installSnapshot = checked(
   }),
   ({ bytes, offset, snapshot }) => {
     if (bytes.length === 0) return "the chunk is empty";
-    return offset + bytes.length > snapshot.byteLength && "the chunk leaves its snapshot";
+    return offset + bytes.length > snapshot.byteLength && "the chunk extends past the snapshot";
   },
 );
 const installSnapshotReply = checked(
@@ -147,7 +148,7 @@ const installSnapshotReply = checked(
     receivedBytes: integer(),
   }),
   ({ receivedBytes, snapshot }) =>
-    receivedBytes > snapshot.byteLength && "more was received than there is",
+    receivedBytes > snapshot.byteLength && "receivedBytes exceeds the snapshot size",
 );
 
 const raft = new MessageTypes<RaftMessage>({

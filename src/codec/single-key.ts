@@ -43,9 +43,9 @@ function isAttempt({ compares, failure, success }: Txn, key: Key): boolean {
   const [write] = success;
   if (write === undefined || success.length > 1 || failure.length > 0) return false;
   if (write.op === "txn" || write.op === "range" || write.wantsPrevious) return false;
-  const isWhole =
+  const isComplete =
     write.op === "put" ? write.value !== null && write.lease !== null : write.end === null;
   return (
-    isWhole && write.key === key && compares.every((one) => one.key === key && one.end === null)
+    isComplete && write.key === key && compares.every((one) => one.key === key && one.end === null)
   );
 }

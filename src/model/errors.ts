@@ -104,7 +104,7 @@ export const unauthenticated = (detail = "sign in with a valid token") =>
   refused("unauthenticated", detail);
 /** The message does not mention keys, because that could reveal whether they exist. */
 export const forbidden = (who = "the caller") =>
-  refused("forbidden", `${who} has no right to do this`);
+  refused("forbidden", `${who} does not have permission to do this`);
 export const outOfSpace = (detail: string) => refused("out_of_space", detail);
 export const membershipConflict = (detail: string, retryable = false) =>
   refused("membership_conflict", detail, { retryable });

@@ -233,7 +233,7 @@ export interface StateHead {
   readonly eventsFrom: Revision;
   readonly eventCount: number;
   readonly access: AccessTable;
-  /** See `KvStore.stateHash`. */
+  /** See `KvProjection.stateHash`. */
   readonly stateHash: string;
 }
 

@@ -19,8 +19,8 @@ const TEXTS = [
 ];
 const NUMBERS = [0, 1, 127, 128, 2 ** 31 - 1, 2 ** 31, 2 ** 32, 2 ** 40 + 1, 2 ** 53 - 1];
 
-describe("fields are read as they were written", () => {
-  test("one behind the other, though the memory has to grow", () => {
+describe("ByteWriter and ByteReader", () => {
+  test("round-trip a sequence of fields while the buffer grows", () => {
     const writer = new ByteWriter(1);
     for (const number of NUMBERS) writer.varint(number).integer(number).float(number);
     for (const text of TEXTS) writer.text(text);
@@ -46,7 +46,7 @@ describe("fields are read as they were written", () => {
     expect(reader.isAtEnd).toBe(true);
   });
 
-  test("and begin anew after each taking", () => {
+  test("start with an empty buffer after take()", () => {
     const writer = new ByteWriter(8);
     expect(writer.varint(5).take()).toEqual(new Uint8Array([5]));
     expect(writer.length).toBe(0);
@@ -67,13 +67,13 @@ describe("msgpack", () => {
   ];
   const packr = new Packr({ useRecords: false });
 
-  test("has the bytes that another encoder gives a value", () => {
+  test("encodes values to the same bytes as another msgpack encoder", () => {
     const writer = new ByteWriter();
     for (const value of values) {
       expect(Buffer.compare(writer.value(value).take(), packr.pack(value))).toBe(0);
     }
   });
-  test("lists of any length are read back", () => {
+  test("round-trips arrays of any length", () => {
     for (const length of [0, 15, 16, 65_535, 65_536]) {
       const reader = new ByteReader("sample", packr.pack(new Array(length).fill(7)));
       expect(reader.items(() => reader.integer())).toEqual(new Array(length).fill(7));
@@ -82,7 +82,7 @@ describe("msgpack", () => {
   });
 });
 
-describe("fields that end early are malformed", () => {
+describe("malformed fields", () => {
   const whole = () => {
     const writer = new ByteWriter(64);
     writer
@@ -101,21 +101,21 @@ describe("fields that end early are malformed", () => {
     reader.f64();
     reader.u8();
   };
-  test("at each length", () => {
+  test("throws for input truncated at any length", () => {
     read(whole());
     for (let length = 0; length < whole().length; length++) {
       expect(() => read(whole().subarray(0, length))).toThrow(MalformedError);
     }
   });
-  test("and so is a number without an end, or one too large to be exact", () => {
+  test("throws for an unterminated or unsafe varint", () => {
     const number = (bytes: number[]) => new ByteReader("sample", new Uint8Array(bytes)).varint();
     expect(() => number(new Array(20).fill(0xff))).toThrow(MalformedError);
-    expect(() => number([...new Array(7).fill(0xff), 0x1f])).toThrow("unsafe");
+    expect(() => number([...new Array(7).fill(0xff), 0x1f])).toThrow("too large");
   });
 });
 
-test("both ways to copy bytes are the same", () => {
-  // Some that lie at a place of their own in a larger memory, as entries do.
+test("native and portable copyBytes produce the same bytes", () => {
+  // Use a view into a larger buffer, as log entries do.
   const bytes = new Uint8Array([9, 0, 255, 128, 7, 9]).subarray(1, 5);
   for (const copy of [copyBytes, copyBytesByView]) {
     const target = new Uint8Array(5);

@@ -36,7 +36,7 @@ const commands = [
   remove("name", { condition: { kind: "revisionIs", revision: revision(7) }, idempotencyKey: "é" }),
 ];
 
-describe("commands as bytes", () => {
+describe("command encoding", () => {
   test.each(commands.map((command) => [command.success[0].key, command] as const))(
     "%p comes back as it went",
     (_key, command) => {
@@ -47,7 +47,7 @@ describe("commands as bytes", () => {
   test.each(commands.map((command) => [command.success[0].key, command] as const))(
     "%p is the same with its value in place",
     (_key, command) => {
-      // Behind other bytes, as in an entry's record.
+      // Decode at an offset, as in an entry's record.
       const bytes = new Uint8Array([1, 2, 3, ...encodeCommand(command)]);
       const opened = decodeStored(bytes, 3);
       const [write] = command.success;
@@ -65,7 +65,7 @@ describe("commands as bytes", () => {
     },
   );
 
-  test("the bytes of version 1 never change", () => {
+  test("keeps the version 1 encoding stable", () => {
     const hex = (command) => Buffer.from(encodeCommand(command)).toString("hex");
     expect(hex(set("k", text("v")))).toBe("970100a16bc0c000a176");
     expect(hex(set("k", { kind: "json", json: "1" }))).toBe("970100a16bc0c001a131");
@@ -77,7 +77,7 @@ describe("commands as bytes", () => {
     );
   });
 
-  test("an encoding is an array of its own, and a decoded value is a copy", () => {
+  test("copies bytes when encoding and decoding", () => {
     const first = encodeCommand(set("k", { kind: "bytes", bytes: new Uint8Array([1, 2, 3]) }));
     const before = [...first];
     encodeCommand(set("other", text("overwrites the packer's buffer")));
@@ -92,14 +92,14 @@ describe("commands as bytes", () => {
     expect(decoded.success[0].value.bytes.buffer.byteLength).toBe(3);
   });
 
-  test("reading a command leaves the bytes without extra properties", () => {
+  test("does not add properties to the input array when decoding", () => {
     const bytes = encodeCommand(set("k", text("v")));
     decodeCommand(bytes);
     expect(Object.hasOwn(bytes, "dataView")).toBe(false);
   });
 });
 
-describe("bytes that are no command", () => {
+describe("malformed commands", () => {
   const malformed: readonly (readonly [string, unknown])[] = [
     ["a map", { version: 1 }],
     ["nil", null],
@@ -124,7 +124,7 @@ describe("bytes that are no command", () => {
     expect(() => decodeCommand(pack(fields))).toThrow(MalformedError);
   });
 
-  test("every prefix of a command, and a command with a byte more", () => {
+  test("rejects a truncated command and one with a trailing byte", () => {
     const bytes = encodeCommand(set("some key", text("some value"), { idempotencyKey: "i" }));
     for (let length = 0; length < bytes.length; length++) {
       expect(() => decodeCommand(bytes.slice(0, length))).toThrow(MalformedError);
@@ -132,14 +132,14 @@ describe("bytes that are no command", () => {
     expect(() => decodeCommand(new Uint8Array([...bytes, 0]))).toThrow(MalformedError);
   });
 
-  test("a later command with a field too many, or too few", () => {
+  test("rejects a version 2 command with the wrong number of fields", () => {
     const raise = encodeCommand({ op: "raiseLevel", level: 4, idempotencyKey: null });
     for (const header of [0x92, 0x94]) {
       expect(() => decodeCommand(new Uint8Array([header, ...raise.slice(1)]))).toThrow("fields");
     }
   });
 
-  test("random bytes give a command or a MalformedError, and the decoder works afterwards", () => {
+  test("decodes random bytes or throws MalformedError, and stays usable", () => {
     const { random, seed } = seededRandom();
     const valid = encodeCommand(set("some key", text("some value")));
     for (let round = 0; round < 20_000; round++) {
@@ -158,7 +158,7 @@ describe("bytes that are no command", () => {
     expect(decodeCommand(valid)).toEqual(set("some key", text("some value")));
   });
 
-  test("stands behind the number of the account that wants it, if any", () => {
+  test("wraps a command with the ID of the account that issued it", () => {
     const command = set("some key", text("some value"));
     const bytes = encodeCommandOf(accountId(300), command);
     expect(accountIn(bytes)).toBe(accountId(300));

@@ -27,14 +27,14 @@ const drafts: readonly EntryDraft[] = [
   },
 ];
 
-/** A sealed record around a hand-made payload. */
+/** Wraps a custom payload in a record with a valid checksum. */
 function record(payload: unknown): Uint8Array {
   const body = new Packr({ useRecords: false }).pack(payload);
   return recordOf(body);
 }
 
 describe("log entries", () => {
-  test("come back as they were encoded, one record after another", () => {
+  test("round-trip as consecutive records", () => {
     const entries = drafts.map((draft, count) =>
       encodeEntry(draft, { ...place, index: logIndex(place.index + count) }),
     );
@@ -44,14 +44,14 @@ describe("log entries", () => {
     expect(decodeEntries(new Uint8Array(0))).toEqual([]);
   });
 
-  test("are plain msgpack that any decoder reads", () => {
+  test("are standard msgpack", () => {
     const { record } = encodeEntry({ kind: "command", command: Uint8Array.of(9) }, place);
     const payload = new Packr().unpack(record.subarray(RECORD_HEADER_BYTES));
     expect(payload).toEqual([1, 2 ** 33, 7, 2, place.timeMs, Buffer.of(9)]);
     expect(record.length).toBe(COMMAND_OVERHEAD_BYTES + 1);
   });
 
-  test("are refused whole when any byte is changed or missing", () => {
+  test("are rejected if any byte is changed or missing", () => {
     for (const draft of drafts) {
       const { record } = encodeEntry(draft, place);
       for (let at = 0; at < record.length; at++) {
@@ -68,7 +68,7 @@ describe("log entries", () => {
     ["a short array", [1, 1, 1]],
     ["an integer where a float is due", [1, 1, 1, 0, 1, null]],
     ["text", "x".repeat(64)],
-  ])("a sealed record holding %s is refused", (_, payload) => {
+  ])("rejects a record with a valid checksum that holds %s", (_, payload) => {
     expect(() => decodeEntries(record(payload))).toThrow(MalformedError);
   });
 
@@ -89,7 +89,7 @@ describe("log entries", () => {
         ],
       ],
     ],
-  ])("a configuration with %s is refused", (_, wire) => {
+  ])("rejects a configuration with %s", (_, wire) => {
     const model = encodeEntry({ kind: "configuration", configuration: foundedBy([]) }, place);
     const body = new Packr({ useRecords: false }).pack(wire);
     const head = model.record.subarray(RECORD_HEADER_BYTES, model.record.length - 4);
@@ -101,7 +101,7 @@ describe("log entries", () => {
     expect(() => decode(body)).toThrow(MalformedError);
   });
 
-  test("with a gap between their indexes are refused", () => {
+  test("are rejected if their indexes have a gap", () => {
     const first = encodeEntry({ kind: "noop" }, place);
     expect(() => decodeEntries(Buffer.concat([first.record, first.record]))).toThrow(
       MalformedError,
@@ -110,7 +110,7 @@ describe("log entries", () => {
 });
 
 describe("records", () => {
-  test("the checksum is CRC-32, natively and by table", () => {
+  test("native and table-based checksums both compute CRC-32", () => {
     const check = new TextEncoder().encode("123456789");
     expect(crc32(check)).toBe(0xcbf43926);
     expect(crc32ByTable(check)).toBe(0xcbf43926);
@@ -120,7 +120,7 @@ describe("records", () => {
     expect(crc32ByTable(new Uint8Array(0))).toBe(crc32(new Uint8Array(0)));
   });
 
-  test("a reader tells a whole record from zeros, a cut and damage", () => {
+  test("checkRecord distinguishes intact, absent, truncated and corrupt records", () => {
     const whole = encodeEntry({ kind: "noop" }, place).record;
     const padded = new Uint8Array(whole.length + 20);
     padded.set(whole);

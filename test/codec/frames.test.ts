@@ -19,7 +19,7 @@ interface Frame {
 const textOf = (bytes: Uint8Array) => Buffer.from(bytes).toString();
 const bytesOf = (text: string) => new Uint8Array(Buffer.from(text));
 
-/** All that a writer has to say, taken at once. */
+/** Returns everything that the writer has queued. */
 function drain(writer: FrameWriter): Uint8Array {
   const taken: Uint8Array[] = [];
   writer.flush((bytes) => taken.push(Uint8Array.from(bytes)) && bytes.length);
@@ -50,14 +50,14 @@ const sample: readonly Frame[] = [
 ];
 
 describe("frames", () => {
-  test("have the layout that is written down", () => {
+  test("have the documented layout", () => {
     const frame = framesOf({ type: "message", body: "hi" });
     const checksum = crc32(frame.subarray(7)).toString(16).padStart(8, "0");
     expect(Buffer.from(frame).toString("hex")).toBe(`ba1501${checksum}04000000026869`);
     expect(frame.length).toBe(frameHeaderBytes + 2);
   });
 
-  test("come back whole from one chunk, as views on it", () => {
+  test("are read from a single chunk without copying", () => {
     const chunk = framesOf(...sample);
     const owners = new Set<ArrayBufferLike>();
     new FrameReader().read(chunk, (_, body) => owners.add(body.buffer) !== undefined);
@@ -65,13 +65,13 @@ describe("frames", () => {
     expect(readAll(new FrameReader(), [chunk])).toEqual([...sample]);
   });
 
-  test("come back byte by byte", () => {
+  test("are reassembled from one-byte chunks", () => {
     const bytes = framesOf(...sample);
     const chunks = Array.from(bytes, (_, i) => bytes.slice(i, i + 1));
     expect(readAll(new FrameReader(), chunks)).toEqual([...sample]);
   });
 
-  test("come back from random chunks of a stream that takes partial writes", () => {
+  test("are reassembled from random chunks after partial writes", () => {
     const { below: draw, seed } = seededRandom("frame chunks");
     for (let round = 0; round < 100; round++) {
       const writer = new FrameWriter();
@@ -95,7 +95,7 @@ describe("frames", () => {
     }
   });
 
-  test("a body is not touched by what arrives after it", () => {
+  test("keep their body intact when more data arrives", () => {
     const bodies: Uint8Array[] = [];
     const reader = new FrameReader();
     const bytes = framesOf({ type: "message", body: "first" }, { type: "message", body: "other" });
@@ -105,14 +105,14 @@ describe("frames", () => {
     expect(bodies.map(textOf)).toEqual(["first", "other"]);
   });
 
-  test("a listener that has had enough stops the reading of the chunk", () => {
+  test("stop being emitted when the listener returns false", () => {
     const seen: FrameType[] = [];
     new FrameReader().read(framesOf(...sample), (type) => seen.push(type) < 2);
     expect(seen).toEqual(["hello", "helloAccepted"]);
   });
 });
 
-describe("the writer's limits", () => {
+describe("FrameWriter limits", () => {
   test("an oversized frame is not queued", () => {
     const writer = new FrameWriter({ frameBytesMax: 10, queueBytesMax: 1_000 });
     expect(writer.append("message", new Uint8Array(11))).toBe(false);
@@ -120,7 +120,7 @@ describe("the writer's limits", () => {
     expect(writer.pendingBytes).toBe(22);
   });
 
-  test("a full queue takes no more until the stream has", () => {
+  test("a full queue rejects frames until the stream drains it", () => {
     const writer = new FrameWriter({ frameBytesMax: 100, queueBytesMax: 64 });
     expect(writer.append("message", new Uint8Array(20))).toBe(true);
     expect(writer.append("message", new Uint8Array(20))).toBe(true);
@@ -132,7 +132,7 @@ describe("the writer's limits", () => {
     expect(writer.pendingBytes).toBe(0);
   });
 
-  test("a full queue still takes pings, so that it does not look like death; a few", () => {
+  test("a full queue still accepts a bounded number of pings", () => {
     const writer = new FrameWriter({ frameBytesMax: 100, queueBytesMax: 12 });
     expect(writer.append("message")).toBe(true);
     expect(writer.append("message")).toBe(false);
@@ -159,23 +159,25 @@ describe("malformed frames", () => {
     expect(() => readAll(new FrameReader(1_000), halves)).toThrow(error);
   };
 
-  test("no magic", () => rejects((frame) => frame.set([0x47]), "no magic"));
-  test("another version", () => rejects((_, view) => view.setUint8(2, 9), "version 9"));
-  test("an unknown type", () => rejects((_, view) => view.setUint8(7, 200), "type 200"));
-  test("type 0", () => rejects((_, view) => view.setUint8(7, 0), "type 0"));
-  test("a flipped body", () => rejects((_, view) => view.setUint8(14, 0), "wrong checksum"));
-  test("a flipped type", () => rejects((_, view) => view.setUint8(7, 1), "wrong checksum"));
-  test("a shorter length", () => rejects((_, view) => view.setUint32(8, 4), "wrong checksum"));
-  test("an oversized length", () =>
-    rejects((_, v) => v.setUint32(8, 1_001), "1001 bytes where at most 1000 are taken"));
+  test("rejects a wrong magic number", () => rejects((frame) => frame.set([0x47]), "no magic"));
+  test("rejects an unknown version", () => rejects((_, view) => view.setUint8(2, 9), "version 9"));
+  test("rejects an unknown type", () => rejects((_, view) => view.setUint8(7, 200), "type 200"));
+  test("rejects type 0", () => rejects((_, view) => view.setUint8(7, 0), "type 0"));
+  test("rejects a corrupt body", () =>
+    rejects((_, view) => view.setUint8(14, 0), "wrong checksum"));
+  test("rejects a corrupt type", () => rejects((_, view) => view.setUint8(7, 1), "wrong checksum"));
+  test("rejects a corrupt length", () =>
+    rejects((_, view) => view.setUint32(8, 4), "wrong checksum"));
+  test("rejects an oversized length", () =>
+    rejects((_, v) => v.setUint32(8, 1_001), "1001 bytes exceed the limit of 1000"));
 
-  test("a huge claim is refused by its header alone, before anything is set aside", () => {
+  test("rejects a huge length from the header alone, before allocating", () => {
     const header = framesOf({ type: "message", body: "" });
     new DataView(header.buffer).setUint32(8, 0xffffffff);
     expect(() => readAll(new FrameReader(), [header])).toThrow("4294967295 bytes");
   });
 
-  test("the limit may be raised while reading, once a stranger has become a peer", () => {
+  test("allows raising the size limit after the handshake", () => {
     const reader = new FrameReader(3);
     const seen: FrameType[] = [];
     reader.read(framesOf(...sample), (type) => {

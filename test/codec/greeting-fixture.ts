@@ -9,7 +9,7 @@ import {
   term,
 } from "../../src/model/types";
 
-/** A complete greeting of node `id`. */
+/** A complete hello message from node `id`. */
 export const helloOf = (id: number, differences: Partial<Hello> = {}): Hello => ({
   protocolVersion: 1,
   clusterId: clusterId("c0ffee"),

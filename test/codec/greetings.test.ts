@@ -5,17 +5,17 @@ import { logIndex, term } from "../../src/model/types";
 import { helloOf } from "./greeting-fixture";
 import { foreign } from "./sample-messages";
 
-describe("greetings", () => {
-  test("a hello survives its bytes", () => {
+describe("handshake messages", () => {
+  test("round-trips a hello", () => {
     const hello = helloOf(3, { lastLogIndex: logIndex(7), lastLogTerm: term(2) });
     expect(decodeHello(encodeHello(hello))).toEqual(hello);
   });
-  test("a later version may append to a hello and still be read", () => {
+  test("decodes a hello with extra fields from a later version", () => {
     const hello = helloOf(1, { protocolVersion: 9 });
     const longer = foreign.pack([...foreign.unpack(encodeHello(hello)), "news", { of: 9 }]);
     expect(decodeHello(longer)).toEqual(hello);
   });
-  test("a hello of a version without start ids, levels and etcd's API is read", () => {
+  test("decodes a hello without start ID, level and etcd URL", () => {
     const fields: unknown[] = foreign.unpack(encodeHello(helloOf(1)));
     const earlier = foreign.pack(fields.slice(0, -5));
     const absent = { startId: null, levelMax: 0, judgesOperators: false };
@@ -27,7 +27,7 @@ describe("greetings", () => {
     expect(() => decodeHello(foreign.pack(fields.with(5, 0)))).toThrow("a field is 0");
     expect(() => decodeHello(foreign.pack(fields.with(6, "x".repeat(513))))).toThrow("longer");
   });
-  test("a refusal survives its bytes, a long detail is cut", () => {
+  test("round-trips a refusal and truncates a long detail", () => {
     const refusal = { code: "foreign_cluster", detail: "cluster a, not b" } as const;
     expect(decodeRefusal(encodeRefusal(refusal))).toEqual(refusal);
     const long = decodeRefusal(encodeRefusal({ code: "wiped", detail: "🌲".repeat(5_000) }));

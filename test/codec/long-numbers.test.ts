@@ -68,13 +68,13 @@ describe("peer messages", () => {
     }
   });
 
-  test("carry long ids as unsigned integers, the only kind that earlier versions read", () => {
+  test("encode 64-bit IDs as unsigned integers, which earlier versions require", () => {
     for (const lease of LEASES.filter((id) => typeof id === "bigint")) {
       expect(encodePeerMessage(granted(lease)).at(-9)).toBe(MARK.integer64);
     }
   });
 
-  test("may carry the signed integers of earlier versions, but no negative ones", () => {
+  test("accept signed integers from earlier versions unless they are negative", () => {
     const fields = unpack(encodePeerMessage(granted(1)));
     const signed = (lease) => new Uint8Array(pack(fields.with(-1, lease)));
     expect(signed(2n ** 62n).at(-9)).toBe(MARK.signed64);

@@ -7,20 +7,20 @@ import { appendEntries, entries, messages, plain } from "./sample-messages";
 describe("peer messages", () => {
   for (const message of messages) {
     const name = message.kind === "raft" ? message.message.type : JSON.stringify(plain(message));
-    test(`survives its bytes: ${name.slice(0, 70)}`, () => {
+    test(`round-trips ${name.slice(0, 70)}`, () => {
       expect(plain(decodePeerMessage(encodePeerMessage(message)))).toEqual(plain(message));
     });
   }
 
   for (const line of released.trimEnd().split("\n")) {
     const [name = "", hex = ""] = line.split(" ");
-    test(`is written as commit 30e57bf reads it: ${name} ${hex.slice(0, 16)}`, () => {
+    test(`matches the encoding of 30e57bf: ${name} ${hex.slice(0, 16)}`, () => {
       const read = decodePeerMessage(new Uint8Array(Buffer.from(hex, "hex")));
       expect(Buffer.from(encodePeerMessage(read)).toString("hex")).toBe(hex);
     });
   }
 
-  test("is plain msgpack, version first, that any decoder reads", () => {
+  test("are standard msgpack with the version first", () => {
     const bytes = encodePeerMessage({
       kind: "raft",
       hasRoom: true,
@@ -29,12 +29,12 @@ describe("peer messages", () => {
     expect(Buffer.from(bytes).toString("hex")).toBe("950102c302c3");
   });
 
-  test("keeps its bytes while later messages are encoded", () => {
+  test("keep their bytes when later messages are encoded", () => {
     const encoded = messages.map(encodePeerMessage);
     expect(encoded.map(decodePeerMessage).map(plain)).toEqual(messages.map(plain));
   });
 
-  test("carries entries as their very records", () => {
+  test("carry entries as their unchanged records", () => {
     const carried = entries(11, 2);
     const bytes = encodePeerMessage({
       kind: "raft",
@@ -45,7 +45,7 @@ describe("peer messages", () => {
     expect(Buffer.from(bytes).includes(records)).toBe(true);
   });
 
-  test("rounds an age and a deadline up to whole milliseconds", () => {
+  test("round an age and a timeout up to whole milliseconds", () => {
     const aged = { ...appendEntries([]), confirmedAgeMs: 1.2 };
     const bytes = encodePeerMessage({ kind: "raft", hasRoom: true, message: aged });
     expect(decodePeerMessage(bytes)).toMatchObject({ message: { confirmedAgeMs: 2 } });

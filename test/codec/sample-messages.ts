@@ -177,7 +177,7 @@ export const messages: readonly PeerMessage[] = [
   ...answers.map((answer, id) => ({ kind: "answer" as const, id, answer })),
 ];
 
-/** Buffers and byte arrays with the same bytes are the same to us, not to `toEqual`. */
+/** Normalizes `Buffer` and `Uint8Array`, which `toEqual` treats as different. */
 export const plain = (value: unknown): unknown =>
   JSON.parse(
     JSON.stringify(value, (_, field) => {

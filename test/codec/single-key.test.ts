@@ -67,7 +67,7 @@ test.each([
   expect(summarize(txn).level === BASE_LEVEL).toBe(isVersion1);
 });
 
-test("a raise beyond level 4 is an operation that 4782e54 rejects", () => {
+test("raising the level above 4 uses an opcode that 4782e54 rejects", () => {
   const raise = (level) => ({ op: "raiseLevel", idempotencyKey: null, level });
   expect([hex(raise(4)), hex(raise(5))]).toEqual(["93020004", "93020805"]);
   expect(decodeCommand(encodeCommand(raise(5)))).toEqual(raise(5));

@@ -1,9 +1,9 @@
 /**
- * Data directories and a backup that an earlier version of Balsa wrote must open whole. They are
- * asked over HTTP, as a client does, so that this test stays as it is when the store changes.
+ * Data directories and a backup from an earlier release must open with all their contents. The test
+ * reads them over HTTP, so it does not depend on the store's internals.
  *
- * `30e57bf.tar.zst` holds the directories `d/1` to `d/3` of one cluster, `backup.balsa`, and in
- * `expected.json` every key and every answer that the cluster gave.
+ * `30e57bf.tar.zst` contains the directories `d/1` to `d/3` of one cluster, `backup.balsa`, and
+ * `expected.json` with every key and result that the cluster returned.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
@@ -22,7 +22,7 @@ import { EVENT_MS_MAX } from "../patience";
 interface Expected {
   readonly revision: number;
   readonly items: readonly KeyBody[];
-  /** What retries with the same idempotency key must get; `status` where that is an error. */
+  /** The expected responses to retries with the same idempotency key. `status` marks an error. */
   readonly answers: readonly {
     readonly key: string;
     readonly idempotencyKey: string;
@@ -36,17 +36,17 @@ const ARCHIVE = join(import.meta.dir, "30e57bf.tar.zst");
 const CLUSTER_ID = "fa3b51f25f5ca61efb709de565d8a308";
 const FOUNDERS = [1, 2, 3].map((id) => ({ id, peer_address: `127.0.0.1:${24_400 + id}` }));
 const LAST_INDEX = 798;
-/** Of the entry with which the last leader took over; all before it are of term 1. */
+/** The index of the last leader's first entry. All earlier entries have term 1. */
 const LAST_TERM = 2;
-/** For whom every node has voted in that term. */
+/** The candidate that every node voted for in that term. */
 const LAST_LEADER = 1;
-/** How far above the backup's a restored cluster's revisions begin. */
+/** The minimum distance between the backup's revision and those of the restored cluster. */
 const RESTORED_STEP = 1_000_000_000;
-/** What the write whose condition failed would have set. */
+/** The value of the write whose condition failed. */
 const LOST_RACE_VALUE = "x";
-/** Of the same log on each node: a line `index command` for each entry. */
+/** The log as one `index command` line per entry. It is the same on every node. */
 const COMMANDS_SHA256 = "3341a9b147763bffc762884b287ccdab7c2b1d5b39770c7524c6b3a37116772f";
-/** Few, so that lists have several pages. */
+/** Small, so that lists have several pages. */
 const PAGE_ITEMS = 50;
 
 const folder = mkdtempSync(join(tmpdir(), "balsa-released-"));
@@ -59,10 +59,10 @@ beforeAll(async () => {
 });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-/** Runs `story` with a node that is ready to serve, and shows the node's log where it fails. */
+/** Runs `body` with a ready node, and prints the node's log on failure. */
 async function withNode(
   options: { readonly id: number; readonly data: string; readonly flags: readonly string[] },
-  story: (client: ApiClient, node: NodeProcess) => Promise<void>,
+  body: (client: ApiClient, node: NodeProcess) => Promise<void>,
 ): Promise<void> {
   const { data, flags, id } = options;
   const [apiPort, peerPort] = [freePort(), freePort()];
@@ -75,7 +75,7 @@ async function withNode(
     await eventually("the node to be ready", EVENT_MS_MAX, async () =>
       (await client.isReady()).ok ? true : null,
     );
-    await story(client, node);
+    await body(client, node);
     expect(await node.stop()).toBe(0);
   } catch (error) {
     console.error(node.logTail());
@@ -86,7 +86,9 @@ async function withNode(
   }
 }
 
-/** Makes a lone node of a copied data directory, since its peers' ports may be in use here. */
+/**
+ * Turns a copied data directory into a single-node cluster, because its peers' ports may be in use.
+ */
 async function recovered(data: string): Promise<readonly string[]> {
   const peer = ["--peer", `127.0.0.1:${freePort()}`];
   const { code, err, out } = await balsa([], ["recover", "--data", data, ...peer, "--yes"]);
@@ -128,12 +130,12 @@ async function expectAnswersAgain(client: ApiClient): Promise<void> {
   }
 }
 
-/** Runs `story` with the cluster at addresses that are free here; no node is started. */
-async function withReleasedCluster(story: (cluster: Cluster) => Promise<void>): Promise<void> {
+/** Runs `body` with the cluster moved to free local addresses. It starts no node. */
+async function withReleasedCluster(body: (cluster: Cluster) => Promise<void>): Promise<void> {
   const dataDirectory = (id: number) => join(folder, "d", `${id}`);
   const cluster = new Cluster({ flags: ["--cluster-token", "fixture"], dataDirectory });
   try {
-    await story(cluster);
+    await body(cluster);
   } catch (error) {
     cluster.showLogs();
     throw error;
@@ -142,7 +144,7 @@ async function withReleasedCluster(story: (cluster: Cluster) => Promise<void>): 
   }
 }
 
-/** What the Raft machine of a node has, as soon as it can be asked. */
+/** Returns a node's Raft state as soon as the node responds. */
 const raftOf = ({ apiPort, id }: NodeProcess) =>
   eventually(`node ${id} to answer`, EVENT_MS_MAX, async () => {
     const answer = await fetch(`http://127.0.0.1:${apiPort}/v1/inspect`);
@@ -150,7 +152,7 @@ const raftOf = ({ apiPort, id }: NodeProcess) =>
     return machines.find(({ machine }) => machine === "raft")?.context ?? null;
   });
 
-test("each node alone still has its log, its term and its vote", async () => {
+test("each node recovers its log, term and vote", async () => {
   const expectMemory = (id: number) =>
     withReleasedCluster(async (cluster) => {
       cluster.node(id).start();
@@ -165,7 +167,7 @@ test("each node alone still has its log, its term and its vote", async () => {
   await Promise.all([1, 2, 3].map(expectMemory));
 });
 
-test("the nodes go on as one cluster, and each can lead it with every key and answer", () =>
+test("the nodes form a cluster, and each can lead with all keys and cached results", () =>
   withReleasedCluster(async (cluster) => {
     cluster.start();
     for (const node of cluster.nodes) {
@@ -186,7 +188,7 @@ test("the nodes go on as one cluster, and each can lead it with every key and an
     expect(next).toMatchObject({ body: { revision: expected.revision + 1 } });
   }));
 
-test("the log alone gives the same state as snapshots and the log behind them", async () => {
+test("replaying the whole log gives the same state as starting from a snapshot", async () => {
   const data = join(folder, "log-alone");
   const archive = new Bun.Archive(Bun.zstdDecompressSync(readFileSync(ARCHIVE)));
   await archive.extract(data);
@@ -201,7 +203,7 @@ test("the log alone gives the same state as snapshots and the log behind them", 
   });
 });
 
-test("the backup founds a new cluster with every key at its revision", async () => {
+test("restoring the backup creates a cluster with every key at its revision", async () => {
   const cluster = ["--cluster", `1=127.0.0.1:${freePort()}`];
   const flags = [...cluster, "--restore", join(folder, "backup.balsa")];
   await withNode({ id: 1, data: join(folder, "restored"), flags }, async (client) => {

@@ -1,4 +1,4 @@
-/** The entry that tells two restores of one backup apart. */
+/** Tests the entry that distinguishes two restores of one backup. */
 
 import { describe, expect, test } from "bun:test";
 import { decodeCommand, encodeCommand } from "../../src/codec/commands";
@@ -50,7 +50,7 @@ test("a provisional id matches the final ids made from it, which do not match ea
 });
 
 describe("finishRestore", () => {
-  test("survives its encoding", () => {
+  test("round-trips through the command encoding", () => {
     const command = finish(FIRST_ID, RESTORED_REVISION_MAX);
     expect(decodeCommand(encodeCommand(command))).toEqual(command);
   });

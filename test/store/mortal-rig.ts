@@ -1,12 +1,15 @@
-/** What rigs of the store have in common: a disk, and a process that may die at any use of it. */
+/**
+ * The base of the store's test rigs: a simulated disk, and a process that can crash at any
+ * operation.
+ */
 import { SimulatedDisk } from "../../src/simulation/disk";
 
 export class MortalRig {
   disk = new SimulatedDisk();
-  /** Whether the last process died where `dieAt` said. */
+  /** Whether the last process crashed at the operation that `dieAt` selected. */
   hasDied = false;
 
-  /** Lets the process die at its `operation`-th operation from now. */
+  /** Crashes the process at its `operation`-th disk operation from now. */
   dieAt(operation: number): void {
     let left = operation;
     this.disk.onOperation = () => {
@@ -16,7 +19,7 @@ export class MortalRig {
     };
   }
 
-  /** Does `work` until it ends or the process dies; true when it ended. */
+  /** Runs `work`. Returns true if it finished without a crash. */
   survives(work: () => void): boolean {
     try {
       work();
@@ -27,7 +30,7 @@ export class MortalRig {
     }
   }
 
-  /** How often `work` uses the disk. */
+  /** Counts the disk operations of `work`. */
   operationsOf(work: () => void): number {
     let count = 0;
     this.disk.onOperation = () => {

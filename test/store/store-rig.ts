@@ -1,4 +1,4 @@
-/** A store on a simulated disk, and a witness that remembers everything it was promised. */
+/** A store on a simulated disk, with a model of everything that it reported as durable. */
 import { expect } from "bun:test";
 import { encodeEntry } from "../../src/codec/entries";
 import type { FatalError } from "../../src/model/errors";
@@ -21,7 +21,7 @@ import {
 import type { StoreLimits } from "../../src/store/limits";
 import { MortalRig } from "./mortal-rig";
 
-/** So small that a few appends roll, grow and evict. */
+/** Small enough that a few appends cause rolls, growth and eviction. */
 export const tinyLimits: Partial<StoreLimits> = {
   segmentBytesMax: 4096,
   preallocateBytes: 1024,
@@ -37,7 +37,7 @@ export const founders = foundedBy(
   })),
 );
 
-/** Fires timers in the order they fall due, when told to. */
+/** Fires timers on demand in deadline order. */
 export class ManualClock {
   #timers: { readonly dueMs: number; readonly fire: () => void }[] = [];
   #nowMs = 0;
@@ -62,14 +62,14 @@ export class ManualClock {
   }
 }
 
-/** One append as the store took it. */
+/** An append that the store accepted. */
 interface Batch {
   readonly entries: readonly LogEntry[];
   readonly generation: number;
 }
 
 let versions = 0;
-/** Entries `first…`, each with content of its own, so that no two versions are alike. */
+/** Creates entries from `first` on, each with unique content. */
 export function makeEntries(first: number, count: number, bytes = 40): LogEntry[] {
   return Array.from({ length: count }, (_, place) => {
     const command = new Uint8Array(Math.max(4, bytes)).fill(versions % 251);
@@ -82,7 +82,9 @@ export function makeEntries(first: number, count: number, bytes = 40): LogEntry[
 export class StoreRig extends MortalRig {
   clock = new ManualClock();
   fatal: FatalError[] = [];
-  /** Set by a test that spoils what was durable: the store may then lose it, if it says so. */
+  /**
+   * Set by tests that corrupt durable data. The store may then lose it, but must report the loss.
+   */
   isDamaged = false;
   /** The log as it was when the store was opened, then every append since. */
   #recovered: readonly Uint8Array[] = [];
@@ -90,14 +92,14 @@ export class StoreRig extends MortalRig {
   /** How many of `#batches` were reported durable. */
   #durableBatches = 0;
   #generation = 0;
-  /** The last vote that was called durable, then every newer one. */
+  /** The last durable vote, followed by all newer ones. */
   #votes: HardState[] = [{ term: term(0), votedFor: null }];
 
   constructor(private readonly limits: Partial<StoreLimits> = tinyLimits) {
     super();
   }
 
-  /** Opens the store and holds what it recovered against what was promised before. */
+  /** Opens the store and checks the recovered data against the model. */
   open(options: Partial<StoreOptions> = {}): OpenedStore {
     this.clock = new ManualClock();
     this.fatal = [];
@@ -121,7 +123,7 @@ export class StoreRig extends MortalRig {
     return opened;
   }
 
-  /** Makes the disk so large that `bytes` are left. */
+  /** Resizes the disk so that `bytes` are free. */
   leaveRoom(bytes: number): void {
     let used = 0;
     for (const name of this.disk.list()) used += this.disk.file(name).size;
@@ -136,7 +138,7 @@ export class StoreRig extends MortalRig {
       .map((entry) => entry.record.slice());
   }
 
-  /** Appends `count` new entries from `first` on (by default behind the last one). */
+  /** Appends `count` entries from `first` on, by default at the end of the log. */
   append({ store }: OpenedStore, count: number, options: { first?: number; bytes?: number } = {}) {
     const first = options.first ?? store.lastIndex + 1;
     if (first <= store.lastIndex) this.#generation++;
@@ -146,13 +148,13 @@ export class StoreRig extends MortalRig {
     try {
       store.append(entries, { generation: this.#generation, commitIndex: logIndex(0) });
     } catch (error) {
-      // It may be on its way to the disk only if the process died meanwhile.
+      // If the process died during the append, the entries may still reach the disk.
       if (!this.hasDied) this.#batches.pop();
       throw error;
     }
   }
 
-  /** A term that has never been. */
+  /** Returns an unused term. */
   get nextTerm(): Term {
     return term((this.#votes.at(-1)?.term ?? 0) + 1);
   }
@@ -183,7 +185,7 @@ export class StoreRig extends MortalRig {
     this.#durableBatches = place + 1;
   }
 
-  /** The log is one it has been, with everything durable in it; so is the vote. */
+  /** Checks that the log and vote are states from the model and include everything durable. */
   #expectPromised(opened: OpenedStore, records: readonly Uint8Array[]): void {
     expect(opened.recovered.forgottenUpTo).toBe(null);
     expect(this.#votes).toContainEqual(opened.recovered.hardState);

@@ -113,7 +113,7 @@ export function readRecordFile(
     throw new MalformedError(subject, "no preamble");
   }
   if (new ByteReader("log", bytes).checkRecord(PREAMBLE_BYTES) !== "intact") {
-    throw new MalformedError(subject, "the checksum does not hold");
+    throw new MalformedError(subject, "checksum mismatch");
   }
   return bytes.subarray(PREAMBLE_BYTES + RECORD_HEADER_BYTES);
 }
@@ -123,9 +123,9 @@ export function readRecordFile(
  * and a second sync would falsely succeed. A restart is safe because it rewrites that data.
  */
 export const syncFailed = (path: string, cause: unknown): FatalError =>
-  new FatalError("fsync_failed", `${path}: the disk could not make written bytes durable`, {
+  new FatalError("fsync_failed", `${path}: fsync failed`, {
     file: path,
-    nextStep: "check the disk and the kernel's log (dmesg), then start the node again",
+    nextStep: "check the disk and the kernel log (dmesg), then start the node again",
     cause,
   });
 
@@ -141,9 +141,9 @@ export function writeFailed(path: string, cause: unknown): FatalError {
 /** The next step after corruption that a restart cannot repair. */
 export const REPLACE_THIS_NODE =
   "keep this data directory for analysis, remove the node from the cluster and add a new one " +
-  "under a new id: the other nodes hold what was acknowledged";
+  "under a new id: the other nodes have all acknowledged writes";
 
-const FIX_PERMISSIONS = "let the user that runs this node read and write it";
+const FIX_PERMISSIONS = "give the node's user read and write permission";
 const USE_DIRECTORY = "name a folder with --data, not a file";
 const LOCKS_UNSUPPORTED =
   "its file system cannot lock files: name a --data directory on a local disk, or mount with locks";
@@ -151,14 +151,14 @@ const LOCKS_UNSUPPORTED =
 const ADVICE: Readonly<Record<string, string>> = {
   EACCES: FIX_PERMISSIONS,
   EPERM: FIX_PERMISSIONS,
-  EROFS: "mount its file system for writing",
+  EROFS: "remount its file system read-write",
   ENOENT: "bring back the folder, which was deleted or moved",
   EEXIST: USE_DIRECTORY,
   ENOTDIR: USE_DIRECTORY,
-  EISDIR: "move away the folder that stands where a file belongs",
+  EISDIR: "remove the directory that has the name of a data file",
   EMFILE: "raise the limit of open files (ulimit -Hn)",
   ENFILE: "raise the system's limit of open files (on Linux: fs.file-max)",
-  EIO: "check the disk and the kernel's log (dmesg)",
+  EIO: "check the disk and the kernel log (dmesg)",
   ENOLCK: "start the lock service of its network file system, or name a --data directory elsewhere",
   ENOTSUP: LOCKS_UNSUPPORTED,
   EOPNOTSUPP: LOCKS_UNSUPPORTED,

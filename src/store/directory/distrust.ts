@@ -43,7 +43,7 @@ export function readDistrust(fileSystem: FileSystem): Distrust | null {
     return { upTo: logIndex(reader.integer()), reason: reader.text(REASON_MAX) };
   } catch (error) {
     if (!(error instanceof MalformedError)) throw error;
-    const message = `${path}: ${error.message}, and the state beside it is wrong`;
+    const message = `${path}: ${error.message}; this file marks the node's state as corrupt`;
     throw new FatalError("hard_state_corrupted", message, {
       file: path,
       nextStep: REPLACE_THIS_NODE,

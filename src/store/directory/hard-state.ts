@@ -175,7 +175,7 @@ export class HardStateFile {
   }
 
   /** Syncs the mark that recovery checks the log against. Blocks and throws like `writeNow`. */
-  settleMark(): void {
+  syncMark(): void {
     if (this.#isMarkUnsynced) this.writeNow({});
   }
 
@@ -291,8 +291,12 @@ export class HardStateFile {
 }
 
 function unreadable(path: string, reason: string): FatalError {
-  return new FatalError("hard_state_corrupted", `${path}: ${reason}, a vote may be forgotten`, {
-    file: path,
-    nextStep: REPLACE_THIS_NODE,
-  });
+  return new FatalError(
+    "hard_state_corrupted",
+    `${path}: ${reason}; the node may have lost its vote`,
+    {
+      file: path,
+      nextStep: REPLACE_THIS_NODE,
+    },
+  );
 }

@@ -111,7 +111,7 @@ function claimedClusterId(
 }
 
 export function missingIdentity(path: string): FatalError {
-  return corrupted(path, "the file is missing beside a log or a vote");
+  return corrupted(path, "the file is missing although a log or vote exists");
 }
 
 function decodeIdentity(payload: Uint8Array): StoredIdentity {

@@ -41,7 +41,7 @@ import {
 } from "./identity";
 import { Reserve, withReserve } from "./reserve";
 import { isAnotherBackup, type Restored, restoreSnapshot } from "./restore";
-import { type RecoveredState, recoverState, tidySnapshots } from "./state-recovery";
+import { cleanUpSnapshots, type RecoveredState, recoverState } from "./state-recovery";
 
 export interface StoreOptions extends ClaimedIdentity {
   /** Generates the disk ID. Called only on the first start. */
@@ -104,7 +104,7 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
   const dropReserve = () => Reserve.drop(fileSystem);
   // Sync the mark before changing anything, so that recovery decides the same after a power
   // failure.
-  withReserve(dropReserve, () => hardState.settleMark());
+  withReserve(dropReserve, () => hardState.syncMark());
   const discarded = options.keepsDistrusted ? null : discardDistrusted(fileSystem, hardState);
   const makeProjection = options.makeProjection ?? (() => new KvProjection());
   const { clusterId } = stored;
@@ -123,7 +123,7 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
   };
   withReserve(dropReserve, () => hardState.writeNow(start));
   // A closure would retain `found` and all recovered entries for the lifetime of `onFatal`.
-  withReserve(dropReserve, tidySnapshots.bind(null, fileSystem, found));
+  withReserve(dropReserve, cleanUpSnapshots.bind(null, fileSystem, found));
   const reserve = new Reserve(fileSystem, limits.reserveBytes, onFatal, options.onReserveSpent);
   reserve.restoreNow();
   const { segments } = found.log;
@@ -240,15 +240,15 @@ function restore(
 function checkBackup(stored: StoredIdentity, backup: SnapshotSource, directory: string): void {
   if (stored.restoredFrom === null) {
     const message =
-      `${directory} holds the data of a cluster already: --restore founds a new one, so it needs ` +
+      `${directory} already contains cluster data: --restore creates a new cluster, so it needs ` +
       "an empty --data directory";
     throw new StartupError("bad_flag", message);
   }
   if (!isAnotherBackup(backup, stored.restoredFrom)) return;
   throw new StartupError(
     "wrong_cluster",
-    `${directory} belongs to a cluster that was founded from another backup than ${backup.path}: ` +
-      "give that one with --restore, or none, or another --data directory",
+    `${directory} belongs to a cluster that was restored from a backup other than ${backup.path}: ` +
+      "pass the original backup, omit --restore, or use another --data directory",
   );
 }
 
@@ -278,7 +278,7 @@ function toTypedError(error: unknown, fileSystem: FileSystem): unknown {
   if (isTyped) return error;
   const directory = fileSystem.describe("");
   if (error instanceof NoSpaceError) {
-    const message = `${directory}: the disk is full: make room, then start the node again`;
+    const message = `${directory}: the disk is full: free some space, then start the node again`;
     return new StartupError("disk_full", message);
   }
   const advice = adviceOn(error) ?? "check it, or name another --data directory";

@@ -47,7 +47,7 @@ export class Reserve {
   }
 
   /** Whether the full reserve is allocated. */
-  get whole(): boolean {
+  get isAllocated(): boolean {
     return this.#isAllocated;
   }
 

@@ -115,7 +115,7 @@ function loadBackup(file: SnapshotSource) {
     return loadSnapshot({ file, expected: {}, makeProjection: () => new KvProjection() });
   } catch (error) {
     if (!(error instanceof SnapshotDamagedError)) throw error;
-    const advice = "it is not a whole backup; give another one with --restore";
+    const advice = "it is not a valid backup; pass another one to --restore";
     throw new StartupError("data_unreadable", `${error.message}: ${advice}`);
   }
 }

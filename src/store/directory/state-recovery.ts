@@ -6,14 +6,14 @@
 import { FatalError } from "../../model/errors";
 import type { ClusterId, LogIndex, SnapshotInfo } from "../../model/types";
 import type { KvProjection } from "../kv/kv-projection";
-import { logReachesBackTo, type RecoveredLog, recoverLog } from "../log/log-recovery";
+import { type RecoveredLog, recoverLog, requiredSnapshotIndex } from "../log/log-recovery";
 import { type FileSystem, type RecoveredSnapshot, SnapshotDamagedError } from "../ports";
 import {
   type FoundSnapshot,
   findSnapshots,
   keepOnly,
+  quarantineSnapshots,
   readInfo,
-  setAside,
 } from "../snapshots/snapshot-file";
 import { loadSnapshot } from "../snapshots/snapshot-loader";
 import { REPLACE_THIS_NODE } from "./data-files";
@@ -79,11 +79,11 @@ export function recoverState(
  * Quarantines corrupt snapshots and removes obsolete ones. Call it only after `forgottenUpTo` is
  * durable, because an interrupted start must find the same corruption again.
  */
-export function tidySnapshots(
+export function cleanUpSnapshots(
   fileSystem: FileSystem,
   { damages, published }: Pick<RecoveredState, "damages" | "published">,
 ): void {
-  setAside(
+  quarantineSnapshots(
     fileSystem,
     damages.map(({ name }) => name),
   );
@@ -97,7 +97,7 @@ function findUsable(
   options: StateRecoveryOptions,
   damages: DamagedSnapshot[],
 ): UsableSnapshot | null {
-  const neededIndex = logReachesBackTo(fileSystem);
+  const neededIndex = requiredSnapshotIndex(fileSystem);
   for (const snapshot of found) {
     if (snapshot.lastIndex < neededIndex) break;
     const usable = load(fileSystem, snapshot, options, damages);
@@ -160,7 +160,7 @@ function corrupted(
 ): FatalError {
   const lines = damages.map(({ line }) => line).join("; ");
   const message =
-    `${lines}; the log begins behind entry ${neededIndex}, and no other snapshot reaches ` +
+    `${lines}; the log starts after entry ${neededIndex}, and no other snapshot reaches ` +
     "that far";
   const file = fileSystem.describe(damages[0]?.name ?? "");
   return new FatalError("snapshot_corrupted", message, { file, nextStep: REPLACE_THIS_NODE });

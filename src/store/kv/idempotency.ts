@@ -167,7 +167,11 @@ export const sameFingerprint = (one: Fingerprint, other: Fingerprint): boolean =
  * Encodes a cached result: key, fingerprint, timeMs, result kind, revision, term, index, detail,
  * the path if it is a transaction, and the owner.
  */
-export function writeAnswer(writer: ByteWriter, cached: RememberedAnswer, level: number): void {
+export function writeCachedResult(
+  writer: ByteWriter,
+  cached: RememberedAnswer,
+  level: number,
+): void {
   const { fingerprint, key, result, timeMs } = cached;
   writeText(writer, key);
   writer
@@ -186,7 +190,7 @@ export function writeAnswer(writer: ByteWriter, cached: RememberedAnswer, level:
 }
 
 /** Throws `MalformedError`. */
-export function readAnswer(reader: ByteReader, level: number): RememberedAnswer {
+export function readCachedResult(reader: ByteReader, level: number): RememberedAnswer {
   const key = readText(reader);
   // `Hash128` produces signed words.
   const word = () => reader.u32() | 0;
@@ -197,7 +201,7 @@ export function readAnswer(reader: ByteReader, level: number): RememberedAnswer 
 }
 
 function readResult(reader: ByteReader): CommandResult {
-  const kind = RESULT_KINDS[reader.u8()] ?? reader.fail("unknown kind of answer");
+  const kind = RESULT_KINDS[reader.u8()] ?? reader.fail("unknown kind of result");
   const decision = {
     revision: revision(reader.varint()),
     term: term(reader.varint()),
@@ -225,6 +229,6 @@ function readResult(reader: ByteReader): CommandResult {
     case "levelRaised":
     case "renewed":
     case "revoked":
-      return reader.fail("an answer to a command that has no idempotency key");
+      return reader.fail("a cached result of a command that cannot have an idempotency key");
   }
 }

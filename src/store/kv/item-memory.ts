@@ -91,7 +91,7 @@ export class ItemMemory {
 
   #chunkAt(slot: Slot): MemoryChunk {
     const chunk = this.#chunks.get(this.#chunkOf.get(slot));
-    assert(chunk !== undefined, "a slot that is in use has a place");
+    assert(chunk !== undefined, "an allocated slot has a chunk");
     return chunk;
   }
 

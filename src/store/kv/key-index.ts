@@ -66,7 +66,7 @@ export class KeyIndex {
     const mask = this.#ids.length - 1;
     let gap = hashKey(key, this.#seed) & mask;
     while (this.#ids[gap] !== id) {
-      assert(this.#ids[gap] !== NO_KEY, "a key that is removed is there");
+      assert(this.#ids[gap] !== NO_KEY, "a deleted key is in the index");
       gap = (gap + 1) & mask;
     }
     // Backward-shift deletion: moves later entries of the probe chain into the gap.

@@ -98,7 +98,7 @@ export class KeyVersions {
    * Checks what the state hash does not cover: the item's length and tombstone flag, its links, and
    * its entry in the key index.
    */
-  isSound(slot: Slot, item: ItemFields): boolean {
+  isConsistent(slot: Slot, item: ItemFields): boolean {
     if (item.end !== this.extentOf(slot).end) return false;
     if (item.isTombstone !== (item.version === 0)) return false;
     if (item.modRevision !== this.revisionOf(slot)) return false;
@@ -132,7 +132,7 @@ export class KeyVersions {
    * Adds a historical version from a snapshot. It is linked after the key's older versions and
    * before its current one.
    */
-  takeOlder(item: ItemFields): Slot {
+  loadOlder(item: ItemFields): Slot {
     const key = item.key();
     const id = this.idOf(key);
     const slot = this.#items.add(item);
@@ -236,7 +236,7 @@ export class KeyVersions {
 
   /** Removes a key together with its last version. */
   #removeKey(slot: Slot): void {
-    assert(this.before(slot) === NO_SLOT, "a key is forgotten with its last version");
+    assert(this.before(slot) === NO_SLOT, "a key is removed only with its last version");
     const key = this.open(slot).key();
     const id = this.idOf(key);
     this.#index.delete(key, id);

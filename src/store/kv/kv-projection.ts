@@ -250,7 +250,7 @@ export class KvProjection {
     readonly clusterId?: ClusterId;
   }): void {
     const state = this.state;
-    state.forgetAnswers();
+    state.clearCachedResults();
     state.lastIndex = at.index;
     state.lastTerm = at.term;
     state.currentRevision = at.revision;
@@ -403,7 +403,7 @@ export class KvProjection {
   }
 
   readonly #onEvicted = (cached: RememberedAnswer): void => {
-    this.state.hash.removeAnswer(cached);
+    this.state.hash.removeCachedResult(cached);
   };
 }
 

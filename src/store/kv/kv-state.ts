@@ -134,8 +134,8 @@ export class KvState {
    * Loads a historical version from a snapshot. The versions of a key must arrive oldest first.
    * `isEvent` also adds it to the event queue.
    */
-  takeVersion(item: ItemFields, isEvent: boolean): void {
-    const slot = this.versions.takeOlder(item);
+  loadVersion(item: ItemFields, isEvent: boolean): void {
+    const slot = this.versions.loadOlder(item);
     const taken = this.versions.open(slot);
     this.hash.addItem(taken, slot);
     this.historyBytes += taken.byteLength + VERSION_BYTES;
@@ -232,11 +232,11 @@ export class KvState {
   /** Caches the result for a new idempotency key. */
   remember(cached: RememberedAnswer): void {
     this.answers.add(cached);
-    this.hash.addAnswer(cached);
+    this.hash.addCachedResult(cached);
   }
 
-  forgetAnswers(): void {
-    for (const cached of this.answers.cut()) this.hash.removeAnswer(cached);
+  clearCachedResults(): void {
+    for (const cached of this.answers.cut()) this.hash.removeCachedResult(cached);
     this.answers = new IdempotencyTable(this.answers.limits);
   }
 

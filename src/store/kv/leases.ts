@@ -100,7 +100,7 @@ export class LeaseTable {
   }
 
   /** Whether every attached key refers to an existing lease. */
-  get isWhole(): boolean {
+  get isConsistent(): boolean {
     return [...this.#keys.keys()].every((id) => this.#leases.has(id));
   }
 

@@ -6,7 +6,7 @@ import { assert } from "../../base/assert";
 import type { ByteWriter } from "../../codec/byte-writer";
 import { type ClusterId, type KeyValue, type Revision, revision } from "../../model/types";
 import type { StateHead } from "../ports";
-import { writeAnswer } from "./idempotency";
+import { writeCachedResult } from "./idempotency";
 import type { ItemFields } from "./item-bytes";
 import { NO_SLOT, type Slot } from "./item-memory";
 import type { KeyId } from "./key-index";
@@ -18,7 +18,7 @@ import {
   digestOf,
   HashSum,
   hashAccess,
-  hashAnswer,
+  hashCachedResult,
   hashItem,
   hashLease,
   type StateMarks,
@@ -90,7 +90,7 @@ export class StateCut {
   /** Yields all key IDs in key order. Some may belong to keys that do not exist in this view. */
   *keys(): Generator<readonly KeyId[], void> {
     for (const run of this.#versions.runs()) {
-      assert(!this.#isReleased, "a cut is read before it is released");
+      assert(!this.#isReleased, "a view is read before it is released");
       yield run;
     }
   }
@@ -103,9 +103,9 @@ export class StateCut {
     if (!item.isTombstone) this.#copy(writer, item);
   };
 
-  readonly writeAnswer = (writer: ByteWriter, cached: RememberedAnswer): void => {
-    writeAnswer(writer, cached, this.head.level);
-    this.#written.add(hashAnswer(cached));
+  readonly writeCachedResult = (writer: ByteWriter, cached: RememberedAnswer): void => {
+    writeCachedResult(writer, cached, this.head.level);
+    this.#written.add(hashCachedResult(cached));
   };
 
   readonly writeLease = (writer: ByteWriter, lease: Lease): void => {
@@ -149,7 +149,7 @@ export class StateCut {
    * Whether the written data matches the state hash. If not, memory is corrupt and the snapshot
    * could not be loaded.
    */
-  get isWrittenTruly(): boolean {
+  get matchesStateHash(): boolean {
     return digestOf(this.#written, this.#marks) === this.head.stateHash;
   }
 

@@ -103,11 +103,11 @@ export class StateHash {
     this.#items.add(hash, sign);
     if (slot < this.#next || slot > this.#last) this.#read.add(hash, sign);
   }
-  addAnswer(cached: RememberedAnswer): void {
-    this.answers.add(hashAnswer(cached));
+  addCachedResult(cached: RememberedAnswer): void {
+    this.answers.add(hashCachedResult(cached));
   }
-  removeAnswer(cached: RememberedAnswer): void {
-    this.answers.add(hashAnswer(cached), -1);
+  removeCachedResult(cached: RememberedAnswer): void {
+    this.answers.add(hashCachedResult(cached), -1);
   }
 
   addLease(lease: Lease): void {
@@ -128,7 +128,7 @@ export class StateHash {
   }
 
   /** Starts a new scrub of all items; see `StateScrub`. */
-  readAgain(lastSlot: Slot): void {
+  startScrub(lastSlot: Slot): void {
     this.#read = new HashSum();
     this.#next = 1;
     this.#last = lastSlot;
@@ -141,7 +141,7 @@ export class StateHash {
     return this.#next > this.#last;
   }
   /** Whether the scrubbed items match the incremental hash. */
-  get isTrue(): boolean {
+  get isScrubConsistent(): boolean {
     return this.#read.equals(this.#items);
   }
   /** Adds the item in the next slot to the scrub. */
@@ -179,7 +179,13 @@ export const hashLease = ({ deadlineMs, id, owner, ttlMs }: Lease): Hash128 =>
 export const hashAccess = ({ access, index }: AccessTable): Hash128 =>
   new Hash128().numbers(ACCESS, index).bytes(encodeAccess(access)).finish();
 
-export function hashAnswer({ fingerprint, key, owner, result, timeMs }: RememberedAnswer): Hash128 {
+export function hashCachedResult({
+  fingerprint,
+  key,
+  owner,
+  result,
+  timeMs,
+}: RememberedAnswer): Hash128 {
   const hash = new Hash128()
     .numbers(ANSWER, timeMs)
     .numbers(result.index, result.term)

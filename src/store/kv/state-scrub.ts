@@ -9,7 +9,7 @@ import { MalformedError } from "../../codec/byte-reader";
 import { FatalError } from "../../model/errors";
 import type { KvState } from "./kv-state";
 import type { RememberedAnswer } from "./remembered-answer";
-import { HashSum, hashAnswer } from "./state-hash";
+import { HashSum, hashCachedResult } from "./state-hash";
 
 /** The fixed cost of an item, a free slot and a cached result, as an equivalent of hashed bytes. */
 const ITEM_COST = 1024;
@@ -18,9 +18,9 @@ const RESULT_COST = 1024;
 
 /** The data on disk is still valid, because a snapshot of a corrupt state is never completed. */
 export const memoryCorrupted = (): FatalError =>
-  new FatalError("memory_corrupted", "the state in memory is not what was written there", {
+  new FatalError("memory_corrupted", "the state in memory is corrupt", {
     nextStep:
-      "start the node again: it reads its state from its disk; if this comes back, test the " +
+      "start the node again: it reloads its state from disk; if this happens again, test the " +
       "memory of this machine",
   });
 
@@ -52,7 +52,7 @@ export class StateScrub {
 
   #readItems(bytes: number): ScrubResult {
     const { answers, hash, versions } = this.state;
-    if (hash.isRead) hash.readAgain(versions.lastSlot);
+    if (hash.isRead) hash.startScrub(versions.lastSlot);
     for (let left = bytes; left > 0 && !hash.isRead; ) {
       const slot = hash.nextToRead;
       if (!versions.isKept(slot)) {
@@ -63,10 +63,10 @@ export class StateScrub {
       const item = versions.open(slot);
       left -= ITEM_COST + item.byteLength;
       hash.read(item);
-      if (!versions.isSound(slot, item)) return "damaged";
+      if (!versions.isConsistent(slot, item)) return "damaged";
     }
     if (!hash.isRead) return "more";
-    if (!hash.isTrue) return "damaged";
+    if (!hash.isScrubConsistent) return "damaged";
     const expected = hash.answers.copy();
     this.#resultsPhase = {
       answers: answers.cut()[Symbol.iterator](),
@@ -83,7 +83,7 @@ export class StateScrub {
         this.#resultsPhase = null;
         return read.equals(expected) ? "end" : "damaged";
       }
-      read.add(hashAnswer(next.value));
+      read.add(hashCachedResult(next.value));
     }
     return "more";
   }

@@ -94,7 +94,7 @@ function longResult(state: KvState, txn: Txn, stored: TxnDecision, bytesMax: num
   const before = revision(at - (changes > 0 ? 1 : 0));
   const reader = new TxnResultReader(state, stored, before, bytesMax);
   const read = isApplied && before >= state.compactedRevision ? reader.read(txn) : null;
-  const results = read !== null && reader.isWhole ? read.results : null;
+  const results = read !== null && reader.isComplete ? read.results : null;
   return {
     kind: "txn",
     succeeded,
@@ -125,7 +125,7 @@ class TxnResultReader {
   #pathIndex = 0;
   bytes = 0;
   /** False once an operation reads a compacted revision or the results exceed the size limit. */
-  isWhole = true;
+  isComplete = true;
   /** Keys that earlier operations of the transaction changed. */
   readonly #changed = new Set<Key>();
 
@@ -163,7 +163,7 @@ class TxnResultReader {
 
   #range({ end, key, options }: RangeOperation): OperationResult {
     const { countOnly, keysOnly, revision: at } = options;
-    if (at > 0 && at < this.#state.compactedRevision) this.isWhole = false;
+    if (at > 0 && at < this.#state.compactedRevision) this.isComplete = false;
     const limit = countOnly ? 0 : options.limit || Number.POSITIVE_INFINITY;
     const found = this.#find({ key, end, limit, keysOnly, countsAll: true }, revision(at));
     const items = this.#itemsOf(found);
@@ -193,7 +193,7 @@ class TxnResultReader {
 
   #itemsOf(found: KeyRange): readonly KeyValue[] {
     this.bytes += found.byteLength;
-    if (this.bytes > this.#bytesMax) this.isWhole = false;
-    return this.isWhole ? found.items() : [];
+    if (this.bytes > this.#bytesMax) this.isComplete = false;
+    return this.isComplete ? found.items() : [];
   }
 }

@@ -41,7 +41,7 @@ export class GroupCommit {
   isStalled = false;
   /** The lowest last index that any truncation has left since the current sync started. */
   #keptIndex = WHOLE_LOG;
-  /** Syncs of earlier batches are not reported, because the log was reset; see `restart`. */
+  /** Syncs of earlier batches are not reported, because the log was reset; see `reset`. */
   #firstBatch = 0;
   #failed = false;
   #whenIdle: (() => void) | null = null;
@@ -76,7 +76,7 @@ export class GroupCommit {
   }
 
   /** Records that the log was durably reset to `mark`, which invalidates earlier appends. */
-  startAnew(mark: DurableMark): void {
+  reset(mark: DurableMark): void {
     this.durable = mark;
     this.#unsynced = null;
     this.isStalled = false;
@@ -97,7 +97,7 @@ export class GroupCommit {
   #startSync(): void {
     const batch = this.#unsynced;
     if (!batch || this.#syncing || this.#failed) return;
-    if (batch.segment.isLossy && !this.#rewriteLost(batch)) return;
+    if (batch.segment.needsRewrite && !this.#rewriteLost(batch)) return;
     this.#unsynced = null;
     this.#keptIndex = WHOLE_LOG;
     this.#syncing = true;

@@ -57,7 +57,7 @@ export class LogReader {
       if (check === "cut" && entries.length > 0) break;
       if (check !== "intact") throw this.#damaged(position);
       const entry = decodeEntryAt(page, offset);
-      assert(entry.index === index, "an entry stands at its position");
+      assert(entry.index === index, "an entry is at its recorded position");
       bytes += entry.record.length;
       if (bytes > bytesMax && entries.length > 0) break;
       entries.push(entry);
@@ -76,7 +76,7 @@ export class LogReader {
     const file = this.#parts.segments.get(position.segment).path;
     return new FatalError(
       "log_corrupted",
-      `${file}: the record at byte ${position.offset} is damaged; it was whole when it was written`,
+      `${file}: the record at byte ${position.offset} is damaged, although it was intact when written`,
       { file, offset: position.offset, nextStep: REPLACE_THIS_NODE },
     );
   }

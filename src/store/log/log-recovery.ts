@@ -38,7 +38,7 @@ export interface RecoveredLog {
  * Returns the lowest index that a snapshot must reach to connect to the log, or 0 if the log starts
  * at entry 1. Reads only the segment headers. Throws like `recoverLog`.
  */
-export function logReachesBackTo(fileSystem: FileSystem): LogIndex {
+export function requiredSnapshotIndex(fileSystem: FileSystem): LogIndex {
   const { run } = SegmentRun.open(fileSystem, Number.POSITIVE_INFINITY);
   const heads = run.segments.filter(({ hasHead }) => hasHead).map(({ head }) => head.previousIndex);
   run.close();
@@ -57,7 +57,7 @@ export function recoverLog(
   mark: DurableMark,
   snapshot: SnapshotEnd | null,
 ): RecoveredLog {
-  const { run, stragglers } = SegmentRun.open(fileSystem, snapshot?.lastIndex ?? 0);
+  const { run, obsolete } = SegmentRun.open(fileSystem, snapshot?.lastIndex ?? 0);
   checkConnected(run, snapshot);
   const log = new ReplayedLog();
   const end = replay(run, log);
@@ -68,7 +68,7 @@ export function recoverLog(
   const forgottenUpTo = findLostUpTo(log, mark, snapshot);
   makeDurable(fileSystem, run, log, marks);
   // Remove obsolete segments only now, so that a failed start leaves them in place.
-  removeSegments(fileSystem, stragglers);
+  removeSegments(fileSystem, obsolete);
   if (snapshot === null || log.continues(snapshot)) log.endReplay(snapshot);
   else resetToSnapshot(run, log, snapshot, forgottenUpTo !== null);
   return { log, segments: run, trimmed, forgottenUpTo };
@@ -93,8 +93,8 @@ function checkConnected({ first }: SegmentRun, snapshot: SnapshotEnd | null): vo
   if (previousIndex <= lastIndex) return;
   const file = first.path;
   const message =
-    `${file}: the log begins behind entry ${previousIndex}, yet no snapshot reaches beyond ` +
-    `entry ${lastIndex}; what lies between is missing`;
+    `${file}: the log starts after entry ${previousIndex}, yet no snapshot reaches beyond ` +
+    `entry ${lastIndex}; the entries in between are missing`;
   throw new FatalError("log_corrupted", message, { file, nextStep: REPLACE_THIS_NODE });
 }
 
@@ -150,8 +150,8 @@ function resetToSnapshot(
   hasLostEntries: boolean,
 ): void {
   const previousBatch = log.lastBatch + (hasLostEntries ? 0 : 1);
-  run.startAnew({ previousBatch, previousIndex: snapshot.lastIndex });
-  log.startAnew(snapshot, previousBatch);
+  run.reset({ previousBatch, previousIndex: snapshot.lastIndex });
+  log.reset(snapshot, previousBatch);
 }
 
 /** Where the replay stopped: at the end of the last segment, or at the first bad record. */

@@ -97,10 +97,10 @@ export class ReplayedLog {
       this.#firstIndex = indexPlus(previousIndex, 1);
       return null;
     }
-    if (this.incomplete) return "the last batch before it lacks entries";
+    if (this.incomplete) return "the previous segment ends with an incomplete batch";
     if (previousBatch === this.lastBatch && previousIndex === this.lastIndex) return null;
     const expected = `batch ${previousBatch} and entry ${previousIndex}`;
-    return `the segment follows ${expected}, which are not the last ones before it`;
+    return `the segment follows ${expected}, but the previous segment ends elsewhere`;
   }
 
   /** Whether `header` is a valid next batch, without a gap in batch numbers or indexes. */
@@ -161,7 +161,7 @@ export class ReplayedLog {
     if (snapshot === null) return;
     const { lastIndex: index, lastTerm } = snapshot;
     assert(this.#firstIndex <= index + 1, "a log connects to its snapshot");
-    assert(this.continues(snapshot), "a log that contradicts its snapshot starts anew");
+    assert(this.continues(snapshot), "a log that conflicts with its snapshot is reset");
     this.#noteCommitted(index);
     if (this.#firstIndex === 1) return;
     const [first] = this.#entries;
@@ -175,7 +175,7 @@ export class ReplayedLog {
   }
 
   /** Discards all entries, leaving an empty log after the snapshot. */
-  startAnew({ lastIndex: index, lastTerm }: SnapshotEnd, lastBatch: number): void {
+  reset({ lastIndex: index, lastTerm }: SnapshotEnd, lastBatch: number): void {
     this.#base = { index, term: lastTerm };
     this.#entries = [];
     this.#firstIndex = indexPlus(index, 1);
@@ -211,7 +211,7 @@ export interface ScanEnd {
 export function scanSegment(segment: Segment, bytes: Uint8Array, log: ReplayedLog): ScanEnd {
   if (!segment.hasHead) {
     const how = bytes.length < FIRST_BATCH_OFFSET ? "cut" : "damaged";
-    return stop(null, 0, log, how, "the segment's first bytes are not a head");
+    return stop(null, 0, log, how, "invalid segment header");
   }
   const mismatch = log.beginSegment(segment.head);
   if (mismatch) return stop(null, 0, log, "foreign", mismatch);
@@ -220,7 +220,7 @@ export function scanSegment(segment: Segment, bytes: Uint8Array, log: ReplayedLo
   for (let offset = FIRST_BATCH_OFFSET; ; offset = reader.recordEnd(offset)) {
     const check = reader.checkRecord(offset);
     if (check === "absent" && !isZero(bytes, offset)) {
-      return stop(batch, offset, log, "damaged", "a record is missing before others");
+      return stop(batch, offset, log, "damaged", "zeros between records");
     }
     if (check === "absent" && batch?.taken === 0) {
       // The header must be removed, or new entries after it would be read as part of its batch. If
@@ -231,7 +231,7 @@ export function scanSegment(segment: Segment, bytes: Uint8Array, log: ReplayedLo
     if (check === "absent") return stop(batch, offset, log, "end", "");
     if (check === "cut") return stop(batch, offset, log, "cut", "the file ends within a record");
     if (check === "damaged") {
-      return stop(batch, offset, log, "damaged", "a record's checksum does not hold");
+      return stop(batch, offset, log, "damaged", "record checksum mismatch");
     }
     const header = readBatchHeader(reader, offset);
     if (header) {
@@ -244,7 +244,7 @@ export function scanSegment(segment: Segment, bytes: Uint8Array, log: ReplayedLo
     }
     const entry = entryAt(reader, offset);
     if (!batch || !entry || !belongs(entry, batch)) {
-      return stop(batch, offset, log, "foreign", "a whole record is not the entry due here");
+      return stop(batch, offset, log, "foreign", "an intact record is not the expected entry");
     }
     if (batch.taken === 0) log.beginBatch(batch.header, batch.offset);
     log.place(entry, segment.sequence, offset);

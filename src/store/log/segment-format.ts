@@ -13,7 +13,7 @@ export interface SegmentHead {
   /** The log's last index when the segment was created; 0 for an empty log. */
   readonly previousIndex: LogIndex;
   /** True if earlier segments are obsolete, because a snapshot covers up to `previousIndex`. */
-  readonly startsAnew: boolean;
+  readonly isReset: boolean;
 }
 
 const FORMAT = { magic: "BALSALOG", version: 2 } as const;
@@ -37,7 +37,7 @@ export function encodeSegmentHead(head: SegmentHead): Uint8Array {
   const start = writer.append(encodePreamble(FORMAT)).beginRecord();
   writer
     .u32(HEAD_MAGIC)
-    .u32(head.startsAnew ? 1 : 0)
+    .u32(head.isReset ? 1 : 0)
     .f64(head.previousBatch)
     .f64(head.previousIndex);
   return writer.endRecord(start).take();
@@ -53,8 +53,8 @@ export function decodeSegmentHead(bytes: Uint8Array, path: string): SegmentHead 
   if (reader.recordEnd(PREAMBLE_BYTES) !== FIRST_BATCH_OFFSET) return null;
   reader.position = PREAMBLE_BYTES + RECORD_HEADER_BYTES;
   if (reader.u32() !== HEAD_MAGIC) return null;
-  const startsAnew = reader.u32() === 1;
-  return { startsAnew, previousBatch: reader.f64(), previousIndex: logIndex(reader.f64()) };
+  const isReset = reader.u32() === 1;
+  return { isReset, previousBatch: reader.f64(), previousIndex: logIndex(reader.f64()) };
 }
 
 /**

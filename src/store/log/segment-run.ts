@@ -18,7 +18,7 @@ const SPARE_FILE = temporaryName("spare.balsa");
 /** The segments of the log, and obsolete segments whose removal a crash undid. */
 interface FoundSegments {
   readonly run: SegmentRun;
-  readonly stragglers: readonly Segment[];
+  readonly obsolete: readonly Segment[];
 }
 
 export class SegmentRun {
@@ -43,7 +43,7 @@ export class SegmentRun {
     const all = Segment.openAll(fileSystem);
     const first = all.findLastIndex(
       (segment, position) =>
-        segment.startsAnew || all[position - 1]?.sequence !== segment.sequence - 1,
+        segment.isReset || all[position - 1]?.sequence !== segment.sequence - 1,
     );
     const consecutive = all.slice(Math.max(0, first));
     // A segment with a corrupt header might connect, so it is kept and the replay stops there.
@@ -53,7 +53,7 @@ export class SegmentRun {
     const position = all.length - consecutive.length + Math.max(0, connected);
     return {
       run: new SegmentRun(fileSystem, all.slice(position)),
-      stragglers: all.slice(0, position),
+      obsolete: all.slice(0, position),
     };
   }
 
@@ -85,8 +85,8 @@ export class SegmentRun {
    * `Segment.create` and `Segment.sync`.
    */
   add(head: SegmentHead, bytes: number, spare: string | null = null): Segment {
-    if (!head.startsAnew) {
-      this.last?.removeRemains();
+    if (!head.isReset) {
+      this.last?.erasePartialWrite();
       this.last?.sync();
     }
     const sequence = (this.last?.sequence ?? 0) + 1;
@@ -110,13 +110,13 @@ export class SegmentRun {
    * Durably replaces all segments with a new one. Nothing is preallocated, because the disk may be
    * nearly full. Throws `NoSpaceError` without changing anything, or `FatalError`.
    */
-  startAnew(head: Omit<SegmentHead, "startsAnew">): void {
-    const segment = this.add({ ...head, startsAnew: true }, 0, SPARE_FILE);
+  reset(head: Omit<SegmentHead, "isReset">): void {
+    const segment = this.add({ ...head, isReset: true }, 0, SPARE_FILE);
     removeSegments(this.fileSystem, this.segments.splice(0, this.segments.indexOf(segment)));
   }
 
   /** Reserves the disk space for `reset`. Throws `NoSpaceError`. */
-  prepareAnew(): void {
+  prepareReset(): void {
     const file = this.fileSystem.open(SPARE_FILE, { create: true });
     try {
       writeZeros(file, 0, FIRST_BATCH_OFFSET);

@@ -29,7 +29,7 @@ export class Segment {
   /** The batches that no sync has covered yet. */
   #unsynced: WrittenBatch[] = [];
   /** True after a sync failed on a full disk, because the kernel may have dropped unsynced data. */
-  isLossy = false;
+  needsRewrite = false;
   /** True if a blocking sync has succeeded since the background sync started. */
   #isOvertaken = false;
   /** True if part of a failed write may remain after `end`. */
@@ -126,8 +126,8 @@ export class Segment {
   }
 
   /** Whether this segment makes all earlier ones obsolete. */
-  get startsAnew(): boolean {
-    return this.#head?.startsAnew === true;
+  get isReset(): boolean {
+    return this.#head?.isReset === true;
   }
 
   /**
@@ -139,7 +139,7 @@ export class Segment {
     try {
       this.file.dataSync();
     } catch (error) {
-      this.isLossy = true;
+      this.needsRewrite = true;
       throw error instanceof NoSpaceError ? error : syncFailed(this.path, error);
     }
     this.#unsynced = [];
@@ -152,7 +152,7 @@ export class Segment {
    */
   startSync(done: (error: Error | null) => void): void {
     assert(!this.#isSyncing, "one data sync at a time");
-    assert(!this.isLossy, "what was lost is written again before it is synced");
+    assert(!this.needsRewrite, "lost data is rewritten before a sync");
     this.#isSyncing = true;
     this.#isOvertaken = false;
     const { end } = this;
@@ -169,23 +169,24 @@ export class Segment {
    * `write_failed`.
    */
   rewriteLost(): void {
-    if (!this.isLossy) return;
+    if (!this.needsRewrite) return;
     try {
       for (const { bytes, offset } of this.#unsynced) this.file.write(offset, bytes);
       writeZeros(this.file, this.end, this.#allocated);
     } catch (error) {
       throw error instanceof NoSpaceError ? error : writeFailed(this.path, error);
     }
-    this.isLossy = false;
+    this.needsRewrite = false;
   }
 
   /** Determines the outcome of a background sync that covers the bytes before `end`. */
   #checkSyncResult(error: Error | null, end: number): Error | null {
     // The kernel reports an error only once, and a concurrent blocking sync may have received it.
-    if (error === null && this.isLossy) return new NoSpaceError("another sync found the disk full");
+    if (error === null && this.needsRewrite)
+      return new NoSpaceError("another sync found the disk full");
     if (error === null) this.#unsynced = this.#unsynced.filter(({ offset }) => offset >= end);
     if (!(error instanceof NoSpaceError)) return error;
-    this.isLossy = true;
+    this.needsRewrite = true;
     // If a blocking sync succeeded meanwhile, the batches were released and cannot be rewritten.
     return this.#isOvertaken ? new Error("synced bytes may be lost", { cause: error }) : error;
   }
@@ -203,7 +204,7 @@ export class Segment {
    * see `erasePartialWrite`.
    */
   append(batch: Uint8Array, growth: number): number {
-    if (this.#hasPartialWrite) this.removeRemains();
+    if (this.#hasPartialWrite) this.erasePartialWrite();
     const start = this.end;
     const end = start + batch.length;
     if (end > this.#allocated) this.#allocate(end, growth);
@@ -212,7 +213,7 @@ export class Segment {
     } catch (error) {
       if (error instanceof NoSpaceError) {
         this.#hasPartialWrite = true;
-        this.removeRemains();
+        this.erasePartialWrite();
       }
       throw error;
     }
@@ -226,7 +227,7 @@ export class Segment {
    * segment. Throws `FatalError`, or a retryable `NoSpaceError` on file systems such as btrfs and
    * ZFS, where an overwrite needs space.
    */
-  removeRemains(): void {
+  erasePartialWrite(): void {
     if (!this.#hasPartialWrite) return;
     this.zeroFrom(this.end);
     this.#hasPartialWrite = false;

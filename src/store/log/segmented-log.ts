@@ -85,7 +85,7 @@ export class SegmentedLog implements LogStore {
     return this.#commit.isStalled;
   }
   get hasRoom(): boolean {
-    return this.#parts.reserve.whole;
+    return this.#parts.reserve.isAllocated;
   }
 
   append(entries: readonly LogEntry[], options: AppendOptions): void {
@@ -97,12 +97,12 @@ export class SegmentedLog implements LogStore {
     assert(first.index > this.#ends.commitIndex, "a committed entry is never replaced");
     if (this.#fault) throw this.#fault;
     // Unsynced batches stay in memory, so reject appends while syncs are stalled.
-    if (this.#commit.isStalled) throw new NoSpaceError("a sync of the log waits for room");
+    if (this.#commit.isStalled) throw new NoSpaceError("a log sync is waiting for disk space");
     this.#orFail(() => this.#write(entries, first.index, options));
   }
 
   read(first: LogIndex, last: LogIndex, bytesMax: number): readonly LogEntry[] {
-    assert(first > this.#ends.baseIndex, "a range begins behind the log's base");
+    assert(first > this.#ends.baseIndex, "a range starts after the log's base");
     assert(first <= last, "a range is not empty");
     assert(last <= this.#ends.lastIndex, "a range ends within the log");
     const range = { firstIndex: first, lastIndex: last };
@@ -115,7 +115,7 @@ export class SegmentedLog implements LogStore {
   }
 
   cut(baseIndex: LogIndex): void {
-    assert(baseIndex <= this.durableIndex, "what is cut off was durable");
+    assert(baseIndex <= this.durableIndex, "only durable entries are cut");
     if (this.#fault) throw this.#fault;
     if (baseIndex <= this.#ends.baseIndex) return;
     this.#ends = { ...this.#ends, baseIndex };
@@ -131,7 +131,7 @@ export class SegmentedLog implements LogStore {
     const mark = { batch: this.#ends.lastBatch + 1, index: last.index };
     const head = { previousBatch: mark.batch, previousIndex: mark.index };
     try {
-      this.#orFail(() => segments.startAnew(head));
+      this.#orFail(() => segments.reset(head));
     } catch (error) {
       if (!(error instanceof NoSpaceError)) throw error;
       // The snapshot is already published, so the next start will reset the log.
@@ -142,7 +142,7 @@ export class SegmentedLog implements LogStore {
     positions.clear();
     const { batch, index } = mark;
     this.#ends = { baseIndex: index, lastIndex: index, lastBatch: batch, commitIndex: index };
-    this.#commit.startAnew(mark);
+    this.#commit.reset(mark);
     hardState.note(mark);
     this.#isMarkPersisted = false;
     this.repeatMark();
@@ -151,7 +151,7 @@ export class SegmentedLog implements LogStore {
   prepareReset(): boolean {
     if (this.#fault) throw this.#fault;
     try {
-      this.#orFail(() => this.#parts.segments.prepareAnew());
+      this.#orFail(() => this.#parts.segments.prepareReset());
       return true;
     } catch (error) {
       if (error instanceof NoSpaceError) return false;
@@ -240,7 +240,7 @@ export class SegmentedLog implements LogStore {
     const isDue = segments.isRolling || (last?.end ?? 0) + length > limits.segmentBytesMax;
     if (last !== undefined && (!isDue || last.isEmpty)) return last;
     const mark = { batch: this.#ends.lastBatch, index: this.#ends.lastIndex };
-    const head = { previousBatch: mark.batch, previousIndex: mark.index, startsAnew: false };
+    const head = { previousBatch: mark.batch, previousIndex: mark.index, isReset: false };
     const segment = segments.add(head, limits.preallocateBytes);
     this.#commit.syncedBefore(mark);
     if (last) this.#noteMark();

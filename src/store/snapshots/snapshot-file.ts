@@ -76,7 +76,7 @@ export class SnapshotFile {
 
   /** Durably renames the file to its final name. A full disk is fatal here. */
   publish(info: SnapshotInfo): void {
-    assert(this.#length > 0 && this.#synced === this.#length, "only durable bytes get their name");
+    assert(this.#length > 0 && this.#synced === this.#length, "only a synced file is published");
     const { fileSystem } = this.#options;
     try {
       this.#orFail(() => {
@@ -96,7 +96,7 @@ export class SnapshotFile {
   }
 
   #open(): File {
-    assert(!this.#isClosed, "a file is not used when it is over");
+    assert(!this.#isClosed, "a closed file is not used");
     this.#file ??= this.#options.fileSystem.open(this.#name, { create: true });
     return this.#file;
   }
@@ -170,7 +170,7 @@ export function readInfo(fileSystem: FileSystem, found: FoundSnapshot): Snapshot
  * Removes corrupt files, but keeps the first (newest) one under another name for analysis. It is
  * safe to retry after a full disk.
  */
-export function setAside(fileSystem: FileSystem, names: readonly string[]): void {
+export function quarantineSnapshots(fileSystem: FileSystem, names: readonly string[]): void {
   const [newest, ...others] = names;
   if (newest === undefined) return;
   const kept = newest + DAMAGED_SUFFIX;

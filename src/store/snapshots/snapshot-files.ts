@@ -139,7 +139,7 @@ export class SnapshotFiles {
 const readFailed = (path: string, cause: unknown): FatalError =>
   new FatalError("snapshot_corrupted", `${path}: the disk refused a read: ${cause}`, {
     file: path,
-    nextStep: "check the disk, then start the node again: it sets a bad snapshot aside",
+    nextStep: "check the disk, then start the node again: it skips a corrupt snapshot",
     cause,
   });
 
@@ -170,7 +170,7 @@ class SnapshotWriter {
   /** Encodes and writes the next slice. Returns true when done. Throws `NoSpaceError`. */
   writeSlice(): boolean {
     const { cut, file, pieces } = this.#options;
-    assert(this.#info === null, "nothing follows the whole");
+    assert(this.#info === null, "nothing is written after the last slice");
     if (this.#waiting === null) {
       const next = pieces.next();
       if (next.done) {
@@ -236,10 +236,10 @@ class SnapshotReceiver {
   /** Writes a chunk, which must start where the previous one ended. Throws `NoSpaceError`. */
   write(offset: number, bytes: Uint8Array): void {
     const { file, info } = this.#options;
-    assert(this.#loader === null, "nothing comes in once it is read");
+    assert(this.#loader === null, "no chunk arrives after loading has started");
     assert(offset === file.size(), "a chunk begins where the last one ended");
     if (offset + bytes.length > info.byteLength) {
-      throw new SnapshotDamagedError(`${file.path}: more came in than ${info.byteLength} bytes`);
+      throw new SnapshotDamagedError(`${file.path}: received more than ${info.byteLength} bytes`);
     }
     file.append(bytes);
   }

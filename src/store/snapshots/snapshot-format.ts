@@ -216,7 +216,7 @@ export function* encodeSnapshot(
   } catch (error) {
     throw error instanceof MalformedError ? memoryCorrupted() : error;
   }
-  if (!cut.isWrittenTruly) throw memoryCorrupted();
+  if (!cut.matchesStateHash) throw memoryCorrupted();
   const last = { records, checksum };
   yield count(encodeEnd(last));
   return { lastIndex, lastTerm, byteLength, checksum: last.checksum };
@@ -229,7 +229,7 @@ function* encodeRecords(
 ): Generator<Uint8Array, void> {
   yield encodeHead({ clusterId: cut.clusterId ?? clusterId, configuration, ...cut.head });
   yield* encodeBlocks(ITEMS, cut.keys(), cut.writeItem, blockBytes);
-  yield* encodeBlocks(ANSWERS, [cut.answers()], cut.writeAnswer, blockBytes);
+  yield* encodeBlocks(ANSWERS, [cut.answers()], cut.writeCachedResult, blockBytes);
   yield* encodeBlocks(HISTORY, [cut.events()], cut.writeEvent, blockBytes);
   yield* encodeBlocks(LEASES, [cut.leases], cut.writeLease, blockBytes);
 }
@@ -245,7 +245,7 @@ function* encodeBlocks<Part>(
     for (const part of run) {
       write(writer, part);
       if (writer.length < blockBytes) continue;
-      assert(writer.length <= BLOCK_BYTES_MAX, "a block keeps to its limit");
+      assert(writer.length <= BLOCK_BYTES_MAX, "a block is within the size limit");
       yield encodeBlock(kind, writer.take());
     }
   }

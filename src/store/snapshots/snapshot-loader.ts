@@ -11,7 +11,7 @@ import { isSameCluster } from "../../model/cluster-id";
 import { OWNER_LEVEL } from "../../model/levels";
 import type { ClusterId, Key, LogIndex, SnapshotInfo, Term } from "../../model/types";
 import { hasPreamble, PREAMBLE_BYTES } from "../directory/data-files";
-import { type IdempotencyLimits, readAnswer } from "../kv/idempotency";
+import { type IdempotencyLimits, readCachedResult } from "../kv/idempotency";
 import { ItemFields } from "../kv/item-bytes";
 import type { KeyId } from "../kv/key-index";
 import type { KvProjection } from "../kv/kv-projection";
@@ -104,7 +104,7 @@ export class SnapshotLoader {
   #readPreamble(): void {
     const bytes = this.#read(PREAMBLE_BYTES);
     if (!hasPreamble(bytes, SNAPSHOT_FORMAT, this.#options.file.path, EARLIER_SNAPSHOT_VERSIONS)) {
-      fail("it does not begin as a snapshot does");
+      fail("invalid snapshot preamble");
     }
     this.#advance(bytes);
   }
@@ -117,7 +117,7 @@ export class SnapshotLoader {
     if (recordBytes > this.#byteLength - this.#offset) fail("the file ends within a record");
     const record = this.#read(recordBytes);
     if (new ByteReader("snapshot", record).checkRecord(0) !== "intact")
-      fail("a record's checksum does not hold");
+      fail("record checksum mismatch");
     const payload = record.subarray(RECORD_HEADER_BYTES);
     const kind = payload[0];
     if (kind === END) return this.#finish(payload, record.length);
@@ -135,7 +135,8 @@ export class SnapshotLoader {
       while (!reader.isAtEnd) this.#builder.addItem(this.#item.read(reader));
     } else if (kind === ANSWERS && this.#head !== null && this.#kind <= ANSWERS) {
       const reader = new ByteReader("snapshot", decodeBlock(payload));
-      while (!reader.isAtEnd) this.#builder.addAnswer(readAnswer(reader, this.#head.level));
+      while (!reader.isAtEnd)
+        this.#builder.addCachedResult(readCachedResult(reader, this.#head.level));
     } else if (kind === HISTORY && this.#head !== null && this.#kind <= HISTORY) {
       const reader = new ByteReader("snapshot", decodeBlock(payload));
       while (!reader.isAtEnd) this.#addChange(reader);
@@ -173,11 +174,12 @@ export class SnapshotLoader {
     if (this.#head === null) fail("a record is out of order");
     if (end.records !== this.#records)
       fail(`it holds ${this.#records} records, not ${end.records}`);
-    if (end.checksum !== this.#checksum) fail("the checksum of the whole does not hold");
+    if (end.checksum !== this.#checksum) fail("file checksum mismatch");
     if (end.checksum !== (this.#options.expected.checksum ?? end.checksum)) {
-      fail("it is whole, yet not the one that was announced");
+      fail("it is intact, but its checksum is not the announced one");
     }
-    if (this.#offset + byteLength !== this.#byteLength) fail("more follows the last record");
+    if (this.#offset + byteLength !== this.#byteLength)
+      fail("unexpected bytes after the last record");
     this.#projection.restore(this.#builder.finish(this.#head));
     return { head: this.#head, state: this.#projection };
   }
@@ -241,7 +243,7 @@ export class StateBuilder {
    * Adds a current version. Throws `MalformedError` for a tombstone or a key that is out of order.
    */
   addItem(item: ItemFields): void {
-    if (item.isTombstone) fail("a deleted key is among the present ones");
+    if (item.isTombstone) fail("a tombstone is listed as a current key");
     const key = item.key();
     if (this.#lastKey !== null && this.#lastKey >= key) fail("keys are out of order");
     this.#lastKey = key;
@@ -251,27 +253,27 @@ export class StateBuilder {
   }
 
   /** Adds cached results, oldest first. Throws `MalformedError` for a duplicate. */
-  addAnswer(cached: RememberedAnswer): void {
+  addCachedResult(cached: RememberedAnswer): void {
     const earlier = this.#state.answers.get(cached.key);
-    if (earlier.some(({ owner }) => owner === cached.owner)) fail("an answer is there twice");
+    if (earlier.some(({ owner }) => owner === cached.owner)) fail("duplicate cached result");
     this.#state.remember(cached);
   }
 
   /** Adds a historical version. `isEvent` also adds it to the event queue. */
   addVersion(item: ItemFields, isEvent: boolean): void {
     this.#flushRun();
-    this.#state.takeVersion(item, isEvent);
+    this.#state.loadVersion(item, isEvent);
   }
 
   /** Adds the event of the key's current version. Throws `MalformedError` if the key is missing. */
   addPresent(key: Key): void {
     this.#flushRun();
-    if (!this.#state.addPresentEvent(key)) fail("a change speaks of a key that is not there");
+    if (!this.#state.addPresentEvent(key)) fail("a change refers to a missing key");
   }
 
   /** Adds leases in the order of their grants. Throws `MalformedError` for a duplicate. */
   addLease(lease: Lease): void {
-    if (this.#state.leases.get(lease.id) !== undefined) fail("a lease is there twice");
+    if (this.#state.leases.get(lease.id) !== undefined) fail("duplicate lease");
     this.#state.setLease(lease);
   }
 
@@ -289,13 +291,15 @@ export class StateBuilder {
     state.eventsFrom = head.eventsFrom;
     state.setAccess(head.access);
     if (state.keyCount !== head.keyCount) {
-      fail(`it holds ${state.keyCount} keys and speaks of ${head.keyCount}`);
+      fail(`it holds ${state.keyCount} keys, but its header says ${head.keyCount}`);
     }
     if (state.answers.size !== head.answerCount) {
-      fail(`it holds ${state.answers.size} answers and speaks of ${head.answerCount}`);
+      fail(
+        `it holds ${state.answers.size} cached results, but its header says ${head.answerCount}`,
+      );
     }
-    if (!state.leases.isWhole) fail("a key belongs to a lease that is not there");
-    if (state.digest !== head.stateHash) fail("the state does not have the hash it should have");
+    if (!state.leases.isConsistent) fail("a key refers to a missing lease");
+    if (state.digest !== head.stateHash) fail("state hash mismatch");
     return state;
   }
 

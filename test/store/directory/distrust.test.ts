@@ -1,4 +1,6 @@
-/** A state that was found to be wrong is discarded by the next start, even if that is cut short. */
+/**
+ * A state that is marked as corrupt is discarded on the next start, even if that is interrupted.
+ */
 import { describe, expect, test } from "bun:test";
 import { logIndex } from "../../../src/model/types";
 import type { RecoverCommand } from "../../../src/program/flags";
@@ -9,7 +11,7 @@ import { StoreRig } from "../store-rig";
 const ENTRIES = 30;
 const reason = "a majority has another state";
 
-/** A node with a log and a vote that is told so, and is down. */
+/** A stopped node with a log, a vote and a corruption marker. */
 function distrusted() {
   const rig = new StoreRig();
   const opened = rig.open();
@@ -24,8 +26,8 @@ function distrusted() {
 
 const blank = { entries: [], snapshot: null, forgottenUpTo: ENTRIES };
 
-describe("a distrusted state", () => {
-  test("goes with its log; vote and identity stay, and what it acknowledged", () => {
+describe("a state marked as corrupt", () => {
+  test("is discarded with the log, keeping the vote, identity and acknowledged index", () => {
     const { rig } = distrusted();
     const { identity, recovered } = rig.open();
     expect(recovered).toMatchObject({ ...blank, discarded: reason });
@@ -34,7 +36,7 @@ describe("a distrusted state", () => {
     expect(rig.disk.has(DISTRUST_FILE)).toBe(false);
   });
 
-  test("is never trusted in part, wherever the power fails while it is discarded", () => {
+  test("is never partly used after a power failure while it is discarded", () => {
     const counted = distrusted().rig;
     const count = counted.operationsOf(() => counted.open());
     expect(count).toBeGreaterThan(10);
@@ -49,7 +51,7 @@ describe("a distrusted state", () => {
     }
   });
 
-  test("is kept for recovery, which warns of it, and trusted if that is forced", async () => {
+  test("is kept for disaster recovery, which warns and uses it only if forced", async () => {
     const { rig } = distrusted();
     const told: string[] = [];
     const run = (isForced: boolean) => {

@@ -5,7 +5,7 @@ import { nodeId, term } from "../../../src/model/types";
 import { HARD_STATE_FILE } from "../../../src/store/directory/hard-state";
 import { StoreRig } from "../store-rig";
 
-/** Places of the two slots. Units: bytes. */
+/** Byte offsets of the two slots. */
 const SLOTS = [4096, 8192] as const;
 const votes = (termNumber: number, votedFor: number) => ({
   term: term(termNumber),
@@ -17,7 +17,7 @@ describe("the hard state", () => {
     expect(new StoreRig().open().recovered.hardState).toEqual({ term: term(0), votedFor: null });
   });
 
-  test("one write is under way; of those waiting the newest is written, and each is told", () => {
+  test("coalesces pending writes and calls every callback", () => {
     const rig = new StoreRig();
     const { store } = rig.open();
     const done: number[] = [];
@@ -32,7 +32,7 @@ describe("the hard state", () => {
     expect(store.syncs - before).toBe(2);
   });
 
-  test("never goes back, nor changes a vote within its term", () => {
+  test("rejects a lower term and a changed vote within a term", () => {
     const { store } = new StoreRig().open();
     store.persistHardState(votes(5, 2), () => {});
     expect(() => store.persistHardState(votes(4, 2), () => {})).toThrow(AssertionError);
@@ -42,7 +42,7 @@ describe("the hard state", () => {
     store.persistHardState(votes(6, 3), () => {});
   });
 
-  test("survives the rot of either slot once it is copied", () => {
+  test("survives corruption of either slot once it is copied", () => {
     for (const slot of SLOTS) {
       const rig = new StoreRig();
       const opened = rig.open();
@@ -54,7 +54,7 @@ describe("the hard state", () => {
     }
   });
 
-  test("survives a torn write of the slot being written, whichever that is", () => {
+  test("survives a torn write of either slot", () => {
     for (const before of [0, 1, 2, 3]) {
       const rig = new StoreRig();
       const opened = rig.open();
@@ -84,14 +84,14 @@ describe("the hard state", () => {
     expect(() => rig.open()).toThrow(FatalError);
   });
 
-  test("stops the node when the file is gone", () => {
+  test("stops the node when the file is missing", () => {
     const rig = new StoreRig();
     rig.close(rig.open());
     rig.disk.lose(HARD_STATE_FILE);
     expect(() => rig.open()).toThrow(/hard-state.balsa: the file is missing/);
   });
 
-  test("counts every start", () => {
+  test("increments the incarnation on every start", () => {
     const rig = new StoreRig();
     for (const start of [1, 2, 3]) {
       const opened = rig.open();

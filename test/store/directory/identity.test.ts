@@ -30,7 +30,7 @@ function founded(): StoreRig {
 }
 
 describe("the identity", () => {
-  test("is written at the first start and found at each later one", () => {
+  test("is written on the first start and read on later ones", () => {
     const rig = new StoreRig();
     const first = rig.open({ drawDiskId: () => diskId("drawn") });
     expect(first.identity).toMatchObject({ nodeId: 1, clusterId: "c", diskId: "drawn", founders });
@@ -42,7 +42,7 @@ describe("the identity", () => {
     expect(rig.open({ founders: reversed }).identity.founders).toEqual(founders);
   });
 
-  test("needs to be told at the first start", () => {
+  test("requires a cluster on the first start", () => {
     expect(startupError(new StoreRig(), { clusterId: null })).toMatchObject({
       code: "bad_flag",
       message: "/simulated/ is empty: its first start needs --cluster, or --join",
@@ -50,34 +50,34 @@ describe("the identity", () => {
     expect(startupError(new StoreRig(), { founders: null }).code).toBe("bad_flag");
   });
 
-  test("of another node is refused, saying how to mend it", () => {
+  test("rejects a different node ID and explains the fix", () => {
     expect(startupError(founded(), { nodeId: nodeId(2) })).toMatchObject({
       code: "wrong_node",
       message: expect.stringContaining("start with --id 1 or name another --data directory"),
     });
   });
 
-  test("of another cluster is refused, by its id", () => {
+  test("rejects a different cluster ID", () => {
     expect(startupError(founded(), { clusterId: clusterId("other") })).toMatchObject({
       code: "wrong_cluster",
       message: expect.stringContaining("--cluster-token"),
     });
   });
 
-  test("is that of the founders at the first start, whatever is claimed of them now", () => {
+  test("keeps the original founders when the flags change", () => {
     const clusterIdOf = () => clusterId("c");
     const moved = foundedBy([{ id: nodeId(1), peerAddress: "moved:9081", diskId: null }]);
     const claimed = { clusterId: clusterId("of the moved"), founders: moved, clusterIdOf };
     expect(founded().open(claimed).identity).toMatchObject({ clusterId: "c", founders });
   });
 
-  test("after a refusal the directory is free for its owner", () => {
+  test("releases the directory lock after a mismatch", () => {
     const rig = founded();
     startupError(rig, { nodeId: nodeId(2) });
     rig.open();
   });
 
-  test("damaged in any byte stops the node", () => {
+  test("stops the node if any byte is corrupt", () => {
     const length = founded().disk.file(IDENTITY_FILE).size;
     for (let byte = 0; byte < length; byte++) {
       const rig = founded();
@@ -86,12 +86,12 @@ describe("the identity", () => {
     }
   });
 
-  test("of before there were backups is read as one that began with nothing", () => {
+  test("is read as not restored if the file has no backup checksum", () => {
     const opened = founded().open();
     expect(opened.identity.restoredFrom).toBe(null);
   });
 
-  test("keeps where the node was to be found, with a backup or without", () => {
+  test("stores the peer addresses, with or without a backup", () => {
     const peerPort = { listen: "0.0.0.0:9081", configured: "kv1.example:9081" };
     const rig = new StoreRig();
     rig.close(rig.open({ peerPort }));
@@ -102,7 +102,7 @@ describe("the identity", () => {
     expect(rig.open().identity).toMatchObject({ ...peerPort, restoredFrom: 7 });
   });
 
-  test("keeps that the node has moved", () => {
+  test("stores a changed listen address", () => {
     const rig = new StoreRig();
     const first = rig.open({ peerPort: { listen: "h:1", configured: "h:1" } });
     rig.close(first);
@@ -112,7 +112,7 @@ describe("the identity", () => {
     expect(later).toMatchObject({ ...stored, listen: "h:2", configured: null });
   });
 
-  test("of before that was kept is read as one that does not know", () => {
+  test("has null addresses if the file has none", () => {
     const rig = founded();
     const unknown = { listen: null, configured: null };
     expect(rig.open().identity).toMatchObject(unknown);
@@ -133,15 +133,15 @@ describe("the identity", () => {
     expect(restored.open().identity).toMatchObject({ ...unknown, restoredFrom: 7 });
   });
 
-  test("missing beside a log or a vote stops the node", () => {
+  test("stops the node if it is missing although a log or vote exists", () => {
     const rig = founded();
     rig.disk.lose(IDENTITY_FILE);
-    expect(() => rig.open()).toThrow(/missing beside a log or a vote/);
+    expect(() => rig.open()).toThrow(/missing although a log or vote/);
     rig.disk.lose(HARD_STATE_FILE);
     rig.open();
   });
 
-  test("written by a later version is left alone, and said so", () => {
+  test("reports a file from a later version without changing it", () => {
     const rig = founded();
     const preamble = rig.disk.file(IDENTITY_FILE).read(0, 16);
     const view = new DataView(preamble.buffer);

@@ -29,8 +29,8 @@ function startupError(rig: SnapshotRig, changed: Partial<StoreOptions> = {}): St
   return expect.unreachable();
 }
 
-describe("a directory that is founded from a backup", () => {
-  test("holds the same keys, with revisions and positions far above the old ones", () => {
+describe("a directory restored from a backup", () => {
+  test("has the same keys, with a much higher revision and log index", () => {
     const rig = new SnapshotRig(options);
     const { identity, projection, recovered } = rig.open();
     const old = foldOf(30);
@@ -53,7 +53,7 @@ describe("a directory that is founded from a backup", () => {
     });
   });
 
-  test("needs the accounts of the backup", () => {
+  test("keeps the backup's accounts", () => {
     const old = new KvProjection();
     const log = new AppliedLog(old);
     log.command({ op: "raiseLevel", idempotencyKey: null, level: HISTORY_LEVEL });
@@ -67,7 +67,7 @@ describe("a directory that is founded from a backup", () => {
     expect(projection.access.access).toEqual(access);
   });
 
-  test("has no history, so that a watch from before cannot miss the changes that were lost", () => {
+  test("has no history, so an old watch cannot silently miss changes", () => {
     const old = new KvProjection();
     const log = new AppliedLog(old);
     log.command({ op: "raiseLevel", idempotencyKey: null, level: 4 } as const);
@@ -81,7 +81,7 @@ describe("a directory that is founded from a backup", () => {
     expect(projection.historyBytes).toBe(0);
   });
 
-  test("is the same on every founder, and goes on alike", () => {
+  test("is identical on all founders, also after further writes", () => {
     const rigs = [1, 2].map(
       (place) => new SnapshotRig({ ...options, drawDiskId: () => diskId(`d${place}`) }),
     );
@@ -96,7 +96,7 @@ describe("a directory that is founded from a backup", () => {
     expect(rigs[0]?.opened.snapshots.published).toEqual(rigs[1]?.opened.snapshots.published ?? []);
   });
 
-  test("remembers no answer of the old cluster", () => {
+  test("drops the cached results of the old cluster", () => {
     const rig = new SnapshotRig(options);
     const { projection } = rig.open();
     expect(projection.answerCount).toBe(0);
@@ -107,7 +107,7 @@ describe("a directory that is founded from a backup", () => {
     expect(foldOf(30).answerCount).toBeGreaterThan(0);
   });
 
-  test("is found again at each later start, with --restore or without", () => {
+  test("reopens with or without --restore", () => {
     const rig = new SnapshotRig(options);
     const first = rig.open();
     rig.append(3);
@@ -126,7 +126,7 @@ describe("a directory that is founded from a backup", () => {
     rig.open({ clusterId: null, founders: null, restoreFrom: null });
   });
 
-  test("can be backed up and restored in its turn", () => {
+  test("can itself be backed up and restored", () => {
     const rig = new SnapshotRig(options);
     const again = snapshotOf(rig.open().projection);
     const next = new SnapshotRig({ ...options, restoreFrom: sourceOf(again.bytes) }).open();
@@ -135,7 +135,7 @@ describe("a directory that is founded from a backup", () => {
   });
 });
 
-describe("a later start that names", () => {
+describe("a restart with --restore", () => {
   const appliedIndex = logIndex(33 + RESTORE_STEP);
   const restored = () => {
     const rig = new SnapshotRig(options);
@@ -145,17 +145,17 @@ describe("a later start that names", () => {
     return rig;
   };
 
-  test("another backup is refused, and nothing is spoiled", () => {
+  test("rejects a different backup and leaves the data intact", () => {
     const rig = restored();
     const other = snapshotOf(foldOf(31), { clusterId: clusterId("old") });
     expect(startupError(rig, { restoreFrom: sourceOf(other.bytes) })).toMatchObject({
       code: "wrong_cluster",
-      message: expect.stringContaining("founded from another backup than sample"),
+      message: expect.stringContaining("restored from a backup other than sample"),
     });
     expect(rig.open().projection.appliedIndex).toBe(appliedIndex);
   });
 
-  test("a backup that is gone or emptied since goes on without it", () => {
+  test("succeeds if the backup was deleted or emptied", () => {
     const gone = () => {
       throw new StartupError("data_unreadable", "--restore sample cannot be read: ENOENT");
     };
@@ -168,8 +168,8 @@ describe("a later start that names", () => {
   });
 });
 
-describe("a backup is refused", () => {
-  test("when it is damaged, and the directory stays empty", () => {
+describe("--restore", () => {
+  test("rejects a corrupt backup and leaves the directory empty", () => {
     const rig = new SnapshotRig();
     for (const bytes of [
       backup.bytes.subarray(1),
@@ -184,7 +184,7 @@ describe("a backup is refused", () => {
     expect(rig.open(options).projection.appliedIndex).toBe(logIndex(30 + RESTORE_STEP));
   });
 
-  test("by a directory that holds a cluster's data already", () => {
+  test("rejects a directory that already contains data", () => {
     const rig = new SnapshotRig();
     rig.open();
     rig.append(1);
@@ -197,7 +197,7 @@ describe("a backup is refused", () => {
   });
 });
 
-test("the power may fail at every operation: a restore is done again, or was done", () => {
+test("a restore completes or can be repeated after a power failure at any operation", () => {
   for (let operation = 0, isOver = false; !isOver; operation++) {
     const rig = new SnapshotRig(options);
     rig.dieAt(operation);
@@ -213,7 +213,7 @@ test("the power may fail at every operation: a restore is done again, or was don
   }
 });
 
-test("a restore that was cut short leaves nothing for a start without it", () => {
+test("a start without --restore ignores the remains of an interrupted restore", () => {
   for (let operation = 0; operation < 20; operation++) {
     const rig = new SnapshotRig(options);
     rig.dieAt(operation);

@@ -1,4 +1,4 @@
-/** What the log's own judgement of commands refuses, whatever the nodes before it have let pass. */
+/** Tests authorization at apply time, which is independent of the receiving node's checks. */
 
 import { expect, test } from "bun:test";
 import { OPERATOR } from "../../../src/model/access";
@@ -42,24 +42,24 @@ function guarded(accounts: readonly Account[] = [admin, writer, stranger]) {
   return { kv, log, setAccounts };
 }
 const forbidden = { kind: "refused", reason: "forbidden" };
-/** What another node has that was sent a snapshot. */
+/** Returns a copy of the state that was loaded from a snapshot. */
 const restored = (kv: KvProjection): KvProjection => {
   const file = sourceOf(snapshotOf(kv).bytes);
   return loadSnapshot({ file, expected: {}, makeProjection: () => new KvProjection() }).state;
 };
 
-test("refuses what comes behind the end of a right, though a node let it pass before", () => {
+test("rejects a command applied after its right was removed, even if a node accepted it", () => {
   const { kv, log, setAccounts } = guarded();
   expect(log.command(setCommand("a/1", "1"), WRITER).kind).toBe("set");
   setAccounts([admin, stranger]);
   expect(log.command(setCommand("a/1", "2"), WRITER)).toMatchObject(forbidden);
-  // Another account under the same name has another number.
+  // A new account with the same name has a different ID.
   setAccounts([admin, stranger, { ...writer, id: accountId(4) }]);
   expect(log.command(setCommand("a/1", "3"), WRITER)).toMatchObject(forbidden);
   expect(kv.get(keyOfText("a/1"))?.value).toEqual(text("1"));
 });
 
-test("refuses commands of no account, but for those that nodes propose by themselves", () => {
+test("rejects commands without an account, except internal ones", () => {
   const { log } = guarded();
   const lease = 9 as LeaseId;
   expect(log.command(setCommand("a/1", "1"))).toMatchObject(forbidden);
@@ -75,7 +75,7 @@ test("refuses commands of no account, but for those that nodes propose by themse
   expect(log.command(compact).kind).toBe("compacted");
 });
 
-test("lets whoever starts nodes turn accounts off, and do nothing else", () => {
+test("lets the operator account disable authentication and nothing else", () => {
   const { kv, log } = guarded();
   const { access, index: basis } = kv.access;
   expect(log.command(setCommand("a/1", "1"), OPERATOR)).toMatchObject(forbidden);
@@ -86,7 +86,7 @@ test("lets whoever starts nodes turn accounts off, and do nothing else", () => {
   expect(log.command(setCommand("a/1", "1")).kind).toBe("set");
 });
 
-test("remembers no refusal: the same request succeeds once it is allowed", () => {
+test("does not cache a denial, so a retry succeeds once it is allowed", () => {
   const { log, setAccounts } = guarded();
   const keyed = setCommand("b/1", "1", { idempotencyKey: "once" });
   expect(log.command(keyed, WRITER)).toMatchObject(forbidden);
@@ -94,7 +94,7 @@ test("remembers no refusal: the same request succeeds once it is allowed", () =>
   expect(log.command(keyed, WRITER).kind).toBe("set");
 });
 
-test("needs the right to read for conditions and deletes, which tell what was there", () => {
+test("requires read access for conditions and deletes", () => {
   const blind = account(4, { write: prefixes("a/") });
   const { log } = guarded([admin, blind]);
   const id = blind.id;
@@ -105,7 +105,7 @@ test("needs the right to read for conditions and deletes, which tell what was th
 });
 
 const LEASE = 9 as LeaseId;
-/** Sets a key that ends with the lease. */
+/** Sets a key that is attached to the lease. */
 const attach = (key: string) => {
   const put = { op: "put", key: keyOfText(key), value: text("1"), lease: LEASE } as const;
   const success: readonly Operation[] = [{ ...put, wantsPrevious: false }];
@@ -113,7 +113,7 @@ const attach = (key: string) => {
 };
 const grant = { op: "grant", idempotencyKey: null, lease: LEASE, ttlMs: 5000 } as const;
 
-test("ends no lease with a stranger's key, and attaches none to a stranger's lease", () => {
+test("rejects revoking a lease with another account's key, and attaching to its lease", () => {
   const { log } = guarded();
   expect(log.command(grant, WRITER).kind).toBe("granted");
   const revoke = { op: "revoke", idempotencyKey: null, leases: [LEASE], isExpiry: false } as const;
@@ -123,7 +123,7 @@ test("ends no lease with a stranger's key, and attaches none to a stranger's lea
   expect(log.command(revoke, WRITER)).toMatchObject({ kind: "revoked", changes: 1 });
 });
 
-test("judges the use of a lease alike on nodes that took it from a snapshot", () => {
+test("authorizes lease use identically after loading a snapshot", () => {
   const owner = account(4, { read: prefixes("a/", "b/"), write: prefixes("a/", "b/") });
   const { kv, log } = guarded([admin, writer, stranger, owner]);
   log.command(grant, owner.id);
@@ -138,7 +138,7 @@ test("judges the use of a lease alike on nodes that took it from a snapshot", ()
   expect(other.stateHash).toBe(kv.stateHash);
 });
 
-test("refuses a change of accounts that was made of older ones", () => {
+test("rejects an account change based on outdated accounts", () => {
   const { kv, setAccounts } = guarded();
   const basis = kv.access.index;
   expect(setAccounts([admin], true, basis).kind).toBe("accessChanged");
@@ -146,7 +146,7 @@ test("refuses a change of accounts that was made of older ones", () => {
   expect(kv.access.access.accounts).toEqual([admin]);
 });
 
-test("carries accounts in snapshots, and into a cluster that is founded from one", () => {
+test("keeps accounts in snapshots and across a restore", () => {
   const { kv, log } = guarded();
   const state = restored(kv);
   expect(state.stateHash).toBe(kv.stateHash);
@@ -159,13 +159,13 @@ test("carries accounts in snapshots, and into a cluster that is founded from one
   expect(state.access.isEnabled).toBe(true);
 });
 
-test("has another hash for other accounts", () => {
+test("includes the accounts in the state hash", () => {
   const { stateHash } = guarded([admin]).kv;
   expect(guarded([admin]).kv.stateHash).toBe(stateHash);
   expect(guarded([admin, writer]).kv.stateHash).not.toBe(stateHash);
 });
 
-test("a snapshot keeps the answer to a change of accounts, whose retry gets it again", () => {
+test("keeps the cached result of an account change in snapshots", () => {
   const { kv, log } = guarded();
   const command = {
     op: "access",

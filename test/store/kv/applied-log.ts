@@ -1,4 +1,4 @@
-/** Writes committed entries for projection tests, one after the other. */
+/** Builds consecutive committed entries for projection tests. */
 
 import { encodeCommandOf } from "../../../src/codec/commands";
 import { encodeEntry } from "../../../src/codec/entries";
@@ -47,12 +47,12 @@ export const deleteCommand = (key: string, options: WriteOptions = {}) =>
     idempotencyKey: options.idempotencyKey ?? null,
   });
 
-/** Anything that entries can be folded into. */
+/** Anything that can apply entries. */
 export interface Fold {
   apply(entry: LogEntry): CommandResult | null;
 }
 
-/** Appends to a log and applies at once to every fold that it was given. */
+/** A log that applies each appended entry to all of its state machines at once. */
 export class AppliedLog {
   currentTerm = term(1);
   timeMs = 1_700_000_000_000;
@@ -69,7 +69,7 @@ export class AppliedLog {
   delete(key: string, options: WriteOptions = {}): CommandResult {
     return this.command(deleteCommand(key, options));
   }
-  /** Applies a command everywhere and answers what the first fold did. */
+  /** Applies a command to all state machines and returns the first one's result. */
   command(command: Command, account?: AccountId): CommandResult {
     const encoded = encodeCommandOf(account ?? NOBODY, command);
     const result = this.append({ kind: "command", command: encoded });

@@ -10,8 +10,8 @@ const hashOf = (feed: (hash: Hash128) => Hash128) => hex(feed(new Hash128()).fin
 /** The character "1" as a value of each kind. */
 const one = (kind: Value["kind"]) => ({ kind, bytes: new Uint8Array([49]), start: 0, end: 1 });
 
-describe("the hash", () => {
-  test("never changes: fingerprints outlive a release", () => {
+describe("Hash128", () => {
+  test("is stable across releases", () => {
     expect(hashOf((hash) => hash)).toBe("00000000000000000000000000000000");
     expect(hashOf((hash) => hash.numbers(1, 2 ** 53 - 1))).toBe("bd227a5a18c0b2789f71859eb9a2c572");
     expect(hashOf((hash) => hash.text("naïve 😀"))).toBe("b181b21b7b8a35afc12fa1e229be6603");
@@ -20,14 +20,14 @@ describe("the hash", () => {
     );
   });
 
-  test("of a text is that of its UTF-8, short or long", () => {
+  test("hashes short and long strings as UTF-8", () => {
     for (const text of ["", "a", "é".repeat(15), "😀".repeat(16), "é".repeat(9_000)]) {
       const utf8 = new TextEncoder().encode(text);
       expect(hashOf((hash) => hash.text(text))).toBe(hashOf((hash) => hash.bytes(utf8)));
     }
   });
 
-  test("tells fields apart where only their borders or their padding differ", () => {
+  test("distinguishes fields that differ only in boundaries or padding", () => {
     const hashes = [
       hashOf((hash) => hash.text("ab").text("c")),
       hashOf((hash) => hash.text("a").text("bc")),
@@ -45,7 +45,7 @@ describe("the hash", () => {
     expect(new Set(hashes).size).toBe(hashes.length);
   });
 
-  test("never changes for a value either, and looks at nothing around it", () => {
+  test("hashes a value stably and ignores the surrounding bytes", () => {
     const hashes = (["text", "json", "bytes"] as const).map((kind) =>
       hashOf((hash) => hash.value(one(kind))),
     );
@@ -58,12 +58,12 @@ describe("the hash", () => {
     expect(hashOf((hash) => hash.value(amid))).toBe(hashes[0] ?? "");
   });
 
-  test("leaves nothing behind for the next one", () => {
+  test("keeps no state between hashes", () => {
     new Hash128().text("a long text that fills more than one block of the hash").finish();
     expect(hex(new Hash128().text("a").finish())).toBe(hashOf((fresh) => fresh.text("a")));
   });
 
-  test("one flipped bit flips about half of the hash, wherever it lies", () => {
+  test("flips about half of its bits when any input bit flips", () => {
     const { below } = seededRandom("hash avalanche");
     let flipped = 0;
     const rounds = 2_000;
@@ -80,7 +80,7 @@ describe("the hash", () => {
     expect(flipped / rounds).toBeLessThan(68);
   });
 
-  test("no two of 200,000 like texts share even half of it", () => {
+  test("has no 64-bit collision among 200,000 similar strings", () => {
     const halves = new Set<string>();
     for (let number = 0; number < 200_000; number++) {
       const { a, b } = new Hash128().text(`user/${number}`).finish();

@@ -1,4 +1,6 @@
-/** History beside a model that keeps every state whole: reads, compaction, pins and snapshots. */
+/**
+ * Compares reads, compaction, pins and snapshots with a model that stores every revision in full.
+ */
 import { describe, expect, test } from "bun:test";
 import { encodeCommand } from "../../../src/codec/commands";
 import { keyOfText } from "../../../src/model/key";
@@ -37,7 +39,7 @@ const restored = (bytes) =>
   }).state;
 
 describe("a state with history", () => {
-  test("answers each kept revision as it was, through compaction, pins and snapshots", () => {
+  test("reads every retained revision across compaction, pins and snapshots", () => {
     const seeds = seededRandom("history");
     for (let round = 0; round < 12; round++) {
       const { below, pick } = randomFrom(seeds.below(2 ** 31));
@@ -81,7 +83,7 @@ describe("a state with history", () => {
     }
   });
 
-  test("is the same after the same entries, whatever a node has pinned or restored", () => {
+  test("depends only on the entries, not on pins or snapshot restores", () => {
     const [one, other] = [new KvProjection(), new KvProjection()];
     const log = new AppliedLog(one, other);
     log.command(LEVEL);
@@ -101,7 +103,7 @@ describe("a state with history", () => {
     }
   });
 
-  test("gives a whole snapshot though keys come and go while it is written", () => {
+  test("produces a valid snapshot while keys are added and removed", () => {
     const { below, pick } = seededRandom("slow snapshots");
     const { kv, log } = withHistory();
     const change = () => {
@@ -123,7 +125,7 @@ describe("a state with history", () => {
     }
   });
 
-  test("gives a whole snapshot while compacted changes are still being freed", () => {
+  test("produces a valid snapshot while compacted changes are still being freed", () => {
     const { kv, log } = withHistory();
     for (let step = 0; step < 10_500; step++) log.set(`${step % 7}`, `${step}`);
     log.command(compactTo(kv.revision - 3));
@@ -135,7 +137,7 @@ describe("a state with history", () => {
     expect(cuts).toBeGreaterThan(1);
   });
 
-  test("keeps what a half-freed transaction leaves to later changes, in snapshots too", () => {
+  test("keeps the needed versions of a partly freed transaction, also in snapshots", () => {
     const { kv, log } = withHistory();
     for (let step = 0; step < 9_950; step++) log.set("hot", `${step}`);
     const names = Array.from({ length: 100 }, (_, at) => `${at}`);
@@ -148,7 +150,7 @@ describe("a state with history", () => {
     expect(restored(snapshotOf(kv).bytes).stateHash).toBe(kv.stateHash);
   });
 
-  test("restores the last of two versions of a key that one revision has made", () => {
+  test("restores the later of two versions of a key with the same revision", () => {
     const { kv, log } = withHistory();
     log.set("a", "old");
     const put = { op: "put", key: keyOfText("a"), value: text("new"), lease: 0 };
@@ -162,14 +164,14 @@ describe("a state with history", () => {
     expect(copy.stateHash).toBe(kv.stateHash);
   });
 
-  test("lists a cut's keys once, though new ones come and go meanwhile", () => {
+  test("lists each key of a view once while keys are added and removed", () => {
     const { kv, log } = withHistory();
     for (const key of ["a", "hot"]) log.set(key, "old");
     const cut = kv.cut();
     log.set("b", "new");
     const items = cut.items();
     const first = items.next().value;
-    // Gone for good: its place is taken by the next version of another key.
+    // The key is freed, and another key's next version reuses its slot.
     log.delete("b");
     log.set("a", "newer");
     log.command(compactTo(kv.revision));
@@ -181,7 +183,7 @@ describe("a state with history", () => {
     ]);
   });
 
-  test("begins with the change after its level, and a compaction to there changes nothing", () => {
+  test("starts after the level raise, and compacting to that point changes nothing", () => {
     const kv = new KvProjection();
     const log = new AppliedLog(kv);
     log.set("a", "1");
@@ -190,7 +192,7 @@ describe("a state with history", () => {
     expect([kv.compactedRevision, kv.changes.oldestRevision]).toEqual([1, 2]);
   });
 
-  test("refuses a revision that is not kept any more, or has not been yet", () => {
+  test("rejects a compacted or future revision", () => {
     const { kv, log } = withHistory();
     for (let count = 0; count < 5; count++) log.set("a", `${count}`);
     expect(log.command(compactTo(6))).toMatchObject({ kind: "refused", reason: "futureRevision" });
@@ -199,12 +201,12 @@ describe("a state with history", () => {
     expect(kv.compactedRevision).toBe(3);
   });
 
-  test("leaves memory as it was, however much is written, once it is compacted", () => {
+  test("frees all memory of old versions after compaction", () => {
     const { kv, log } = withHistory();
     const write = (count) => {
       for (let at = 0; at < count; at++) log.set(`${at % 50}`, "x".repeat(100));
       log.command(compactTo(kv.revision));
-      // Each entry frees a part of what is due.
+      // Each entry frees part of the backlog.
       while (kv.isCollecting) log.noop();
     };
     write(5_000);
@@ -214,12 +216,12 @@ describe("a state with history", () => {
     expect(kv.size).toBe(50);
   });
 
-  test.each([1, 2, 3])("stops at level %d, which no release has written", (level) => {
+  test.each([1, 2, 3])("fails an assertion for the unused level %d", (level) => {
     const log = new AppliedLog(new KvProjection());
     expect(() => log.command({ ...LEVEL, level })).toThrow("no level 1 to 3");
   });
 
-  test("is none before its level: what is replaced is gone", () => {
+  test("retains no old versions at level 0", () => {
     const kv = new KvProjection();
     const log = new AppliedLog(kv);
     log.set("a", "1");

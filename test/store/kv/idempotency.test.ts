@@ -23,22 +23,22 @@ const none = () => {};
 const fingerprintOf = (command: Command) =>
   fingerprintInPlace(decodeStored(encodeCommand(command)));
 
-/** A table of `count` answers, the first at time 0 and the others as long after as may be. */
+/** Builds a table of `count` results. The first has time 0. */
 function tableOf(count: number, limits = IDEMPOTENCY_LIMITS): IdempotencyTable {
   const table = new IdempotencyTable(limits);
   for (let number = 0; number < count; number++) table.add(answer(`key ${number}`, number));
   return table;
 }
 
-describe("an answer is kept", () => {
+describe("cached results", () => {
   const { ageMsMin, newerKeysMin, evictionsPerEntryMax } = IDEMPOTENCY_LIMITS;
 
-  test("by the limits that the architecture names", () => {
+  test("use the documented retention limits", () => {
     expect({ ageMsMin, newerKeysMin }).toEqual({ ageMsMin: 600_000, newerKeysMin: 100_000 });
     expect(evictionsPerEntryMax).toBeGreaterThan(1);
   });
 
-  test("while it is at most ten minutes old, however many are newer", () => {
+  test("are kept for ten minutes regardless of how many are newer", () => {
     const table = tableOf(newerKeysMin + 10);
     table.evict(ageMsMin, none);
     expect(table.get("key 0")).toHaveLength(1);
@@ -47,7 +47,7 @@ describe("an answer is kept", () => {
     expect(table.get("key 1")).toHaveLength(1);
   });
 
-  test("while fewer than 100,000 are newer, however old it is", () => {
+  test("are kept while fewer than 100,000 are newer, regardless of age", () => {
     const table = tableOf(newerKeysMin);
     table.evict(ageMsMin * 1000, none);
     expect(table.get("key 0")).toHaveLength(1);
@@ -58,7 +58,7 @@ describe("an answer is kept", () => {
     expect(table.size).toBe(newerKeysMin);
   });
 
-  test("and few are let go at a time, oldest first, until none need go", () => {
+  test("are evicted oldest first, a few at a time", () => {
     const limits = { ageMsMin: 10, newerKeysMin: 2, evictionsPerEntryMax: 3 };
     const table = tableOf(9, limits);
     const gone: string[] = [];
@@ -71,7 +71,7 @@ describe("an answer is kept", () => {
     expect(table.size).toBe(2);
   });
 
-  test("and an emptied table begins anew", () => {
+  test("can be added again after the table was emptied", () => {
     const table = tableOf(1, { ageMsMin: 10, newerKeysMin: 0, evictionsPerEntryMax: 3 });
     table.evict(1_000, none);
     expect(table.size).toBe(0);
@@ -83,10 +83,10 @@ describe("an answer is kept", () => {
   });
 });
 
-describe("in the projection", () => {
+describe("cached results in the projection", () => {
   const limits = { ageMsMin: 1_000, newerKeysMin: 3, evictionsPerEntryMax: 2 };
 
-  test("time is that of the entries, and a retry does not make an answer younger", () => {
+  test("age by entry timestamps, and a retry does not refresh them", () => {
     const kv = new KvProjection(limits);
     const log = new AppliedLog(kv);
     const retry = () => log.set("a", "1", { idempotencyKey: "i" });
@@ -98,7 +98,7 @@ describe("in the projection", () => {
     expect(retry()).toMatchObject({ kind: "set", revision: 5 });
   });
 
-  test("the state hash holds the answers, and forgets with them", () => {
+  test("are part of the state hash until they are evicted", () => {
     const [once, twice] = [new KvProjection(limits), new KvProjection(limits)];
     const [left, right] = [new AppliedLog(once), new AppliedLog(twice)];
     left.set("a", "1", { idempotencyKey: "i" });
@@ -114,7 +114,7 @@ describe("in the projection", () => {
 });
 
 describe("a fingerprint", () => {
-  test("is one of operation, key, value and conditions, not of the idempotency key", () => {
+  test("covers operation, key, value and conditions, but not the idempotency key", () => {
     const same = fingerprintOf(setCommand("k", "v", { idempotencyKey: "i" }));
     expect(fingerprintOf(setCommand("k", "v", { idempotencyKey: "j" }))).toEqual(same);
     const others = [
@@ -132,7 +132,7 @@ describe("a fingerprint", () => {
     expect(new Set(all).size).toBe(all.length);
   });
 
-  test("is the same only where every word is", () => {
+  test("equals another only if all four words match", () => {
     const one = fingerprintOf(setCommand("k", "v"));
     expect(sameFingerprint(one, { ...one })).toBe(true);
     for (const word of ["a", "b", "c", "d"] as const) {

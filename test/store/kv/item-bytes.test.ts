@@ -1,4 +1,4 @@
-/** An item as bytes: written at a place, taken apart there, and read again. */
+/** Tests encoding an item and parsing it at an offset. */
 import { describe, expect, test } from "bun:test";
 import { ByteReader, MalformedError } from "../../../src/codec/byte-reader";
 import { ByteWriter } from "../../../src/codec/byte-writer";
@@ -9,7 +9,7 @@ import { newItem } from "./new-item";
 
 const START = 7;
 
-/** The item's bytes behind some others, and where they end. */
+/** Returns the encoded item after some padding, and its end offset. */
 function written(item: NewItem): { bytes: Uint8Array; end: number } {
   const writer = new ByteWriter().append(new Uint8Array(START)).copy(encodeItem(item));
   const end = writer.length;
@@ -22,8 +22,8 @@ function fieldsOf(bytes: Uint8Array): ItemFields {
 
 const TEXTS = ["", "a", "1234567", "é", "123é", "€uro", "😀", "x".repeat(300), "ä".repeat(70)];
 
-describe("an item", () => {
-  test.each(TEXTS)("is read as it was written: %j", (text) => {
+describe("item encoding", () => {
+  test.each(TEXTS)("round-trips %j", (text) => {
     for (const kind of ["text", "json", "bytes"] as const) {
       const item = { ...newItem(text, text, 2 ** 40, kind), version: 300 };
       const { bytes, end } = written({ ...item, createRevision: revision(5) });
@@ -42,22 +42,22 @@ describe("an item", () => {
     }
   });
 
-  test("is read whole where an earlier version has marked its text as ASCII", () => {
+  test("ignores the ASCII flag that earlier versions set", () => {
     const { bytes } = written(newItem("k", "value"));
-    // Behind the kind stand the lengths of key and value, each in a byte.
+    // The kind is followed by one-byte lengths for the key and the value.
     for (const at of [START + 1, START + 3]) bytes[at] = (bytes[at] ?? 0) | 1;
     const { key, value } = fieldsOf(bytes).toKeyValue();
     expect({ key, value }).toEqual({ key: keyOfText("k"), value: { kind: "text", text: "value" } });
   });
 
-  test("that was read shares no memory with its bytes", () => {
+  test("copies the bytes when decoding", () => {
     const { bytes } = written(newItem("k", "value", 1, "bytes"));
     const { value } = fieldsOf(bytes).toKeyValue();
     bytes.fill(0);
     expect(value).toEqual({ kind: "bytes", bytes: new TextEncoder().encode("value") });
   });
 
-  test("that ends early is malformed, at each length", () => {
+  test("throws for an item truncated at any length", () => {
     const { bytes, end } = written(newItem("key", "value", 2 ** 30));
     for (let length = START; length < end; length++) {
       expect(() => fieldsOf(bytes.subarray(0, length))).toThrow(MalformedError);

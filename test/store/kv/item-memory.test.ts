@@ -1,4 +1,4 @@
-/** The items' bytes in memory: found whatever moves, and let go when they are not used any more. */
+/** Tests that the arena finds items after they move, and frees unused memory. */
 import { describe, expect, test } from "bun:test";
 import type { Extent } from "../../../src/codec/byte-writer";
 import { encodeItem } from "../../../src/store/kv/item-bytes";
@@ -23,20 +23,20 @@ function expectItems(memory: ItemMemory, expected: Expected): void {
   }
 }
 
-/** Another item in the place of the one in `slot`. */
+/** Replaces the item in `slot`. */
 function replace(memory: ItemMemory, slot: Slot, item: Extent): Slot {
   memory.remove(slot);
   return memory.add(item);
 }
 
-describe("an item memory", () => {
-  test("knows every item, whatever comes, goes and moves", () => {
+describe("ItemMemory", () => {
+  test("returns every item after random adds, removals and moves", () => {
     const seeds = seededRandom("item memory");
     for (let round = 0; round < 12; round++) {
       const { below, pick } = randomFrom(seeds.below(2 ** 31));
       const memory = new ItemMemory();
       const items = new Map<Slot, { key: string; text: string }>();
-      // Some are longer than the first chunks, and some than any.
+      // Some items exceed the initial chunk size, and some the maximum.
       const lengths = pick([[20], [20, 3_000], [20, 900]]);
       for (let step = 0; step < 300; step++) {
         const [key, text] = [
@@ -61,7 +61,7 @@ describe("an item memory", () => {
     }
   });
 
-  test("takes what another one wrote, as it stands", () => {
+  test("accepts an item from another ItemMemory unchanged", () => {
     const [memory, other] = [new ItemMemory(), new ItemMemory()];
     const slot = other.add(encoded("ä", "€"));
     const fields = other.open(slot);
@@ -69,7 +69,7 @@ describe("an item memory", () => {
     expect(memory.open(copied).toKeyValue()).toEqual(other.open(slot).toKeyValue());
   });
 
-  test("takes a few KiB for a few items, and at most about twice what many are", () => {
+  test("uses a few KiB for a few items, and at most about twice the live size for many", () => {
     const memory = new ItemMemory();
     const slots = [memory.add(encoded("k", "v"))];
     expect(memory.byteLength).toBe(CHUNK_BYTES_MIN);
@@ -84,11 +84,11 @@ describe("an item memory", () => {
     }
     expect(largest).toBeLessThan(2 * 4_000 * 1_000 + 2 * CHUNK_BYTES_MAX);
     for (const slot of slots) memory.remove(slot);
-    // What is written to last is kept.
+    // The current chunk is retained.
     expect(memory.byteLength).toBeLessThanOrEqual(CHUNK_BYTES_MAX);
   });
 
-  test("lets go of what one key left behind, however long its values were", () => {
+  test("frees the old values of a key regardless of their size", () => {
     const memory = new ItemMemory();
     memory.add(encoded("still", "here"));
     let slot = memory.add(encoded("hot", "1"));
@@ -100,8 +100,8 @@ describe("an item memory", () => {
     expect(memory.open(slot).toKeyValue().value).toEqual({ kind: "text", text: "x".repeat(10) });
   });
 
-  test("leaves next to nothing behind for short items between long ones that come and go", () => {
-    // Longer than a chunk; as long; and such that no two of them share one.
+  test("wastes little space when short items lie between removed long ones", () => {
+    // Items larger than a chunk, exactly as large, and too large for two to share one.
     for (const length of [2 * CHUNK_BYTES_MAX, CHUNK_BYTES_MAX - 100, 0.7 * CHUNK_BYTES_MAX]) {
       const memory = new ItemMemory();
       const long = () => encoded("long", "x".repeat(length));
@@ -122,11 +122,11 @@ describe("an item memory", () => {
     }
   });
 
-  test("gives a slot away again", () => {
+  test("reuses freed slots", () => {
     const memory = new ItemMemory();
     const slot = memory.add(encoded("old", "1"));
     memory.remove(slot);
-    expect(() => memory.open(slot)).toThrow("a slot that is in use has a place");
+    expect(() => memory.open(slot)).toThrow("an allocated slot has a chunk");
     expect(memory.add(encoded("new", "2"))).toBe(slot);
   });
 });

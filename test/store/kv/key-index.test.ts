@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { KeyIndex, NO_KEY } from "../../../src/store/kv/key-index";
 import { seededRandom } from "../../seeded-random";
 
-/** The seed under which the keys below have one hash. */
+/** The seed for which the keys below collide. */
 const SEED = 0x9747b28c;
 const TWINS = [
   ["6at7jq", "8tcqzj"],
@@ -11,12 +11,12 @@ const TWINS = [
   ["ieuv4l", "m1kumf"],
   ["yn2pfk", "98dore"],
 ] as const;
-/** One of each two, one behind the other: each two leave the hash as it would be by the other. */
+/** Pairs of colliding blocks. Concatenating one block of each pair always gives the same hash. */
 const KEYS_OF_ONE_HASH = Array.from({ length: 2 ** TWINS.length }, (_, number) =>
   TWINS.map((twins, at) => twins[(number >> at) & 1]).join(""),
 );
 
-/** An index over keys that lie in an array; ids begin with 1 and are given away again. */
+/** An index over an array of keys. IDs start at 1 and are reused. */
 function indexOver(seed?: number) {
   const keys: (string | null)[] = [null];
   const free: number[] = [];
@@ -31,7 +31,7 @@ function indexOver(seed?: number) {
     index.add(key, id);
     return id;
   };
-  /** The item goes first, as it does in the store. */
+  /** Frees the item before the index entry, as the store does. */
   const remove = (key: string, id: number) => {
     keys[id] = null;
     index.delete(key, id);
@@ -40,7 +40,7 @@ function indexOver(seed?: number) {
   return { add, asked, index, remove };
 }
 
-test("finds what a map finds, whatever comes and goes", () => {
+test("KeyIndex matches a Map under random adds and deletes", () => {
   const { below, pick } = seededRandom("id index");
   const letters = ["a", "b", "é", "ÿ", "\u0000", "__proto__"];
   for (let round = 0; round < 20; round++) {
@@ -62,17 +62,17 @@ test("finds what a map finds, whatever comes and goes", () => {
   }
 });
 
-test("a key index grows and loses no key", () => {
+test("KeyIndex keeps all keys when it grows", () => {
   const { add, asked, index } = indexOver();
   for (let key = 0; key < 50_000; key++) add(`${key}`);
   asked.length = 0;
   for (let key = 0; key < 50_000; key++) expect(index.get(`${key}`)).toBe(key + 1);
   expect(index.get("50000")).toBe(NO_KEY);
-  // No key is compared but with such as have its hash, which next to none have.
+  // Keys are compared only on a hash collision, which is rare.
   expect(asked.length).toBeLessThan(50_010);
 });
 
-test("tells two keys apart that have one hash", () => {
+test("KeyIndex distinguishes two keys with the same hash", () => {
   const [one, other] = ["key-33498", "key-81222"];
   for (const goes of [0, 1]) {
     const { add, asked, index, remove } = indexOver(SEED);
@@ -86,7 +86,7 @@ test("tells two keys apart that have one hash", () => {
   }
 });
 
-test("finds what a map finds among many keys of one hash, with others between them", () => {
+test("KeyIndex matches a Map when many keys collide", () => {
   const { below, pick } = seededRandom("id index, one hash");
   const keys = [...KEYS_OF_ONE_HASH, ...Array.from({ length: 32 }, (_, at) => `other ${at}`)];
   for (let round = 0; round < 20; round++) {
@@ -109,7 +109,7 @@ test("finds what a map finds among many keys of one hash, with others between th
   }
 });
 
-test("nobody can prepare keys that have one hash in every process", () => {
+test("KeyIndex collisions depend on the seed", () => {
   const askedOf = (seed?: number): number => {
     const { add, asked, index } = indexOver(seed);
     for (const key of KEYS_OF_ONE_HASH) add(key);
@@ -121,9 +121,9 @@ test("nobody can prepare keys that have one hash in every process", () => {
   expect(askedOf()).toBeLessThan(count + 5);
 });
 
-test("to take away what is not there is a broken assumption, not a search without end", () => {
+test("KeyIndex fails an assertion instead of looping when a missing key is deleted", () => {
   const { add, index } = indexOver();
   for (const key of KEYS_OF_ONE_HASH) add(key);
   const id = index.size + 1;
-  expect(() => index.delete("absent", id)).toThrow("a key that is removed is there");
+  expect(() => index.delete("absent", id)).toThrow("a deleted key is in the index");
 });

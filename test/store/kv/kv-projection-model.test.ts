@@ -19,7 +19,7 @@ import { AppliedLog, deleteCommand, type Fold, keyIsAbsent, setCommand, text } f
 import { newItem } from "./new-item";
 import { pageOf } from "./pages";
 
-/** The rules of architecture.md once more, as slow and as plain as can be. */
+/** A deliberately naive reference implementation of the store's semantics. */
 class Model implements Fold {
   items: KeyValue[] = [];
   revision = 0;
@@ -129,7 +129,7 @@ const everything = { prefix: "", after: null, limit: 100, bytesMax: 2 ** 20 };
 const ROUNDS = 30;
 const ENTRIES = 300;
 
-test("every answer and every state is the naive model's", () => {
+test("all results and states match the reference model", () => {
   const random = seededRandom("projection model");
   for (let round = 0; round < ROUNDS; round++) {
     const kv = new KvProjection(SMALL);
@@ -151,7 +151,7 @@ test("every answer and every state is the naive model's", () => {
   }
 });
 
-test("two projections of one log agree after every entry, and no hash comes twice", () => {
+test("two projections of one log agree after every entry, and no hash repeats", () => {
   const random = seededRandom("projection hash");
   const kv = new KvProjection(SMALL);
   const other = new KvProjection(SMALL);
@@ -173,10 +173,10 @@ function stateWith(value: string): KvState {
   return state;
 }
 
-describe("the state hash shows a projection that has gone wrong", () => {
+describe("the state hash", () => {
   const log = (kv: KvProjection) => new AppliedLog(kv);
 
-  test("a wrong value, key, kind or revision", () => {
+  test("detects a wrong value, key, kind or revision", () => {
     const hashOf = (write: (log: AppliedLog) => void) => {
       const kv = new KvProjection();
       write(log(kv));
@@ -192,7 +192,7 @@ describe("the state hash shows a projection that has gone wrong", () => {
     expect(new Set(hashes).size).toBe(hashes.length);
   });
 
-  test("a value that changed where it stands, from the next write of its key on", () => {
+  test("detects a value corrupted in memory once its key is written again", () => {
     const [sound, rotten] = [stateWith("abc"), stateWith("abc")];
     const id = rotten.versions.idOf(keyOfText("a"));
     const { bytes, valueStart } = rotten.versions.open(rotten.versions.newest(id));
@@ -205,7 +205,7 @@ describe("the state hash shows a projection that has gone wrong", () => {
     expect(rotten.digest).not.toBe(sound.digest);
   });
 
-  test("and nobody changes a value that he was given", () => {
+  test("is unaffected when a caller modifies a returned value", () => {
     const kv = new KvProjection();
     log(kv).set("a", { kind: "bytes", bytes: new Uint8Array([1, 2, 3]) });
     const value = kv.get("a")?.value;
@@ -214,7 +214,7 @@ describe("the state hash shows a projection that has gone wrong", () => {
     expect(kv.get("a")?.value).toEqual({ kind: "bytes", bytes: new Uint8Array([1, 2, 3]) });
   });
 
-  test("but not how the same state came about", () => {
+  test("does not depend on how the state was reached", () => {
     const [left, right] = [new KvProjection(), new KvProjection()];
     const [one, two] = [log(left), log(right)];
     one.set("a", "first");

@@ -24,7 +24,7 @@ const keysOf = (kv: KvProjection, range: Partial<KeyRange> = {}) =>
   }).items.map((item) => textOfKey(item.key));
 
 describe("revisions", () => {
-  test("the revision grows with every effective set, the same value included, and delete", () => {
+  test("increase with every set, even of the same value, and every effective delete", () => {
     const { kv, log } = fresh();
     expect(log.set("a", "1")).toEqual({ kind: "set", ...log.decided(1) });
     expect(log.set("a", "1")).toEqual({ kind: "set", ...log.decided(2) });
@@ -32,7 +32,7 @@ describe("revisions", () => {
     expect(kv.revision).toBe(3 as Revision);
   });
 
-  test("it stays with an absent delete, a failed condition, a no-op and a configuration", () => {
+  test("ignore a delete of a missing key, a failed condition, a no-op and a configuration", () => {
     const { kv, log } = fresh();
     log.set("a", "1");
     expect(log.delete("b")).toEqual({ kind: "deleted", deleted: false, ...log.decided(1) });
@@ -47,7 +47,7 @@ describe("revisions", () => {
     expect(kv.appliedIndex).toBe(logIndex(5));
   });
 
-  test("a key knows its creation, its last set and how many sets lie between", () => {
+  test("a key tracks its createRevision, modRevision and version", () => {
     const { kv, log } = fresh();
     log.set("other", "x");
     log.set("a", "1");
@@ -67,7 +67,7 @@ describe("revisions", () => {
     expect(kv.size).toBe(2);
   });
 
-  test("the term of an answer is that of the entry which decided it", () => {
+  test("a result has the term of the entry that produced it", () => {
     const { log } = fresh();
     log.set("a", "1");
     log.currentTerm = term(7);
@@ -76,7 +76,7 @@ describe("revisions", () => {
 });
 
 describe("conditions", () => {
-  test("revisionIs holds at that revision of the key only", () => {
+  test("ifRevision holds only at the key's current revision", () => {
     const { log } = fresh();
     log.set("a", "1");
     log.set("b", "1");
@@ -92,7 +92,7 @@ describe("conditions", () => {
     expect(log.delete("a", { condition: revisionIs(3) })).toMatchObject({ deleted: true });
   });
 
-  test("revisionIs never holds for an absent key, not even with 0", () => {
+  test("ifRevision never holds for a missing key, not even with 0", () => {
     const { log } = fresh();
     for (const wanted of [0, 1]) {
       const condition = revisionIs(wanted);
@@ -102,7 +102,7 @@ describe("conditions", () => {
     }
   });
 
-  test("keyIsAbsent lets one creation through; an absent delete passes it without effect", () => {
+  test("IF_ABSENT allows one create, and makes a delete a no-op", () => {
     const { log } = fresh();
     const condition = keyIsAbsent;
     expect(log.delete("a", { condition })).toMatchObject({ kind: "deleted", deleted: false });
@@ -117,13 +117,13 @@ describe("values and keys", () => {
     text(""),
     { kind: "json", json: "null" } as const,
     { kind: "bytes", bytes: new Uint8Array([0, 255]) } as const,
-  ])("%p is given back as it was set", (value) => {
+  ])("round-trips %p", (value) => {
     const { kv, log } = fresh();
     log.set("a", value);
     expect(kv.get("a")?.value).toEqual(value);
   });
 
-  test("names of JavaScript's own are keys like any other", () => {
+  test("accepts JavaScript's built-in property names as keys", () => {
     const { kv, log } = fresh();
     const names = ["__proto__", "constructor", "hasOwnProperty", "toString", ""];
     for (const name of names) expect(kv.get(name)).toBeUndefined();
@@ -143,7 +143,7 @@ describe("listing", () => {
     return kv;
   }
 
-  test("comes in the order of the keys' UTF-8 bytes", () => {
+  test("sorts keys by their UTF-8 bytes", () => {
     const byBytes = [...keys].sort((x, y) => Buffer.compare(Buffer.from(x), Buffer.from(y)));
     expect(keysOf(listed())).toEqual(byBytes);
     expect(byBytes.indexOf("a/\uFFFD")).toBeLessThan(byBytes.indexOf("a/😀"));
@@ -157,7 +157,7 @@ describe("listing", () => {
     expect(keysOf(kv, { prefix: "c" })).toEqual([]);
   });
 
-  test("after skips the key itself, whether or not it is there", () => {
+  test("after is exclusive, whether or not that key exists", () => {
     const kv = listed();
     expect(keysOf(kv, { prefix: "a/", after: "a/1" })).toEqual(["a/2", "a/\uFFFD", "a/😀"]);
     expect(keysOf(kv, { prefix: "a/", after: "a/10" })).toEqual(["a/2", "a/\uFFFD", "a/😀"]);
@@ -172,7 +172,7 @@ describe("listing", () => {
     expect(keysOf(kv, { prefix: "a", limit: 2 })).toEqual(["a", "a/1"]);
   });
 
-  test("its size is known without reading it", () => {
+  test("computes the size of a page without reading its values", () => {
     const kv = listed();
     expect(kv.range({ ...spanOfPrefix(""), bytesMax: 24 }).byteLength).toBe(24);
     expect(kv.range(spanOfPrefix("c")).byteLength).toBe(0);
@@ -180,7 +180,7 @@ describe("listing", () => {
     expect(["a/1", "é", "c"].map(sizeOf)).toEqual([13, 12, 0]);
   });
 
-  test("bytesMax ends a page before the item that would pass it, but the first", () => {
+  test("bytesMax limits a page, which still has at least one item", () => {
     const kv = listed();
     // "a" and "a/1" take 11 and 13 bytes, "é" takes 12.
     expect(pageOf(kv, { ...everything, bytesMax: 24 })).toMatchObject({ more: true });
@@ -193,8 +193,8 @@ describe("listing", () => {
   });
 });
 
-describe("how large the state is", () => {
-  test("by its keys and values, whatever came before them", () => {
+describe("byteLength", () => {
+  test("counts only the current keys and values", () => {
     const { kv, log } = fresh();
     expect(kv).toMatchObject({ size: 0, byteLength: 0, answerCount: 0 });
     log.set("key", "a".repeat(100));
@@ -208,8 +208,8 @@ describe("how large the state is", () => {
   });
 });
 
-describe("exactly once", () => {
-  test("a retry gets the first answer, in a later term too, and takes no second effect", () => {
+describe("idempotency keys", () => {
+  test("a retry returns the first result without a second effect, even in a later term", () => {
     const { kv, log } = fresh();
     const first = log.set("a", "1", { idempotencyKey: "i" });
     log.set("a", "2");
@@ -220,7 +220,7 @@ describe("exactly once", () => {
     expect(kv.revision).toBe(2 as Revision);
   });
 
-  test("so does the retry of a failed condition and of a delete", () => {
+  test("a retry of a failed condition or a delete returns the first result", () => {
     const { log } = fresh();
     log.set("a", "1");
     const condition = keyIsAbsent;
@@ -232,7 +232,7 @@ describe("exactly once", () => {
     expect(deleted).toMatchObject({ deleted: true });
   });
 
-  test("the same key for another request is a mismatch without effect", () => {
+  test("reusing a key for a different request is a mismatch and has no effect", () => {
     const { kv, log } = fresh();
     const idempotencyKey = "i";
     log.set("a", "1", { idempotencyKey });
@@ -248,18 +248,18 @@ describe("exactly once", () => {
   });
 });
 
-describe("what must not happen", () => {
+describe("invalid entries", () => {
   const entry = (index: number, command: Uint8Array): LogEntry =>
     encodeEntry({ kind: "command", command }, { index: logIndex(index), term: term(1), timeMs: 0 });
 
-  test("an entry out of its order is refused", () => {
+  test("rejects an entry that is out of order", () => {
     const { kv, log } = fresh();
     log.noop();
     expect(() => kv.apply(entry(1, new Uint8Array(0)))).toThrow(AssertionError);
     expect(() => kv.apply(entry(3, new Uint8Array(0)))).toThrow(AssertionError);
   });
 
-  test("a command that nobody wrote is refused and changes nothing", () => {
+  test("rejects a malformed command without changing the state", () => {
     const { kv } = fresh();
     const before = kv.stateHash;
     expect(() => kv.apply(entry(1, new Uint8Array([0xc0])))).toThrow(MalformedError);

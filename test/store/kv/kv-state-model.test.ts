@@ -1,4 +1,4 @@
-/** The whole state in memory beside a `Map`: it grows, empties, moves, is copied and restored. */
+/** Compares the state with a `Map` while it grows, shrinks, is copied and is restored. */
 import { expect, test } from "bun:test";
 import { keyOfText } from "../../../src/model/key";
 import type { KeyValue } from "../../../src/model/types";
@@ -13,11 +13,11 @@ type Model = Map<string, string>;
 
 const ROUNDS = 3;
 const STEPS = 6_000;
-/** Between growing and shrinking. */
+/** The length of each growing or shrinking phase. */
 const TIDE_STEPS = 1_500;
 const BLOCK_BYTES = 4_096;
 
-/** What is written or compared in a way of its own: marks, bounds of UTF-8, lengths, surrogates. */
+/** Edge cases for encoding and ordering: markers, UTF-8 boundaries, lengths and surrogates. */
 const ODD_KEYS = [
   ...["", "\u0000", "\u007f", "\u0080", "\u07ff", "\u0800", "\ud7ff", "\ue000"],
   ...["\ufeff", "\ufeffa", "\ufffd", "\uffff", "\u{10000}", "\u{10ffff}", "é", "e\u0301"],
@@ -25,7 +25,7 @@ const ODD_KEYS = [
   ...["é".repeat(32), `${"a".repeat(63)}é`, "😀".repeat(256)],
 ];
 
-/** Mostly short; now and then as long as a chunk of memory, or longer. */
+/** Usually short, but occasionally as large as a memory chunk or larger. */
 function randomText({ below }: SeededRandom, step: number): string {
   if (below(300) === 0) return "x".repeat(below(300_000));
   return below(20) === 0 ? "ü".repeat(below(3_000)) : `${step}`;
@@ -42,14 +42,14 @@ function expectState(kv: KvProjection, model: Model): void {
   for (const item of items) expect(kv.get(item.key)).toEqual(item);
 }
 
-/** The same state, by way of a snapshot. */
+/** Copies the state through a snapshot. */
 function restored(kv: KvProjection): KvProjection {
   const { bytes } = snapshotOf(kv, {}, BLOCK_BYTES);
   const makeProjection = () => new KvProjection();
   return loadSnapshot({ file: sourceOf(bytes), expected: {}, makeProjection }).state;
 }
 
-test("whatever comes and goes, it holds what a map holds, and so does every cut of it", () => {
+test("the state and all its views match a Map under random writes", () => {
   const seeds = seededRandom("state beside a map");
   for (let round = 0; round < ROUNDS; round++) {
     const random = randomFrom(seeds.below(2 ** 31));

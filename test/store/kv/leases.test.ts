@@ -46,7 +46,7 @@ const restored = (kv) => {
 };
 
 describe("a lease", () => {
-  test("may have a number of 64 bits, which survives a snapshot", () => {
+  test("can have a 64-bit ID, which survives a snapshot", () => {
     const { keys, kv, log } = leasing();
     const [one, next, last] = [2n ** 62n, 2n ** 62n + 1n, 2n ** 64n - 1n];
     for (const id of [last, one, next]) {
@@ -71,7 +71,7 @@ describe("a lease", () => {
     expect(keys()).toEqual([`k${last}`, `k${next}`]);
   });
 
-  test("takes its keys with it, at one revision and in their order", () => {
+  test("deletes its keys in key order at one revision when it is revoked", () => {
     const { keys, kv, log } = leasing();
     const { lease } = log.command(grantOf(5000));
     expect(lease).toBe(log.lastIndex);
@@ -87,7 +87,7 @@ describe("a lease", () => {
     expect(log.command(txn(put("a", lease)))).toMatchObject({ reason: "leaseNotFound" });
   });
 
-  test("loses a key that is set without it, set with another one, or deleted", () => {
+  test("detaches a key that is deleted, or set with no or another lease", () => {
     const { keys, log } = leasing();
     const first = log.command(grantOf(5000)).lease;
     const second = log.command(grantOf(5000)).lease;
@@ -102,7 +102,7 @@ describe("a lease", () => {
     expect(keys()).toEqual(["deleted", "plain"]);
   });
 
-  test("ends only once its time is up, counted from the last renewal", () => {
+  test("expires only when its TTL has passed since the last renewal", () => {
     const { kv, log } = leasing();
     const due = (atMs) => kv.leases.takeDue(atMs, { isEnding: true });
     const { lease } = log.command(grantOf(5000));
@@ -114,14 +114,14 @@ describe("a lease", () => {
     expect(log.command(revokeOf([lease], true))).toMatchObject({ reason: "leaseNotFound" });
     log.timeMs++;
     expect(due(log.timeMs)).toEqual([lease]);
-    // Told again after a while, as long as it is there.
+    // An expired lease is reported again until it is revoked.
     expect(due(log.timeMs)).toEqual([]);
     expect(due(log.timeMs + 1500)).toEqual([lease]);
     expect(log.command(revokeOf([lease], true))).toMatchObject({ kind: "revoked", changes: 0 });
     expect(due(log.timeMs + 9000)).toEqual([]);
   });
 
-  test("that is over is found soon by a leader who was a follower when its time was up", () => {
+  test("is promptly expired by a new leader that was a follower at its deadline", () => {
     const { kv, log } = leasing();
     const { lease } = log.command(grantOf(5000));
     log.timeMs += 5000;
@@ -129,7 +129,7 @@ describe("a lease", () => {
     expect(kv.leases.takeDue(log.timeMs + 500, { isEnding: true })).toEqual([lease]);
   });
 
-  test("has a number that a client chose, or the next that is free", () => {
+  test("gets the requested ID or the next free one", () => {
     const { kv, log } = leasing();
     const chosen = log.lastIndex + 2;
     expect(log.command(grantOf(5000, chosen)).lease).toBe(chosen);
@@ -143,7 +143,7 @@ describe("a lease", () => {
     });
   });
 
-  test("is remembered by its idempotency key", () => {
+  test("is granted once per idempotency key", () => {
     const { kv, log } = leasing();
     const command = { ...grantOf(5000), idempotencyKey: "k" };
     const first = log.command(command);
@@ -153,7 +153,7 @@ describe("a lease", () => {
   });
 });
 
-test("answers as the model does, and a snapshot keeps all of it", () => {
+test("matches the reference model, also after a snapshot", () => {
   const seeds = seededRandom("leases");
   for (let round = 0; round < 10; round++) {
     const { below, pick } = randomFrom(seeds.below(2 ** 31));

@@ -1,17 +1,17 @@
-/** The memory in which a state holds an item, for tests that change it behind the state's back. */
+/** Exposes the bytes of a stored item, so that tests can corrupt them. */
 
 import type { Key } from "../../../src/model/types";
 import { ItemFields } from "../../../src/store/kv/item-bytes";
 import type { KvProjection } from "../../../src/store/kv/kv-projection";
 
-/** Where a value's bytes are. */
+/** The location of a value's bytes. */
 interface ValueMemory {
   readonly bytes: Uint8Array;
   readonly start: number;
   readonly end: number;
 }
 
-/** That of a key's present value; null where the key is absent. */
+/** Locates a key's current value. Returns null if the key does not exist. */
 export function memoryOf(projection: KvProjection, key: Key): ValueMemory | null {
   const { toKeyValue } = ItemFields.prototype;
   const found: ValueMemory[] = [];

@@ -2,7 +2,7 @@ import { keyOfText } from "../../../src/model/key";
 import { revision, type Value } from "../../../src/model/types";
 import type { NewItem } from "../../../src/store/kv/item-bytes";
 
-/** An item of text that a set at revision `modRevision` would make of a new key. */
+/** The text item that setting a new key at `modRevision` creates. */
 export function newItem(
   key: string,
   text: string,
@@ -10,7 +10,7 @@ export function newItem(
   kind: Value["kind"] = "text",
 ): NewItem {
   const utf8 = new TextEncoder().encode(text);
-  // Amid other bytes, as in an entry's record.
+  // The value is surrounded by other bytes, as in an entry's record.
   const bytes = new Uint8Array(utf8.length + 5);
   bytes.set(utf8, 3);
   const value = { kind, bytes, start: 3, end: 3 + utf8.length };

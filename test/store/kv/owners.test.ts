@@ -106,7 +106,7 @@ describe("a lease", () => {
     expect(as(unrelated, revoke).kind).toBe("revoked");
   });
 
-  test("takes unconditional sets of a write-only account from level 5 on", () => {
+  test("accepts unconditional sets from a write-only account from level 5 on", () => {
     const { as, raise } = cluster(HISTORY_LEVEL);
     as(writeOnly, grant(null, leaseId(1)));
     expect(as(writeOnly, set("w/1", null, leaseId(1)))).toMatchObject(FORBIDDEN);

@@ -8,13 +8,13 @@ const inOrder = (keys: Iterable<Key>) => [...keys].sort();
 
 const LETTERS = ["a", "b", "\u0000", "é", "\uD7FF", "\uE000", "\uFFFF", "😀", "\u{10FFFF}"];
 
-/** Keys of few letters, so that many share a beginning. */
+/** Keys from a small alphabet, so that many share a prefix. */
 const drawing =
   ({ below, pick }: SeededRandom) =>
   () =>
     keyOfText(Array.from({ length: below(6) }, () => pick(LETTERS)).join(""));
 
-/** An id of its own for each key that was ever asked for. */
+/** Assigns a unique ID to each key. */
 const ids = new Map<Key, number>();
 const keysById: Key[] = [];
 function idOf(key: Key): number {
@@ -27,7 +27,7 @@ const all = (sorted: SortedKeys) => [...sorted.runs()].flat().map((id) => keysBy
 const add = (sorted: SortedKeys, key: Key) => sorted.add(key, idOf(key));
 const append = (sorted: SortedKeys, keys: Key[]) => sorted.append(keys, keys.map(idOf));
 
-test("sorted keys come and go, whatever they hold", () => {
+test("SortedKeys stays sorted as arbitrary keys are added and deleted", () => {
   const seeds = seededRandom("sorted keys");
   for (let round = 0; round < 30; round++) {
     const random = randomFrom(seeds.below(2 ** 31));
@@ -51,7 +51,7 @@ test("sorted keys come and go, whatever they hold", () => {
   }
 });
 
-test("rows of sorted keys are added behind those that are there", () => {
+test("SortedKeys appends batches after the existing keys", () => {
   const random = seededRandom("rows of sorted keys");
   const draw = drawing(random);
   const keys = inOrder(new Set(Array.from({ length: 3_000 }, draw)));
@@ -71,7 +71,7 @@ test("rows of sorted keys are added behind those that are there", () => {
   expect(all(sorted)).toEqual(inOrder(new Set([...keys.slice(1), last])));
 });
 
-test("a run of sorted keys is gathered when it is asked for", () => {
+test("SortedKeys collects each batch lazily", () => {
   const sorted = new SortedKeys();
   append(
     sorted,

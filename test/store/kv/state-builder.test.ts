@@ -1,4 +1,4 @@
-/** A state built of a snapshot's parts: in one go for its reader, in moments for the loop. */
+/** Tests that a state is built from a snapshot correctly and in short steps. */
 import { describe, expect, test } from "bun:test";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { RUN_KEYS, SnapshotLoader } from "../../../src/store/snapshots/snapshot-loader";
@@ -7,7 +7,7 @@ import { AppliedLog } from "./applied-log";
 
 const keyOf = (at: number) => `key-${String(at).padStart(7, "0")}`;
 
-/** `count` keys, set in an order that is not theirs. */
+/** Sets `count` keys in unsorted order. */
 function filled(count: number): KvProjection {
   const projection = new KvProjection();
   const log = new AppliedLog(projection);
@@ -15,7 +15,7 @@ function filled(count: number): KvProjection {
   return projection;
 }
 
-/** The state that a snapshot loads to, and what each slice cost, in µs of this process alone. */
+/** Loads a snapshot and returns the state and the CPU time of each step in µs. */
 function loaded(bytes: Uint8Array): { state: KvProjection; slicesUs: readonly number[] } {
   const makeProjection = () => new KvProjection();
   const loader = new SnapshotLoader({ file: sourceOf(bytes), expected: {}, makeProjection });
@@ -29,14 +29,14 @@ function loaded(bytes: Uint8Array): { state: KvProjection; slicesUs: readonly nu
   }
 }
 
-describe("the order of the keys", () => {
+describe("key order in StateBuilder", () => {
   test.each([0, 1, RUN_KEYS - 1, RUN_KEYS, RUN_KEYS + 1, 2 * RUN_KEYS + 17])(
     "of %d keys is whole, and goes on as one that grew",
     (count) => {
       const grown = filled(count);
       const { state } = loaded(snapshotOf(grown, {}, 4096).bytes);
       expect(itemsOf(state)).toEqual(itemsOf(grown));
-      // At both ends and on the borders of what entered the tree at once.
+      // Check both ends and the boundaries between bulk-loaded batches.
       const places = [0, RUN_KEYS - 1, RUN_KEYS, 2 * RUN_KEYS, count - 1];
       const log = new AppliedLog(grown, state);
       log.lastIndex = grown.appliedIndex;
@@ -48,14 +48,14 @@ describe("the order of the keys", () => {
   );
 });
 
-test("the last slice has no more to do than the others, however many keys there are", () => {
+test("does a bounded amount of work in the last step for any number of keys", () => {
   const { bytes } = snapshotOf(filled(6 * RUN_KEYS), {}, 64 * 1024);
-  // The best of three, because the collector's work counts too.
+  // Take the best of three, because garbage collection adds noise.
   const shares = [1, 2, 3].map(() => {
     const { slicesUs } = loaded(bytes);
     const wholeUs = slicesUs.reduce((sum, us) => sum + us, 0);
     return (slicesUs.at(-1) ?? 0) / wholeUs;
   });
-  // All keys at once would be a fifteenth.
+  // Sorting all keys in the last step would take a fifteenth of the total.
   expect(Math.min(...shares)).toBeLessThan(0.01);
 });

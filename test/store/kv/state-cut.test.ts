@@ -5,7 +5,7 @@ import { randomFrom, seededRandom } from "../../seeded-random";
 import { foldOf, itemsOf } from "../snapshots/snapshot-rig";
 import { AppliedLog } from "./applied-log";
 
-/** What a cut must go on saying. */
+/** The contents that a view must preserve. */
 function witnessOf(kv: KvProjection) {
   const { appliedIndex, appliedTerm, lastTimeMs, revision, size, stateHash } = kv;
   return { appliedIndex, appliedTerm, lastTimeMs, revision, size, stateHash, items: itemsOf(kv) };
@@ -23,8 +23,8 @@ function readCut(cut: StateCut): ReturnType<typeof witnessOf> {
   };
 }
 
-describe("a cut", () => {
-  test("shows the state of its moment, whatever is written between any two items", () => {
+describe("a state view", () => {
+  test("is unaffected by writes during iteration", () => {
     const random = seededRandom("state cut");
     for (let round = 0; round < 20; round++) {
       const { below, pick } = randomFrom(random.below(2 ** 31));
@@ -57,7 +57,7 @@ describe("a cut", () => {
     }
   });
 
-  test("of more keys than are gathered at once, each of which changes or goes meanwhile", () => {
+  test("stays consistent across batches while every key is changed or deleted", () => {
     const kv = new KvProjection();
     const log = new AppliedLog(kv);
     for (let key = 0; key < 1_000; key++) log.set(`${key}`, "old");
@@ -74,7 +74,7 @@ describe("a cut", () => {
     expect(seen).toEqual(all as never[]);
   });
 
-  test("of any size says what the state was", () => {
+  test("reports the metadata of the state for any size", () => {
     for (const count of [0, 1, 50]) {
       const kv = foldOf(count);
       const before = witnessOf(kv);
@@ -85,7 +85,7 @@ describe("a cut", () => {
     }
   });
 
-  test("keeps the answers that were remembered, though they are let go meanwhile", () => {
+  test("keeps cached results that are evicted later", () => {
     const kv = new KvProjection({ ageMsMin: 0, newerKeysMin: 1, evictionsPerEntryMax: 4 });
     const log = new AppliedLog(kv);
     const remember = (name: string) => {
@@ -102,15 +102,15 @@ describe("a cut", () => {
     expect(Array.from(new KvProjection().cut().answers())).toEqual([]);
   });
 
-  test("is not read after its release", () => {
+  test("cannot be read after its release", () => {
     const cut = foldOf(9).cut();
     cut.release();
-    expect(() => [...cut.items()]).toThrow("a cut is read before it is released");
+    expect(() => [...cut.items()]).toThrow("a view is read before it is released");
   });
 });
 
-describe("a state that is taken over", () => {
-  test("is all of it, and folds on like the one it was", () => {
+describe("adopting another state", () => {
+  test("copies all of it, and later entries apply identically", () => {
     const kv = foldOf(5);
     const other = foldOf(40);
     kv.adopt(other);
@@ -119,7 +119,7 @@ describe("a state that is taken over", () => {
     expect(witnessOf(foldOf(70, kv))).toEqual(witnessOf(foldOf(70)));
   });
 
-  test("leaves cuts with the state they were taken of", () => {
+  test("leaves open views on their original state", () => {
     const [kv, other] = [foldOf(20), foldOf(40)];
     const [cut, cutOfOther] = [kv.cut(), other.cut()];
     kv.adopt(other);

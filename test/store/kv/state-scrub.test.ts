@@ -11,7 +11,7 @@ import { AppliedLog } from "./applied-log";
 
 const raiseLevel = { op: "raiseLevel", idempotencyKey: null, level: 4 } as const;
 
-/** A state that the test can reach into. */
+/** A projection that exposes its state. */
 function openState() {
   const state = new KvState({ ...IDEMPOTENCY_LIMITS, newerKeysMin: 20, ageMsMin: 0 });
   const kv = new KvProjection();
@@ -19,7 +19,7 @@ function openState() {
   return { state, kv, log: new AppliedLog(kv) };
 }
 
-/** Reads to the end of the scrub under way, then all of the next one. */
+/** Finishes the current scrub and then runs a complete one. */
 function scrubbed(kv: KvProjection): string {
   for (let ends = 0; ; ) {
     const found = kv.scrub(1000);
@@ -29,7 +29,7 @@ function scrubbed(kv: KvProjection): string {
 }
 
 describe("a scrub", () => {
-  test("finds nothing wrong with a state, whatever happens to it meanwhile", () => {
+  test("reports no corruption while entries are applied concurrently", () => {
     const seeds = seededRandom("scrub");
     for (let round = 0; round < 4; round++) {
       const { below } = randomFrom(seeds.below(2 ** 31));
@@ -62,7 +62,7 @@ describe("a scrub", () => {
     }
   });
 
-  test("finds each bit that flips in an item, though nobody touches it", () => {
+  test("detects any flipped bit in an item that is never accessed", () => {
     const { kv, log, state } = openState();
     log.command(raiseLevel);
     log.set("a", "an old value");
@@ -87,12 +87,12 @@ describe("a scrub", () => {
           const whole = bytes[at];
           bytes[at] = whole ^ (1 << bit);
           const found = scrubbed(kv);
-          // A few bits mean nothing, such as the lowest one of a text's length.
+          // A few bits are ignored, such as the lowest bit of a string's length.
           if (found !== "damaged")
             expect([slot, at - start, bit, told()]).toEqual([slot, at - start, bit, before]);
           else damaged++;
           bytes[at] = whole;
-          // What was read wrongly counts until the end.
+          // A corrupt read affects the result until the current scrub ends.
           while (scrubbed(kv) === "damaged");
         }
       }
@@ -100,7 +100,7 @@ describe("a scrub", () => {
     expect(damaged).toBeGreaterThan(300);
   });
 
-  test("is not needed for a snapshot: none is finished of a state that has changed so", () => {
+  test("is not needed to keep a corrupt state out of snapshots", () => {
     const { kv, log, state } = openState();
     log.set("a", "a value", { idempotencyKey: "once" });
     const { bytes, end, start } = state.versions.extentOf(state.versions.newest(1));
@@ -108,13 +108,13 @@ describe("a scrub", () => {
       const before = snapshotOf(kv).bytes;
       const whole = bytes[at];
       bytes[at] = whole ^ 0x40;
-      expect(() => snapshotOf(kv)).toThrow("the state in memory is not what was written there");
+      expect(() => snapshotOf(kv)).toThrow("the state in memory is corrupt");
       bytes[at] = whole;
       expect(snapshotOf(kv).bytes).toEqual(before);
     }
   });
 
-  test("finds one that flipped before its item was replaced and forgotten", () => {
+  test("detects a flipped bit in an item that was later replaced and freed", () => {
     const { kv, log, state } = openState();
     log.set("a", "a value");
     const { bytes, end } = state.versions.extentOf(state.versions.newest(1));
@@ -124,7 +124,7 @@ describe("a scrub", () => {
     expect(scrubbed(kv)).toBe("damaged");
   });
 
-  test("finds an answer that changed", () => {
+  test("detects a corrupt cached result", () => {
     const { kv, log, state } = openState();
     log.set("a", "a value", { idempotencyKey: "once" });
     expect(scrubbed(kv)).toBe("end");

@@ -1,4 +1,4 @@
-/** How many keys one transaction may cover: all nodes stand still while they fold it. */
+/** Tests the limits on keys per transaction, which blocks every node while it is applied. */
 import { expect, test } from "bun:test";
 import { endOfPrefix, keyOfText } from "../../../src/model/key";
 import type { Compare, Operation } from "../../../src/model/txn";
@@ -29,7 +29,7 @@ const put = (name: string): Operation => ({
   wantsPrevious: false,
 });
 
-test("deletes and conditions on prefixes cover 100,000 keys at most, of all that there are", () => {
+test("prefix deletes and conditions are limited to 100,000 keys in total", () => {
   const kv = new KvProjection();
   const log = new AppliedLog(kv);
   log.command({ op: "raiseLevel", idempotencyKey: null, level: 4 });
@@ -47,12 +47,12 @@ test("deletes and conditions on prefixes cover 100,000 keys at most, of all that
   expect(fold([exist("0/"), exist("1/")], [put("new")])).toMatchObject(refused);
   expect(kv.size).toBe(count);
 
-  // What was deleted hardly counts, or a store could not be emptied in parts.
+  // Tombstones have a low weight, or a store could not be emptied in several deletes.
   expect(fold([exist("0/")], [remove("0/")])).toMatchObject({ path: "1", changes: half });
   expect(fold([exist("")], [remove("")])).toMatchObject({ path: "1", changes: half + 1 });
 });
 
-test("a freed key does not count, though a snapshot still reads it on some node", () => {
+test("a freed key does not count toward the limit while a snapshot pins it", () => {
   const kv = new KvProjection();
   const log = new AppliedLog(kv);
   log.command({ op: "raiseLevel", idempotencyKey: null, level: 4 });

@@ -1,4 +1,4 @@
-/** What the caller of a transaction gets, and what a summary says before it runs. */
+/** Tests the results and summaries of transactions. */
 import { expect, test } from "bun:test";
 import {
   ALWAYS,

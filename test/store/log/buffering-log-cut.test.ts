@@ -1,4 +1,4 @@
-/** A log that waits out a full disk, behind a snapshot. */
+/** Tests cut, reset and roll while `BufferingLog` buffers entries on a full disk. */
 import { expect, test } from "bun:test";
 import { AssertionError } from "../../../src/base/assert";
 import { logIndex, term } from "../../../src/model/types";
@@ -6,7 +6,7 @@ import { BufferingLog } from "../../../src/store/log/buffering-log";
 import { makeEntries } from "../store-rig";
 import { CutLogRig } from "./cut-log-rig";
 
-/** Thirty durable entries, and two more that the disk has no room for. */
+/** Thirty durable entries and two buffered ones. */
 function full() {
   const rig = CutLogRig.threeSegments();
   const log = new BufferingLog(rig.store);
@@ -20,7 +20,7 @@ function full() {
 const numbers = ({ baseIndex, durableIndex, lastIndex }: BufferingLog) =>
   [baseIndex, durableIndex, lastIndex].map(Number);
 
-test("a reset drops what waits, and waits for nothing behind it", () => {
+test("a reset drops buffered entries and accepts new ones", () => {
   const { rig, log } = full();
   rig.disk.capacityBytes += 1000;
   log.reset({ index: logIndex(50), term: term(2) });
@@ -31,7 +31,7 @@ test("a reset drops what waits, and waits for nothing behind it", () => {
   expect(log.read(logIndex(51), logIndex(51), 1)[0]?.record).toEqual(entries[0]?.record);
 });
 
-test("a reset that was prepared finds room on a full disk; one that cannot be says so", () => {
+test("a prepared reset succeeds on a full disk, and prepareReset reports lack of space", () => {
   const { rig, log } = full();
   expect(log.prepareReset()).toBe(false);
   rig.disk.capacityBytes += 200;
@@ -42,7 +42,7 @@ test("a reset that was prepared finds room on a full disk; one that cannot be sa
   expect(rig.disk.list().filter((name) => name.endsWith(".tmp"))).toEqual([]);
 });
 
-test("a cut takes what is written, while the rest waits on", () => {
+test("a cut removes written entries and keeps buffered ones", () => {
   const { log, waiting } = full();
   log.cut(logIndex(20));
   expect([log.isFull, ...numbers(log)]).toEqual([true, 20, 30, 32]);
@@ -50,7 +50,7 @@ test("a cut takes what is written, while the rest waits on", () => {
   expect(log.read(logIndex(31), logIndex(32), 1)[0]).toBe(waiting[0]);
 });
 
-test("a roll asked for meanwhile is not forgotten", () => {
+test("a roll requested on a full disk takes effect later", () => {
   const { rig, log } = full();
   log.roll();
   rig.disk.capacityBytes = Number.POSITIVE_INFINITY;

@@ -1,4 +1,4 @@
-/** A log that waits out a full disk: nothing it took is lost, nor called durable while it waits. */
+/** On a full disk, `BufferingLog` must neither lose buffered entries nor report them as durable. */
 import { describe, expect, test } from "bun:test";
 import { AssertionError } from "../../../src/base/assert";
 import { FatalError } from "../../../src/model/errors";
@@ -7,7 +7,7 @@ import { RESERVE_FILE } from "../../../src/store/directory/reserve";
 import { BufferingLog } from "../../../src/store/log/buffering-log";
 import { makeEntries, StoreRig } from "../store-rig";
 
-/** More than the whole disk of a full rig with its reserve. */
+/** Larger than the free space of a full disk plus its reserve. */
 const LONG = 3000;
 const ALL = Number.POSITIVE_INFINITY;
 
@@ -28,7 +28,7 @@ class BufferingRig extends StoreRig {
     this.log = new BufferingLog(this.store);
   }
 
-  /** Appends new entries; a first index within the log makes a new generation. */
+  /** Appends entries. Replacing existing ones starts a new generation. */
   bring(first: number, count: number, bytes = 40): readonly LogEntry[] {
     if (first <= this.log.lastIndex) this.#generation++;
     const entries = makeEntries(first, count, bytes);
@@ -40,7 +40,7 @@ class BufferingRig extends StoreRig {
     return recordsOf(this.log.read(logIndex(first), logIndex(last), bytesMax));
   }
 
-  /** What a restart finds. */
+  /** Returns the log that a restart recovers. */
   reopened(): Uint8Array[] {
     this.clock.run();
     this.disk.crash(() => 0);
@@ -48,7 +48,7 @@ class BufferingRig extends StoreRig {
   }
 }
 
-/** Three written, durable entries, a spent reserve, and two long entries that wait. */
+/** Three durable entries, a released reserve and two large buffered entries. */
 function full() {
   const rig = new BufferingRig();
   const written = rig.bring(1, 3);
@@ -58,8 +58,8 @@ function full() {
   return { rig, written, waiting };
 }
 
-describe("with room", () => {
-  test("is the log itself", () => {
+describe("BufferingLog with free disk space", () => {
+  test("behaves like the underlying log", () => {
     const rig = new BufferingRig();
     const entries = rig.bring(1, 5);
     expect(rig.read(2, 4)).toEqual(recordsOf(entries.slice(1, 4)));
@@ -71,7 +71,7 @@ describe("with room", () => {
     expect(rig.reports).toEqual([[5, 0]]);
   });
 
-  test("spends the reserve before anything waits", () => {
+  test("uses the reserve before it buffers anything", () => {
     const rig = new BufferingRig();
     rig.bring(1, 1);
     rig.leaveRoom(0);
@@ -81,7 +81,7 @@ describe("with room", () => {
     expect(rig.reopened().length).toBe(2);
   });
 
-  test("passes faults of the disk on, and its own store's refusals", () => {
+  test("propagates disk errors and the underlying log's assertions", () => {
     const rig = new BufferingRig();
     rig.disk.readOnly = true;
     expect(() => rig.bring(1, 1)).toThrow(FatalError);
@@ -95,8 +95,8 @@ describe("with room", () => {
   });
 });
 
-describe("on a full disk", () => {
-  test("takes what there is no room for, and calls it not durable", () => {
+describe("BufferingLog on a full disk", () => {
+  test("buffers entries and does not report them as durable", () => {
     const { rig } = full();
     const { log } = rig;
     expect(rig.disk.has(RESERVE_FILE)).toBe(false);
@@ -107,12 +107,12 @@ describe("on a full disk", () => {
     expect(rig.fatal).toEqual([]);
   });
 
-  test("a restart finds what was written, and nothing of what waited", () => {
+  test("recovers only the written entries after a restart", () => {
     const { rig, written } = full();
     expect(rig.reopened()).toEqual(recordsOf(written));
   });
 
-  test("what is brought meanwhile waits its turn, however short", () => {
+  test("keeps later appends in order, even small ones", () => {
     const { rig } = full();
     const short = rig.bring(6, 1);
     expect(Number(rig.store.lastIndex)).toBe(3);
@@ -120,13 +120,13 @@ describe("on a full disk", () => {
     expect(rig.read(6, 6)).toEqual(recordsOf(short));
   });
 
-  test("no gap is taken behind what waits", () => {
+  test("rejects a gap after the buffered entries", () => {
     const { rig } = full();
     expect(() => rig.bring(7, 1)).toThrow(AssertionError);
     expect(Number(rig.log.lastIndex)).toBe(5);
   });
 
-  test("reads give what is written, what waits, and both in one", () => {
+  test("reads written entries, buffered entries and ranges with both", () => {
     const { rig, written, waiting } = full();
     const later = rig.bring(6, 2);
     const all = recordsOf([...written, ...waiting, ...later]);
@@ -139,7 +139,7 @@ describe("on a full disk", () => {
     expect(() => rig.read(7, 8)).toThrow(AssertionError);
   });
 
-  test("reads keep to their limit of bytes, but give at least one entry", () => {
+  test("respects the byte limit of a read but returns at least one entry", () => {
     const { rig, written, waiting } = full();
     const short = written[0]?.record.length ?? 0;
     const long = waiting[0]?.record.length ?? 0;
@@ -152,7 +152,7 @@ describe("on a full disk", () => {
     expect(count(4, 2 * long)).toBe(2);
   });
 
-  test("votes are written all the same", () => {
+  test("still persists votes", () => {
     const { rig } = full();
     let votes = 0;
     const hardState = { term: rig.nextTerm, votedFor: nodeId(2) };
@@ -163,7 +163,7 @@ describe("on a full disk", () => {
     expect(rig.open({ onDurable: () => {} }).recovered.hardState).toEqual(hardState);
   });
 
-  test("closing gives up what waits and keeps the rest", () => {
+  test("drops buffered entries on close and keeps the rest", () => {
     const { rig, written } = full();
     let isClosed = false;
     rig.log.close(() => {
@@ -175,8 +175,8 @@ describe("on a full disk", () => {
   });
 });
 
-describe("when a later leader's entries replace some", () => {
-  test("among those that wait: they are read, and written in the end", () => {
+describe("BufferingLog when a new leader replaces entries", () => {
+  test("reads and eventually writes replacements of buffered entries", () => {
     const { rig, written, waiting } = full();
     const replacement = rig.bring(5, 2);
     const expected = recordsOf([...written, ...waiting.slice(0, 1), ...replacement]);
@@ -192,7 +192,7 @@ describe("when a later leader's entries replace some", () => {
     expect(rig.reopened()).toEqual(expected);
   });
 
-  test("among those that are written: no longer durable, nor read, though still on disk", () => {
+  test("no longer reads replaced entries from disk or reports them as durable", () => {
     const { rig, written } = full();
     const replacement = rig.bring(2, 1);
     const expected = recordsOf([...written.slice(0, 1), ...replacement]);
@@ -211,8 +211,8 @@ describe("when a later leader's entries replace some", () => {
   });
 });
 
-describe("when room comes back", () => {
-  test("writes what waits in its order, and only then wins the reserve back", () => {
+describe("BufferingLog when disk space returns", () => {
+  test("writes buffered entries in order before it restores the reserve", () => {
     const { rig, written, waiting } = full();
     const short = rig.bring(6, 1);
     rig.log.restoreReserve();
@@ -228,7 +228,7 @@ describe("when room comes back", () => {
     expect(rig.reopened()).toEqual(recordsOf([...written, ...waiting, ...short]));
   });
 
-  test("for a part of it: that part is written, is durable, and the rest waits on", () => {
+  test("writes the batches that fit and keeps the rest buffered", () => {
     const { rig, written, waiting } = full();
     rig.bring(6, 1, LONG);
     rig.leaveRoom(6000);
@@ -240,7 +240,7 @@ describe("when room comes back", () => {
     expect(rig.reopened()).toEqual(recordsOf([...written, ...waiting]));
   });
 
-  test("while anything waits the reserve takes none of it", () => {
+  test("does not restore the reserve while entries are buffered", () => {
     const { rig } = full();
     const touched: string[] = [];
     rig.disk.onOperation = ({ name }) => {
@@ -253,7 +253,7 @@ describe("when room comes back", () => {
     expect(touched.filter((name) => name.startsWith(RESERVE_FILE))).toEqual([]);
   });
 
-  test("the next append finds it too", () => {
+  test("flushes the buffer on the next append", () => {
     const { rig, written, waiting } = full();
     rig.disk.capacityBytes = ALL;
     const later = rig.bring(6, 1);
@@ -262,8 +262,8 @@ describe("when room comes back", () => {
   });
 });
 
-describe("what it hands on", () => {
-  test("the repeated mark and the pardon reach the hard state", () => {
+describe("BufferingLog delegation", () => {
+  test("forwards repeatMark and clearForgotten to the hard state", () => {
     const rig = new BufferingRig();
     rig.bring(1, 4);
     rig.clock.run();

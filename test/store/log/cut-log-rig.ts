@@ -1,6 +1,6 @@
 /**
- * A log that snapshots stand before, on a simulated disk, and a witness of everything it promised.
- * The snapshots are the rig's own word: a durable one has a last index and term, nothing else.
+ * A log on a simulated disk, with a model of everything that it reported as durable. Snapshots are
+ * simulated by their last index and term.
  */
 import { expect } from "bun:test";
 import { encodeEntry } from "../../../src/codec/entries";
@@ -10,9 +10,9 @@ import { HardStateFile } from "../../../src/store/directory/hard-state";
 import { Reserve } from "../../../src/store/directory/reserve";
 import { defaultStoreLimits, type StoreLimits } from "../../../src/store/limits";
 import {
-  logReachesBackTo,
   type RecoveredLog,
   recoverLog,
+  requiredSnapshotIndex,
 } from "../../../src/store/log/log-recovery";
 import type { SnapshotEnd } from "../../../src/store/log/replayed-log";
 import { SegmentedLog } from "../../../src/store/log/segmented-log";
@@ -20,7 +20,7 @@ import type { FileSystem } from "../../../src/store/ports";
 import { MortalRig } from "../mortal-rig";
 import { ManualClock, tinyLimits } from "../store-rig";
 
-/** An entry as the model knows it; of one that a snapshot stands for only the term. */
+/** An entry in the model. If a snapshot covers it, only its term is known. */
 interface Known {
   readonly content: string | null;
   readonly term: number;
@@ -29,7 +29,7 @@ interface Known {
 type ModelLog = readonly Known[];
 
 interface Change {
-  /** What the log may be once the change has reached the disk in part. */
+  /** The possible logs after the change has partly reached the disk. */
   readonly parts: () => readonly ModelLog[];
   readonly whole: ModelLog;
   readonly generation: number;
@@ -38,7 +38,7 @@ interface Change {
 export class CutLogRig extends MortalRig {
   clock = new ManualClock();
   fatal: FatalError[] = [];
-  /** Durable ones, oldest first: at most two. */
+  /** At most two durable snapshots, oldest first. */
   snapshots: SnapshotEnd[] = [];
   readonly #limits: StoreLimits;
   #store: SegmentedLog | null = null;
@@ -70,7 +70,7 @@ export class CutLogRig extends MortalRig {
     return this.snapshot?.lastIndex ?? 0;
   }
 
-  /** Recovers the log and holds it against what was promised before. */
+  /** Recovers the log and checks it against the model. */
   open(): RecoveredLog {
     const found = this.openDamaged();
     this.#expectPromised(found);
@@ -79,7 +79,7 @@ export class CutLogRig extends MortalRig {
     return found;
   }
 
-  /** The same for a disk that was spoiled: nothing that was promised is looked for. */
+  /** Recovers from a deliberately corrupted disk, without checking for lost entries. */
   openDamaged(mount = (fileSystem: FileSystem) => fileSystem): RecoveredLog {
     this.clock = new ManualClock();
     this.hasDied = false;
@@ -87,7 +87,7 @@ export class CutLogRig extends MortalRig {
     const fileSystem = mount(this.disk.mount(this.clock));
     fileSystem.lock();
     const hardState = HardStateFile.open(fileSystem, onFatal);
-    const reachesBackTo = logReachesBackTo(fileSystem);
+    const reachesBackTo = requiredSnapshotIndex(fileSystem);
     expect(Number(reachesBackTo)).toBeLessThanOrEqual(this.snapshots[0]?.lastIndex ?? 0);
     const found = recoverLog(fileSystem, hardState.slot.mark, this.snapshot);
     const { ends, positions } = found.log;
@@ -110,7 +110,7 @@ export class CutLogRig extends MortalRig {
     return found;
   }
 
-  /** Recovers the log and nothing else, with a snapshot of the test's choice. */
+  /** Recovers only the log, with the given snapshot. */
   recover(snapshot: SnapshotEnd | null): RecoveredLog {
     const fileSystem = this.disk.mount(this.clock);
     const hardState = HardStateFile.open(fileSystem, () => expect.unreachable());
@@ -119,7 +119,7 @@ export class CutLogRig extends MortalRig {
 
   /** The lowest index that a snapshot must reach. */
   get reachesBackTo(): number {
-    return logReachesBackTo(this.disk.mount(this.clock));
+    return requiredSnapshotIndex(this.disk.mount(this.clock));
   }
 
   /** Ten entries a segment, 1…10, 11…20 and 21…30, all durable. */
@@ -151,13 +151,13 @@ export class CutLogRig extends MortalRig {
     try {
       this.store.append(entries, { generation: this.#generation, commitIndex });
     } catch (error) {
-      // It may be on its way to the disk only if the process died meanwhile.
+      // If the process died during the append, the entries may still reach the disk.
       if (!this.hasDied) [this.#log, this.#changes] = [before.log, before.changes];
       throw error;
     }
   }
 
-  /** Publishes a snapshot of the own state, then cuts the log behind the one before. */
+  /** Publishes a local snapshot, then cuts the log at the previous one. */
   compact(index: number): void {
     expect(index).toBeLessThanOrEqual(this.store.durableIndex);
     const before = this.snapshot;
@@ -167,7 +167,7 @@ export class CutLogRig extends MortalRig {
     if (before) this.store.cut(before.lastIndex);
   }
 
-  /** A snapshot of another node is published, and the log replaced. */
+  /** Installs a snapshot from another node and resets the log. */
   install(index: number): void {
     const lastTerm = term(++this.#term);
     const snapshot = { lastIndex: logIndex(index), lastTerm };
@@ -188,7 +188,7 @@ export class CutLogRig extends MortalRig {
     expect(closed).toBe(true);
   }
 
-  /** The last model log, as far as the store can read it, against what the store reads. */
+  /** Compares the readable entries with the model's latest log. */
   expectReadable(): void {
     const { baseIndex, lastIndex } = this.store;
     if (lastIndex === baseIndex) return;
@@ -212,13 +212,15 @@ export class CutLogRig extends MortalRig {
     const place = this.#changes.findLastIndex(
       (change) => change.generation === generation && change.whole.length === lastIndex,
     );
-    // A completion of what a reset has replaced must never be heard of.
+    // A sync of entries that a reset replaced must never be reported.
     expect(place).toBeGreaterThanOrEqual(0);
     this.#durable = this.#changes[place]?.whole ?? expect.unreachable();
     this.#changes = this.#changes.slice(place + 1);
   }
 
-  /** The log is one it has been, with everything durable in it, as the snapshot leaves it. */
+  /**
+   * Checks that the log is a state from the model and has all durable entries after the snapshot.
+   */
   #expectPromised({ forgottenUpTo, log }: RecoveredLog): void {
     const { store, snapshot } = this;
     expect(forgottenUpTo).toBe(null);

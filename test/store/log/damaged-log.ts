@@ -1,4 +1,4 @@
-/** A log whose every byte is known, for tests to spoil. */
+/** A log with a known byte layout, for tests to corrupt. */
 import { expect } from "bun:test";
 import { FatalError } from "../../../src/model/errors";
 import { logIndex } from "../../../src/model/types";
@@ -6,7 +6,7 @@ import type { OpenedStore } from "../../../src/store/directory/open-store";
 import { makeEntries, StoreRig } from "../store-rig";
 
 export const SEGMENT = "log-00000001-0000000000000001.balsa";
-/** A power loss that takes nothing: tests spoil what they want by hand. */
+/** A power failure that loses nothing. Tests corrupt the files themselves. */
 export const loseNothing = () => 0.3;
 export const roomy = { segmentBytesMax: 100_000, preallocateBytes: 4096, reserveBytes: 1024 };
 

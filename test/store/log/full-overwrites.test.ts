@@ -1,4 +1,4 @@
-/** Full disks that refuse overwrites, as on btrfs and ZFS, or notice only in a sync, as on NFS. */
+/** Tests full disks that fail overwrites (btrfs, ZFS) or report the error only on sync (NFS). */
 import { describe, expect, test } from "bun:test";
 import type { DiskOperation } from "../../../src/simulation/disk";
 import { NoSpaceError } from "../../../src/store/ports";
@@ -15,8 +15,8 @@ function errorOf(work: () => void): unknown {
 
 const refused = (work: () => void): boolean => errorOf(work) instanceof NoSpaceError;
 
-describe("a full disk that refuses overwrites and syncs", () => {
-  /** What of the operations on log and hard state finds no room. */
+describe("a full disk on which overwrites and syncs fail", () => {
+  /** Selects the operations on the log and hard state that fail with a full disk. */
   const fullFor = (rig: StoreRig, kinds: readonly DiskOperation["kind"][], times = Infinity) => {
     let refusals = 0;
     rig.disk.onOperation = ({ kind, name }) =>
@@ -32,7 +32,7 @@ describe("a full disk that refuses overwrites and syncs", () => {
       const opened = rig.open();
       rig.append(opened, 1);
       rig.clock.run();
-      // A refused batch is to be overwritten at once, which is refused as well.
+      // Erasing the failed batch fails too.
       fullFor(rig, [kind], kind === "write" ? 2 : 1);
       rig.append(opened, 2);
       rig.clock.run();
@@ -43,7 +43,7 @@ describe("a full disk that refuses overwrites and syncs", () => {
     },
   );
 
-  test("a batch waits, and leaves nothing before the next segment", () => {
+  test("buffers a batch and erases its partial write before the next segment", () => {
     const rig = new StoreRig();
     const opened = rig.open();
     rig.append(opened, 1, { bytes: 3000 });
@@ -58,7 +58,7 @@ describe("a full disk that refuses overwrites and syncs", () => {
     expect([Number(rig.open().store.lastIndex), rig.fatal]).toEqual([2, []]);
   });
 
-  test("what a sync has lost is written again before anything is called durable", () => {
+  test("rewrites data lost by a failed sync before it reports anything as durable", () => {
     const rig = new StoreRig();
     const opened = rig.open();
     rig.append(opened, 1);
@@ -98,7 +98,7 @@ describe("a full disk that refuses overwrites and syncs", () => {
     },
   );
 
-  test("does not keep a store from closing, nor from opening again", () => {
+  test("does not prevent closing or reopening the store", () => {
     const rig = new StoreRig();
     const opened = rig.open();
     fullFor(rig, ["write", "sync"]);

@@ -1,4 +1,4 @@
-/** Recovery of a log that a snapshot stands before: does it go on from it, or is it no use? */
+/** Tests recovery of logs that do and do not connect to their snapshot. */
 import { describe, expect, test } from "bun:test";
 import { type LogIndex, logIndex, term } from "../../../src/model/types";
 import { CutLogRig } from "./cut-log-rig";
@@ -9,7 +9,7 @@ const snapshot = (lastIndex: number, lastTerm = 1) => ({
   lastTerm: term(lastTerm),
 });
 
-/** Entries 11…30 are left, in two segments; the process is gone, nothing is unsynced. */
+/** A stopped log with entries 11 to 30 in two segments, all synced. */
 function cutAtTen(): CutLogRig {
   const rig = CutLogRig.threeSegments();
   rig.compact(10);
@@ -23,21 +23,21 @@ const indexes = (entries: readonly { readonly index: LogIndex }[]) => {
   return [numbers[0], numbers.at(-1)];
 };
 
-describe("a log behind a snapshot", () => {
-  test("goes on from it: its first entry is the base where both hold that", () => {
+describe("a log recovered with a snapshot", () => {
+  test("uses its first entry as the base if the snapshot covers it", () => {
     const { log, trimmed, forgottenUpTo } = cutAtTen().recover(snapshot(25));
     expect(log.base).toEqual(snapshotBase(11));
     expect(indexes(log.entries)).toEqual([12, 30]);
     expect([trimmed, forgottenUpTo, Number(log.commitIndex)]).toEqual([null, null, 25]);
   });
 
-  test("that touches it has the snapshot's last entry as its base", () => {
+  test("uses the snapshot's last entry as the base if it starts right after it", () => {
     const { log } = cutAtTen().recover(snapshot(10));
     expect(log.base).toEqual(snapshotBase(10));
     expect(indexes(log.entries)).toEqual([11, 30]);
   });
 
-  test("that is whole needs none, and has base 0 with one", () => {
+  test("needs no snapshot and has base 0 if it starts at entry 1", () => {
     for (const found of [null, snapshot(20)]) {
       const rig = CutLogRig.threeSegments();
       rig.close();
@@ -50,18 +50,18 @@ describe("a log behind a snapshot", () => {
   test.each([
     ["none", null],
     ["one that ends too early", snapshot(9)],
-  ])("is refused with %s, and nothing is touched", (_, found) => {
+  ])("is rejected without changes with %s", (_, found) => {
     const rig = cutAtTen();
     const before = rig.disk.list();
     expect(rig.reachesBackTo).toBe(10);
     const error = refusal(() => rig.recover(found));
     expect(error.code).toBe("log_corrupted");
-    expect(error.message).toContain("the log begins behind entry 10");
+    expect(error.message).toContain("the log starts after entry 10");
     expect(error.facts.nextStep).toContain("add a new one under a new id");
     expect(rig.disk.list()).toEqual(before);
   });
 
-  test("is refused where the head of its only segment is damaged: it was whole once", () => {
+  test("is rejected if the header of its only segment is corrupt", () => {
     const rig = CutLogRig.threeSegments();
     rig.compact(20);
     rig.compact(25);
@@ -72,7 +72,7 @@ describe("a log behind a snapshot", () => {
     expect(rig.segmentNames.length).toBe(1);
   });
 
-  test("is refused where a segment follows other entries than those before it", () => {
+  test("is rejected if a segment does not continue the previous one", () => {
     const rig = cutAtTen();
     const [first = "", second = ""] = rig.segmentNames;
     const donor = CutLogRig.threeSegments();
@@ -85,7 +85,7 @@ describe("a log behind a snapshot", () => {
     expect(rig.segmentNames).toEqual([first, second]);
   });
 
-  test("forgets nothing that the snapshot stands for", () => {
+  test("does not count entries that the snapshot covers as lost", () => {
     const lost = (found: number) => {
       const rig = cutAtTen();
       rig.disk.lose(rig.segmentNames[1] ?? "");
@@ -99,7 +99,7 @@ describe("a log behind a snapshot", () => {
     ["is lost", (rig: CutLogRig, name: string) => rig.disk.lose(name)],
     // Within the last batch, whose first entries survive.
     ["is cut off", (rig: CutLogRig, name: string) => rig.disk.cut(name, 300)],
-  ])("whose end %s says so at every start, until the store has written it down", (_, spoil) => {
+  ])("reports lost entries on every start until that is recorded, if its end %s", (_, spoil) => {
     const rig = cutAtTen();
     spoil(rig, rig.segmentNames[1] ?? "");
     for (const _ of [1, 2, 3]) {
@@ -111,12 +111,12 @@ describe("a log behind a snapshot", () => {
 
 const snapshotBase = (index: number) => ({ index: logIndex(index), term: term(1) });
 
-describe("a log that is no use behind the snapshot", () => {
+describe("a log that does not connect to the snapshot", () => {
   test.each([
     ["ends before it", snapshot(31)],
     ["has another entry in its place", snapshot(25, 2)],
     ["has another entry in its last place", snapshot(30, 2)],
-  ])("starts anew, durably: it %s", (_, found) => {
+  ])("is durably reset if it %s", (_, found) => {
     const rig = cutAtTen();
     const { log } = rig.recover(found);
     expect(log.base).toEqual({ index: found.lastIndex, term: found.lastTerm });
@@ -128,7 +128,7 @@ describe("a log that is no use behind the snapshot", () => {
     expect(rig.segmentNames.length).toBe(1);
   });
 
-  test("starts anew where there is none at all", () => {
+  test("is reset if it has no segments", () => {
     const rig = new CutLogRig();
     expect(Number(rig.recover(snapshot(7)).log.lastIndex)).toBe(7);
     expect(rig.segmentNames).toEqual(["log-00000001-0000000000000008.balsa"]);
@@ -136,8 +136,8 @@ describe("a log that is no use behind the snapshot", () => {
   });
 });
 
-describe("segments that a crash brought back", () => {
-  /** The three segments, some of them lost: a crash keeps any part of a cut. */
+describe("obsolete segments restored by a crash", () => {
+  /** Three segments, some of them removed, because a crash can undo any part of a cut. */
   function without(...lost: readonly number[]): CutLogRig {
     const rig = CutLogRig.threeSegments();
     rig.store.roll();
@@ -153,7 +153,7 @@ describe("segments that a crash brought back", () => {
     [[0, 1], 2],
     [[1, 2], 1],
     [[0, 2], 1],
-  ])("are removed where one behind them is missing: %p", (lost, kept) => {
+  ])("are removed if a later segment is missing: %p", (lost, kept) => {
     const rig = without(...lost);
     const { log } = rig.recover(snapshot(35));
     expect([rig.segmentNames.length, Number(log.lastIndex)]).toEqual([kept, 40]);
@@ -161,7 +161,7 @@ describe("segments that a crash brought back", () => {
     expect(rig.segmentNames.length).toBe(kept);
   });
 
-  test("are removed too where only the last of the rest reaches back to the snapshot", () => {
+  test("are removed if only the last segment connects to the snapshot", () => {
     const rig = CutLogRig.threeSegments();
     rig.append(1, { first: 12 });
     rig.store.roll();
@@ -176,7 +176,7 @@ describe("segments that a crash brought back", () => {
     expect(rig.segmentNames.length).toBe(1);
   });
 
-  test("in front of one that starts anew are no part of the log, whatever their number", () => {
+  test("are ignored before a reset segment, even if their numbers are consecutive", () => {
     const rig = CutLogRig.threeSegments();
     const old = rig.segmentNames.map((name) => [name, rig.disk.file(name)] as const);
     rig.install(50);

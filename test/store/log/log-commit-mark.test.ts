@@ -1,4 +1,4 @@
-/** The commit index that a restart remembers: never above an entry that was not committed. */
+/** The recovered commit index must never cover an uncommitted entry. */
 import { describe, expect, test } from "bun:test";
 import { type LogEntry, logIndex, nodeId, term } from "../../../src/model/types";
 import { FIRST_BATCH_OFFSET } from "../../../src/store/log/segment-format";
@@ -8,7 +8,9 @@ import { loseNothing, roomy, SEGMENT } from "./damaged-log";
 
 const recordsOf = (entries: readonly LogEntry[]) => entries.map(({ record }) => record.slice());
 
-/** Where the second batch begins, behind five entries: its header, then records of 83 bytes. */
+/**
+ * The offset of the second batch, after five entries. Its header is followed by 83-byte records.
+ */
 const SECOND = FIRST_BATCH_OFFSET + 48 + 5 * 83;
 const FIRST_RECORD = SECOND + 48;
 const SECOND_RECORD = FIRST_RECORD + 83;
@@ -38,26 +40,29 @@ describe("a truncating batch whose header alone survived", () => {
     expect(opened.recovered.commitIndex).toBe(logIndex(2));
   };
 
-  test("torn: what it was to replace stands, and is not committed", () => {
+  test("leaves the replaced entries in place and uncommitted after a torn write", () => {
     const torn = replaced({ isDurable: false });
     torn.rig.disk.flipBit(SEGMENT, FIRST_RECORD + 10);
     expectOld(torn);
   });
 
-  test.each([FIRST_RECORD, FIRST_RECORD + 3, SECOND_RECORD - 1])("cut off at byte %d", (size) => {
-    const cut = replaced({ isDurable: true });
-    cut.rig.disk.cut(SEGMENT, size);
-    expectOld(cut);
-  });
+  test.each([FIRST_RECORD, FIRST_RECORD + 3, SECOND_RECORD - 1])(
+    "leaves the replaced entries uncommitted if the file ends at byte %d",
+    (size) => {
+      const cut = replaced({ isDurable: true });
+      cut.rig.disk.cut(SEGMENT, size);
+      expectOld(cut);
+    },
+  );
 
-  test("is trimmed with all it said of itself", () => {
+  test("is trimmed together with its header", () => {
     const torn = replaced({ isDurable: false });
     torn.rig.disk.flipBit(SEGMENT, FIRST_RECORD + 10);
     torn.rig.close(torn.rig.open());
     expectOld(torn);
   });
 
-  test("still says that what stands before it was committed", () => {
+  test("still commits the entries before it", () => {
     const rig = new StoreRig(roomy);
     rig.isDamaged = true;
     const { store } = rig.open({ onDurable: () => {} });
@@ -71,7 +76,7 @@ describe("a truncating batch whose header alone survived", () => {
 });
 
 describe("a batch that lost its second entry", () => {
-  test("speaks of its first only, also once another entry stands behind that", () => {
+  test("commits only its first entry, even after another one is appended", () => {
     const { rig, later } = replaced({ isDurable: false });
     rig.disk.flipBit(SEGMENT, SECOND_RECORD + 10);
     const opened = rig.open({ onDurable: () => {} });
@@ -85,7 +90,7 @@ describe("a batch that lost its second entry", () => {
   });
 });
 
-test("a commit index heard in a term that is not durable yet is not marked", () => {
+test("a commit index is not stored while the term is not durable", () => {
   const rig = new StoreRig(roomy);
   rig.isDamaged = true;
   const { store } = rig.open({ onDurable: () => {} });
@@ -93,12 +98,12 @@ test("a commit index heard in a term that is not durable yet is not marked", () 
   rig.clock.run();
   store.persistHardState({ term: term(5), votedFor: nodeId(2) }, () => {});
   store.append(makeEntries(3, 1), { generation: 0, commitIndex: logIndex(3) });
-  // Here both reach the disk, but nobody can know.
+  // Both reach the disk here, but the store cannot rely on that.
   rig.disk.kill();
   expect(rig.open().recovered.commitIndex).toBe(logIndex(1));
 });
 
-test("and is marked by the next append once the term is durable", () => {
+test("a commit index is stored by the next append once the term is durable", () => {
   const rig = new StoreRig(roomy);
   rig.isDamaged = true;
   const { store } = rig.open({ onDurable: () => {} });
@@ -114,7 +119,7 @@ const SEEDS = 200;
 const LIVES = 6;
 const LENGTH = 60;
 
-/** What leaders have committed, and entries that never will be; each index has both. */
+/** A committed and a never-committed entry for each index. */
 interface World extends SeededRandom {
   readonly rig: StoreRig;
   readonly committed: readonly LogEntry[];
@@ -123,7 +128,7 @@ interface World extends SeededRandom {
 const isRecordOf = (record: Uint8Array, entry: LogEntry | undefined) =>
   entry !== undefined && Buffer.compare(record, entry.record) === 0;
 
-/** One process: follows good and bad leaders until the power fails. */
+/** Runs one process that follows current and stale leaders until the power fails. */
 function follow({ rig, committed, below, pick }: World): void {
   const opened = rig.open({ onDurable: () => {} });
   const { recovered, store } = opened;
@@ -156,7 +161,7 @@ function follow({ rig, committed, below, pick }: World): void {
   for (let work = 0; work < 12; work++) pick(works)();
 }
 
-test(`in ${SEEDS} random histories, only what was committed is remembered so`, () => {
+test(`only committed entries are recovered as committed in ${SEEDS} random histories`, () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const random = randomFrom(seed);
     const committed = Array.from({ length: LENGTH }, (_, at) =>

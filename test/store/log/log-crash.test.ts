@@ -1,10 +1,10 @@
-/** The power fails at every single operation: nothing that was promised is lost, ever. */
+/** A power failure at any operation must not lose data that was reported as durable. */
 import { describe, expect, test } from "bun:test";
 import type { OpenedStore } from "../../../src/store/directory/open-store";
 import { randomFrom } from "../../seeded-random";
 import { StoreRig } from "../store-rig";
 
-/** A bit of everything: batches, votes, rolls, truncations, long entries, marks, a clean close. */
+/** A workload with batches, votes, rolls, truncations, large entries, marks and a clean close. */
 const script: readonly ((rig: StoreRig, store: OpenedStore) => void)[] = [
   (rig, store) => rig.vote(store, 1),
   (rig, store) => rig.append(store, 1),
@@ -28,7 +28,7 @@ const script: readonly ((rig: StoreRig, store: OpenedStore) => void)[] = [
   (rig, store) => rig.append(store, 8, { bytes: 200 }),
 ];
 
-/** True when the process lived to the script's end. */
+/** Returns true if the process survived the whole workload. */
 const run = (rig: StoreRig): boolean =>
   rig.survives(() => {
     const store = rig.open();
@@ -45,7 +45,7 @@ describe("a crash at every operation", () => {
   const operations = countOperations();
   const seeds = [1, 2, 3, 4, 5, 6];
 
-  test("there are enough operations to crash at", () => {
+  test("the workload has enough crash points", () => {
     expect(operations).toBeGreaterThan(80);
   });
 
@@ -56,7 +56,7 @@ describe("a crash at every operation", () => {
       rig.dieAt(operation);
       try {
         run(rig);
-        // Twice more, recovery included: what one crash left must carry the next start.
+        // Crash twice more, also during recovery. Each crash must leave a recoverable state.
         for (const _ of [1, 2]) {
           rig.disk.crash(random);
           rig.dieAt(below(operations));
@@ -72,7 +72,7 @@ describe("a crash at every operation", () => {
     }
   });
 
-  test.each(seeds)("nor does a kill that spares the machine, seed %d", (seed) => {
+  test.each(seeds)("loses nothing durable when only the process is killed, seed %d", (seed) => {
     for (let operation = 0; operation <= operations; operation += 3) {
       const { random } = randomFrom(seed * 200_000 + operation);
       const rig = new StoreRig();

@@ -1,6 +1,6 @@
 /**
- * The power fails at every single operation of a log that is rolled, cut and replaced: whatever
- * stands behind the snapshot and was durable is there, and the log goes on.
+ * Fails the power at every operation while a log is rolled, cut and reset. All durable entries
+ * after the snapshot must survive, and the log must remain writable.
  */
 import { describe, expect, test } from "bun:test";
 import { FatalError } from "../../../src/model/errors";
@@ -8,7 +8,7 @@ import { NoSpaceError } from "../../../src/store/ports";
 import { randomFrom, type SeededRandom } from "../../seeded-random";
 import { CutLogRig } from "./cut-log-rig";
 
-/** Snapshots of one's own, an install over a log that is too short, one over a conflicting log. */
+/** A workload with local snapshots and installs over a short log and over a conflicting one. */
 const script: readonly ((rig: CutLogRig) => void)[] = [
   (rig) => rig.append(3),
   (rig) => rig.append(4, { bytes: 300 }),
@@ -46,12 +46,14 @@ const script: readonly ((rig: CutLogRig) => void)[] = [
   (rig) => rig.append(4, { bytes: 400 }),
 ];
 
-/** A snapshot that lies `behind` entries behind the durable end, where that is any progress. */
+/**
+ * Takes a snapshot `behind` entries before the durable index, if that is newer than the last one.
+ */
 function compact(rig: CutLogRig, behind: number): void {
   rig.compact(Math.max(rig.committed, rig.store.durableIndex - behind));
 }
 
-/** Runs the script until it ends or the process dies; true when it ended. */
+/** Runs the workload. Returns true if it finished before the process died. */
 const run = (rig: CutLogRig): boolean =>
   rig.survives(() => {
     rig.open();
@@ -68,18 +70,18 @@ function countOperations(): number {
 describe("a crash at every operation", () => {
   const operations = countOperations();
 
-  test("there are enough operations to crash at", () => {
+  test("the workload has enough crash points", () => {
     expect(operations).toBeGreaterThan(120);
   });
 
-  test.each([1, 2, 3, 4])("loses nothing behind the snapshot, seed %d", (seed) => {
+  test.each([1, 2, 3, 4])("loses nothing after the snapshot, seed %d", (seed) => {
     for (let operation = 0; operation <= operations; operation++) {
       const { random, below } = randomFrom(seed * 100_000 + operation);
       const rig = new CutLogRig();
       rig.dieAt(operation);
       try {
         run(rig);
-        // Twice more, recovery included: what one crash left must carry the next start.
+        // Crash twice more, also during recovery. Each crash must leave a recoverable state.
         for (const most of [30, operations]) {
           rig.disk.crash(random);
           rig.dieAt(below(most));
@@ -96,7 +98,7 @@ describe("a crash at every operation", () => {
     }
   });
 
-  test("nor does a kill that spares the machine", () => {
+  test("loses nothing after the snapshot when only the process is killed", () => {
     for (let operation = 0; operation <= operations; operation += 2) {
       const rig = new CutLogRig();
       for (const death of [operation, operation >> 2]) {
@@ -123,7 +125,7 @@ function randomRig({ below, pick }: SeededRandom): CutLogRig {
   return rig;
 }
 
-/** One process: recovers the log and works until it is done or dead. */
+/** Runs one process, which recovers the log and works until it finishes or dies. */
 function live(rig: CutLogRig, { below, pick }: SeededRandom): void {
   rig.open();
   const { store } = rig;
@@ -141,7 +143,7 @@ function live(rig: CutLogRig, { below, pick }: SeededRandom): void {
     () => rig.clock.step(),
     () => store.repeatMark(),
     () => {
-      // Rarely, or nothing else would ever grow: anywhere from the last snapshot on.
+      // Install a snapshot only rarely, so that the log can grow.
       if (below(4) === 0) rig.install(rig.committed + 1 + below(store.lastIndex + 8));
     },
     () => {
@@ -153,7 +155,7 @@ function live(rig: CutLogRig, { below, pick }: SeededRandom): void {
     try {
       pick(works)();
     } catch (error) {
-      // A log that finds no room to start anew stops: the next start has its snapshot.
+      // A reset on a full disk stops the node. The next start finds the snapshot.
       if (error instanceof FatalError && rig.disk.roomBytes < 512) return;
       if (!(error instanceof NoSpaceError)) throw error;
     }
@@ -162,7 +164,7 @@ function live(rig: CutLogRig, { below, pick }: SeededRandom): void {
   if (below(2) === 0) rig.close();
 }
 
-test(`nothing durable behind the snapshot is lost in ${SEEDS} random histories`, () => {
+test(`no durable entry after the snapshot is lost in ${SEEDS} random histories`, () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const random = randomFrom(seed);
     const rig = randomRig(random);

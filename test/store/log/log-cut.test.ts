@@ -1,4 +1,4 @@
-/** A log behind a snapshot: rolled, cut, replaced, and found again. */
+/** Tests rolling, cutting, resetting and recovering a log that follows a snapshot. */
 import { describe, expect, test } from "bun:test";
 import { AssertionError } from "../../../src/base/assert";
 import { FatalError } from "../../../src/model/errors";
@@ -13,14 +13,14 @@ const { threeSegments } = CutLogRig;
 const firstNamed = (rig: CutLogRig) => rig.segmentNames.map((name) => Number(name.slice(-22, -6)));
 
 describe("roll", () => {
-  test("lets the next batch begin a segment, and no later one", () => {
+  test("starts a new segment for the next batch only", () => {
     const rig = threeSegments();
     expect(firstNamed(rig)).toEqual([1, 11, 21]);
     rig.append(10);
     expect(rig.segmentNames.length).toBe(3);
   });
 
-  test("asked twice, or of an empty segment, makes one", () => {
+  test("creates one segment if called twice or on an empty segment", () => {
     const rig = threeSegments();
     rig.store.roll();
     rig.store.roll();
@@ -29,7 +29,7 @@ describe("roll", () => {
     expect(firstNamed(rig)).toEqual([1, 11, 21, 31]);
   });
 
-  test("leaves a segment that is less than half full of its preallocation", () => {
+  test("keeps a segment that has used less than half of its preallocation", () => {
     const rig = new CutLogRig({ segmentBytesMax: 100_000, preallocateBytes: 4096 });
     rig.open();
     rig.append(1, { bytes: 1000 });
@@ -43,7 +43,7 @@ describe("roll", () => {
 });
 
 describe("cut", () => {
-  test("removes the segments that hold nothing behind the base, durably", () => {
+  test("durably removes the segments without entries after the base", () => {
     const rig = threeSegments();
     rig.compact(20);
     expect(rig.segmentNames.length).toBe(3);
@@ -54,7 +54,7 @@ describe("cut", () => {
     expect(Number(rig.open().log.base.index)).toBe(21);
   });
 
-  test("keeps a segment that holds one entry more, and never goes back", () => {
+  test("keeps a segment with an entry after the base, and never lowers the base", () => {
     const rig = threeSegments();
     rig.store.cut(logIndex(19));
     expect(firstNamed(rig)).toEqual([11, 21]);
@@ -63,16 +63,16 @@ describe("cut", () => {
     rig.expectReadable();
   });
 
-  test("keeps what a truncation has replaced until the base has passed that too", () => {
+  test("keeps replaced entries until the base has passed them", () => {
     const rig = threeSegments();
     rig.append(1, { first: 5 });
     rig.clock.run();
     rig.store.cut(logIndex(5));
-    // Were they gone and the last batch lost, nobody knew where the log went on.
+    // If they were removed and the last batch were lost, the log would have a gap.
     expect(firstNamed(rig)).toEqual([1, 11, 21]);
   });
 
-  test("of everything leaves the newest segment, and the log goes on behind it", () => {
+  test("keeps the newest segment when all entries are cut, and allows appends", () => {
     const rig = threeSegments();
     rig.compact(29);
     rig.compact(30);
@@ -86,7 +86,7 @@ describe("cut", () => {
     expect(log.entries.map(({ index }) => Number(index)).slice(-2)).toEqual([31, 32]);
   });
 
-  test("what is cut off can be read no more, and what is not durable cannot be cut off", () => {
+  test("makes entries unreadable, and rejects entries that are not durable", () => {
     const rig = threeSegments();
     rig.store.cut(logIndex(20));
     expect(() => rig.store.read(logIndex(20), logIndex(21), 1)).toThrow(AssertionError);
@@ -95,7 +95,7 @@ describe("cut", () => {
     expect(() => rig.store.cut(logIndex(31))).toThrow(AssertionError);
   });
 
-  test("lets the memory of positions go", () => {
+  test("frees the chunks of Positions", () => {
     const positions = new Positions();
     for (let index = 100_001; index <= 140_000; index++) positions.set(logIndex(index), 7, index);
     const before = positions.chunkCount;
@@ -107,7 +107,7 @@ describe("cut", () => {
     expect(positions.chunkCount).toBe(0);
   });
 
-  test("and a reset do so in a store", () => {
+  test("frees positions in a store, as does a reset", () => {
     const rig = new CutLogRig({ segmentBytesMax: 10_000_000 });
     const { positions } = rig.open().log;
     rig.append(20_000, { bytes: 4 });
@@ -132,7 +132,7 @@ describe("cut", () => {
 });
 
 describe("reset", () => {
-  test("is durable when it returns, and the log goes on behind it", () => {
+  test("is durable on return and allows appends", () => {
     const rig = threeSegments();
     rig.install(100);
     const { baseIndex, lastIndex, durableIndex } = rig.store;
@@ -147,7 +147,7 @@ describe("reset", () => {
     expect(rig.open().log.entries.length).toBe(3);
   });
 
-  test("to a lower index forgets what conflicts, without asking for it at the next start", () => {
+  test("to a lower index drops conflicting entries without reporting them as lost", () => {
     const rig = threeSegments();
     rig.install(7);
     expect(Number(rig.store.lastIndex)).toBe(7);
@@ -159,7 +159,7 @@ describe("reset", () => {
     rig.expectReadable();
   });
 
-  test("of an empty log needs no segment before it", () => {
+  test("works on an empty log without segments", () => {
     const rig = new CutLogRig();
     rig.open();
     rig.install(9);
@@ -168,7 +168,7 @@ describe("reset", () => {
     expect(Number(rig.open().log.lastIndex)).toBe(10);
   });
 
-  test("nothing is heard of a sync under way, whose file stays open for it", () => {
+  test("ignores a running sync but keeps its file open", () => {
     const rig = new CutLogRig();
     const opened: string[] = [];
     const count = (fileSystem: FileSystem) => countOpen(fileSystem, opened);
@@ -181,13 +181,13 @@ describe("reset", () => {
       kind === "sync" && name === old ? { kind: "ioError" } : null;
     expect(rig.disk.list()).not.toContain(old);
     expect(opened).toContain(old);
-    // The rig would not know of a completion of what is gone.
+    // The rig would reject a completion for replaced entries.
     rig.clock.run();
     expect(opened).not.toContain(old);
     expect([Number(rig.store.durableIndex), rig.fatal]).toEqual([9, []]);
   });
 
-  test("notes where the log ends now beside the hard state", () => {
+  test("records the new end of the log in the hard state file", () => {
     const rig = threeSegments();
     rig.install(7);
     rig.clock.run();
@@ -197,7 +197,7 @@ describe("reset", () => {
     expect(Number(slot.mark.index)).toBe(7);
   });
 
-  test("drops a roll that was asked for, and may replace what it left itself", () => {
+  test("cancels a pending roll and can be repeated", () => {
     const rig = threeSegments();
     rig.store.roll();
     rig.install(50);
@@ -210,7 +210,7 @@ describe("reset", () => {
     expect(Number(rig.open().log.lastIndex)).toBe(60);
   });
 
-  test("takes the room of the reserve; without any it stops the node", () => {
+  test("uses the reserve, and stops the node if there is none", () => {
     const rig = threeSegments();
     rig.disk.capacityBytes = rig.disk.usedBytes;
     rig.install(50);
@@ -224,7 +224,7 @@ describe("reset", () => {
   });
 });
 
-/** Keeps the names of the files that are open. */
+/** Tracks the names of the open files. */
 function countOpen(fileSystem: FileSystem, opened: string[]): FileSystem {
   return new Proxy(fileSystem, {
     get(target, property) {

@@ -1,15 +1,15 @@
-/** A log that was cut short: its node comes back, and knows that it has forgotten something. */
+/** A node whose log was truncated must start and detect that it has lost entries. */
 import { describe, expect, test } from "bun:test";
 import { logIndex } from "../../../src/model/types";
 import { FIRST_BATCH_OFFSET } from "../../../src/store/log/segment-format";
 import { StoreRig } from "../store-rig";
 import { fourBatches, loseNothing, roomy, SEGMENT } from "./damaged-log";
 
-/** Where its four batches end. */
+/** The end offsets of the log's four batches. */
 const LOG_BYTES = 872;
 
-describe("a log that ends below its mark", () => {
-  /** A clean close repeats the mark: entry 8 was durable. */
+describe("a log that ends below its durable mark", () => {
+  /** A clean close syncs the mark, which records entry 8 as durable. */
   function closed() {
     const rig = new StoreRig(roomy);
     const opened = rig.open();
@@ -39,7 +39,7 @@ describe("a log that ends below its mark", () => {
     },
   );
 
-  test("a cut behind any byte is a cut, though it may leave zeros of a record's header", () => {
+  test("is detected after truncation at any byte, even within a record header", () => {
     for (let size = 0; size < LOG_BYTES; size++) {
       const rig = closed();
       rig.disk.cut(SEGMENT, size);
@@ -47,13 +47,13 @@ describe("a log that ends below its mark", () => {
     }
   });
 
-  test("also when the file is gone", () => {
+  test("is detected if the segment file is missing", () => {
     const rig = closed();
     rig.disk.lose(SEGMENT);
     expect(rig.open().recovered.forgottenUpTo).toBe(logIndex(8));
   });
 
-  test("remembers through restarts, until the log has reached it again", () => {
+  test("is reported across restarts until the log reaches the mark again", () => {
     const rig = closed();
     rig.disk.cut(SEGMENT, 532);
     const first = rig.open();
@@ -68,7 +68,7 @@ describe("a log that ends below its mark", () => {
     expect(rig.open().recovered.forgottenUpTo).toBe(null);
   });
 
-  test("is noticed after a kill too, once the mark was repeated", () => {
+  test("is detected after a kill once the mark was synced", () => {
     const rig = fourBatches((cut, { store }) => {
       store.repeatMark();
       cut.clock.run();
@@ -77,7 +77,7 @@ describe("a log that ends below its mark", () => {
     expect(rig.open().recovered.forgottenUpTo).toBe(logIndex(6));
   });
 
-  test("is noticed after a kill, though nothing but the sync of the log came before it", () => {
+  test("is detected after a kill even if only the log was synced", () => {
     const rig = new StoreRig(roomy);
     rig.isDamaged = true;
     const opened = rig.open();
@@ -88,8 +88,8 @@ describe("a log that ends below its mark", () => {
     expect(rig.open().recovered.forgottenUpTo).toBe(logIndex(2));
   });
 
-  test("is noticed again where the power fails in the start that has noticed it", () => {
-    /** Its only mark is in the cache when the process dies. */
+  test("is detected again after a power failure during recovery", () => {
+    /** The only mark is in the page cache when the process dies. */
     const cutShort = () => {
       const rig = new StoreRig(roomy);
       rig.isDamaged = true;
@@ -118,7 +118,7 @@ describe("a log that ends below its mark", () => {
     }
   });
 
-  test("is noticed without being told, once enough was appended since the last mark", () => {
+  test("is detected without repeatMark once enough bytes were appended", () => {
     const rig = new StoreRig({ ...roomy, markEveryBytes: 300 });
     rig.isDamaged = true;
     const opened = rig.open();
@@ -128,11 +128,11 @@ describe("a log that ends below its mark", () => {
     }
     rig.disk.crash(() => 0);
     rig.disk.cut(SEGMENT, 332);
-    // Batches of 214 bytes: the second passes the limit, the third does not pass it again.
+    // Batches have 214 bytes. The second exceeds the limit, and the third does not reach it again.
     expect(rig.open().recovered.forgottenUpTo).toBe(logIndex(4));
   });
 
-  test("is noticed when the log has turned to a new segment since", () => {
+  test("is detected after the log has rolled to a new segment", () => {
     const rig = new StoreRig({ ...roomy, segmentBytesMax: 500 });
     rig.isDamaged = true;
     const opened = rig.open();
@@ -145,7 +145,7 @@ describe("a log that ends below its mark", () => {
     expect(rig.open().recovered.forgottenUpTo).toBe(logIndex(4));
   });
 
-  test("is noticed where a truncation is lost, and what it replaced is back", () => {
+  test("is detected if a lost truncation brings replaced entries back", () => {
     const rig = new StoreRig({ ...roomy, segmentBytesMax: 500 });
     rig.isDamaged = true;
     const opened = rig.open();
@@ -158,12 +158,12 @@ describe("a log that ends below its mark", () => {
     const [, second] = rig.disk.list().filter((name) => name.startsWith("log-"));
     rig.disk.cut(second ?? "", FIRST_BATCH_OFFSET);
     const { recovered, store } = rig.open();
-    // Entries 2 to 4 are those of before, and 2 and 3 may have been acknowledged as others.
+    // The old entries 2 to 4 are back, although replacements of 2 and 3 may have been acknowledged.
     expect(store.lastIndex).toBe(logIndex(4));
     expect(recovered.forgottenUpTo).toBe(logIndex(5));
   });
 
-  /** Cut short, then followed by a durable entry, which the chart finds enough. */
+  /** A truncated log plus one durable entry, which Raft considers sufficient. */
   function released() {
     const rig = closed();
     rig.disk.cut(SEGMENT, 532);
@@ -174,7 +174,7 @@ describe("a log that ends below its mark", () => {
     return { rig, opened };
   }
 
-  test("forgives what the chart says is held after all, before the log has reached it", () => {
+  test("is no longer reported after clearForgotten", () => {
     const { rig, opened } = released();
     opened.store.clearForgotten();
     const { syncs } = opened.store;
@@ -186,13 +186,13 @@ describe("a log that ends below its mark", () => {
     expect(again.store.lastIndex).toBe(opened.store.lastIndex);
   });
 
-  test("remembers where the power failed before the pardon was written", () => {
+  test("is still reported if the power fails before clearForgotten is durable", () => {
     const { rig } = released();
     rig.disk.crash(() => 0);
     expect(rig.open().recovered.forgottenUpTo).toBe(logIndex(8));
   });
 
-  test("notices after a pardon what is cut off from then on", () => {
+  test("is detected again if it is truncated after clearForgotten", () => {
     const { rig, opened } = released();
     rig.clock.run();
     const { lastIndex } = opened.store;
@@ -201,7 +201,7 @@ describe("a log that ends below its mark", () => {
     expect(rig.open().recovered.forgottenUpTo).toBe(lastIndex);
   });
 
-  test("writes nothing where nothing was forgotten", () => {
+  test("clearForgotten writes nothing if no entries were lost", () => {
     const rig = new StoreRig(roomy);
     const { store } = rig.open();
     const { syncs } = store;
@@ -210,7 +210,7 @@ describe("a log that ends below its mark", () => {
     expect(store.syncs).toBe(syncs);
   });
 
-  test("a truncation afterwards leaves nothing to remember", () => {
+  test("is not reported after a regular truncation", () => {
     const rig = new StoreRig(roomy);
     const opened = rig.open();
     rig.append(opened, 5);

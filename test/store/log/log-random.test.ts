@@ -1,4 +1,4 @@
-/** Random work, random full disks, random deaths: whatever happens, the promises hold. */
+/** Checks durability under random operations, full disks and crashes. */
 import { expect, test } from "bun:test";
 import { NoSpaceError } from "../../../src/store/ports";
 import { randomFrom, type SeededRandom } from "../../seeded-random";
@@ -18,7 +18,7 @@ function randomRig({ below, pick }: SeededRandom): StoreRig {
   return rig;
 }
 
-/** One process: opens the store and works until it is done or dead. */
+/** Runs one process, which opens the store and works until it finishes or dies. */
 function live(rig: StoreRig, { below, pick }: SeededRandom): void {
   const store = rig.open();
   const { store: log } = store;

@@ -1,14 +1,14 @@
-/** Reading from disk in pages, which end wherever they end. */
+/** Tests paged reads at arbitrary page boundaries. */
 import { expect, test } from "bun:test";
 import { logIndex } from "../../../src/model/types";
 import { makeEntries, StoreRig } from "../store-rig";
 
 const ENTRIES = 3_000;
-/** From each of these on, so that page ends fall everywhere in a record. */
+/** Reads start at each of these, so that pages end at every offset of a record. */
 const STARTS = 250;
 const everything = { segmentBytesMax: 16 * 1024 * 1024, preallocateBytes: 1024 * 1024 };
 
-test("a page may end at every byte of a header", () => {
+test("reads entries when a page ends at any byte of a record header", () => {
   const rig = new StoreRig(everything);
   const { store } = rig.open();
   for (let first = 1; first <= ENTRIES; first++) {

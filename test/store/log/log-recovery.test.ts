@@ -1,4 +1,4 @@
-/** What damage means: by the durable mark it is a torn tail, a corruption, or a forgotten end. */
+/** Tests how the durable mark classifies damage as a torn tail, corruption or lost entries. */
 import { describe, expect, test } from "bun:test";
 import { FatalError } from "../../../src/model/errors";
 import { logIndex } from "../../../src/model/types";
@@ -17,7 +17,7 @@ function ended<Result>(open: () => Result): Result | string {
 }
 
 describe("recovery", () => {
-  test("brings back every entry, its summary and the highest commit mark", () => {
+  test("restores every entry, its summary and the highest commit index", () => {
     const { recovered } = fourBatches().open();
     expect(recovered.entries.map(({ index }) => Number(index))).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
     expect(recovered.entries[0]).toEqual({
@@ -30,7 +30,7 @@ describe("recovery", () => {
     expect(recovered).toMatchObject({ commitIndex: 6, forgottenUpTo: null, trimmed: null });
   });
 
-  test("makes durable what a killed process had only written", () => {
+  test("syncs data that a killed process had only written", () => {
     const rig = new StoreRig(roomy);
     const opened = rig.open();
     rig.append(opened, 3);
@@ -40,7 +40,7 @@ describe("recovery", () => {
     expect(rig.open().store.lastIndex).toBe(logIndex(3));
   });
 
-  test("does the same after a failed sync whose pages look clean", () => {
+  test("rewrites data after a failed sync whose pages are marked clean", () => {
     const rig = new StoreRig(roomy);
     const opened = rig.open();
     rig.append(opened, 1);
@@ -56,7 +56,7 @@ describe("recovery", () => {
     expect(rig.open().store.lastIndex).toBe(logIndex(4));
   });
 
-  test("removes what a crash left half written", () => {
+  test("removes temporary files that a crash left behind", () => {
     const rig = new StoreRig(roomy);
     rig.close(rig.open());
     rig.disk.mount(rig.clock).open("identity.balsa.tmp", { create: true });
@@ -65,13 +65,13 @@ describe("recovery", () => {
   });
 });
 
-describe("a torn tail, above the mark", () => {
+describe("a torn tail above the durable mark", () => {
   // Each flipped bit hits batch 4: its header, its first entry, its second.
   test.each([
     [702, 6],
     [752, 6],
     [832, 7],
-  ])("damage at byte %d: trimmed to entry %d, and said so", (byte, lastIndex) => {
+  ])("corrupt at byte %d is trimmed to entry %d and reported", (byte, lastIndex) => {
     const rig = fourBatches();
     rig.disk.flipBit(SEGMENT, byte);
     const { recovered, store } = rig.open();
@@ -80,7 +80,7 @@ describe("a torn tail, above the mark", () => {
     expect(recovered.forgottenUpTo).toBe(null);
   });
 
-  test("is trimmed durably: later appends are reachable, and nothing comes back", () => {
+  test("is trimmed durably, so later appends survive and nothing reappears", () => {
     const rig = fourBatches();
     rig.disk.flipBit(SEGMENT, 752);
     const opened = rig.open();
@@ -93,7 +93,7 @@ describe("a torn tail, above the mark", () => {
     expect(recovered.trimmed).toBe(null);
   });
 
-  test("stays trimmed where the sync of that failed and the next start saw only zeros", () => {
+  test("stays trimmed if that sync failed and the next start read only zeros", () => {
     const rig = fourBatches();
     rig.disk.flipBit(SEGMENT, 752);
     rig.disk.onOperation = ({ kind, name }) =>
@@ -102,14 +102,14 @@ describe("a torn tail, above the mark", () => {
     rig.disk.onOperation = () => null;
     rig.disk.kill();
     const opened = rig.open();
-    // Too long for what is left of the segment: the next one vouches for all of this one.
+    // The batch does not fit, so a new segment starts, which proves this one durable.
     rig.append(opened, 1, { bytes: roomy.segmentBytesMax });
     rig.clock.run();
     rig.disk.crash(() => 0);
     expect(rig.open().store.lastIndex).toBe(logIndex(7));
   });
 
-  test("with whole batches behind it, none of which was ever synced, is trimmed as a whole", () => {
+  test("is trimmed together with intact but unsynced later batches", () => {
     const rig = fourBatches((_, { store }) => {
       store.append(makeEntries(7, 2), { generation: 0, commitIndex: logIndex(0) });
       store.append(makeEntries(9, 2), { generation: 0, commitIndex: logIndex(0) });
@@ -124,7 +124,7 @@ describe("a torn tail, above the mark", () => {
     expect(rig.open().store.lastIndex).toBe(logIndex(7));
   });
 
-  test("torn off behind an entry is closed there: what tears behind it is judged alone", () => {
+  test("closes an incomplete batch, so a later torn write is classified separately", () => {
     const rig = fourBatches();
     rig.disk.flipBit(SEGMENT, 832);
     const opened = rig.open();
@@ -136,7 +136,7 @@ describe("a torn tail, above the mark", () => {
     expect(recovered.trimmed).toContain("byte 821");
   });
 
-  test("with no more than a header left is trimmed, header included", () => {
+  test("is trimmed with its batch header if no entry is left", () => {
     const rig = fourBatches();
     rig.disk.file(SEGMENT).write(738, new Uint8Array(1000));
     const { store, recovered } = rig.open();
@@ -144,16 +144,16 @@ describe("a torn tail, above the mark", () => {
     expect(recovered.trimmed).toContain("byte 690");
   });
 
-  test("may have a hole of zeros where a sector never arrived", () => {
+  test("may contain zeros from an unwritten sector", () => {
     const rig = fourBatches();
     const hole = new Uint8Array(48);
     rig.disk.file(SEGMENT).write(690, hole);
     const { store, recovered } = rig.open();
     expect(store.lastIndex).toBe(logIndex(6));
-    expect(recovered.trimmed).toContain("a record is missing before others");
+    expect(recovered.trimmed).toContain("zeros between records");
   });
 
-  test("a segment that was still being created is dropped in silence", () => {
+  test("silently drops a segment whose creation was interrupted", () => {
     const rig = fourBatches();
     const name = "log-00000002-0000000000000009.balsa";
     rig.disk.mount(rig.clock).open(name, { create: true }).write(0, new Uint8Array(100));
@@ -164,8 +164,8 @@ describe("a torn tail, above the mark", () => {
   });
 });
 
-describe("damage at or below the mark", () => {
-  // The header of batch 4 says that batch 3 was durable: every byte before 690 is vouched for.
+describe("corruption at or below the durable mark", () => {
+  // The header of batch 4 records batch 3 as durable, which covers every byte before 690.
   test.each([0, 12, 20, 40, 52, 102, 192, 267, 332, 482, 532, 689])(
     "stops the node: byte %d, by a mark behind the damage",
     (byte) => {
@@ -180,7 +180,7 @@ describe("damage at or below the mark", () => {
     },
   );
 
-  test("in the newest batch, killed as soon as that was durable, never costs it in silence", () => {
+  test("never silently loses the newest batch after a kill right after its sync", () => {
     for (let byte = FIRST_BATCH_OFFSET; byte < FIRST_BATCH_OFFSET + 214; byte++) {
       const rig = new StoreRig(roomy);
       rig.isDamaged = true;
@@ -188,14 +188,14 @@ describe("damage at or below the mark", () => {
       rig.append(opened, 2);
       rig.clock.run();
       rig.disk.flipBit(SEGMENT, byte, byte % 8);
-      // A length that reaches beyond the file looks like a log cut short: no vote until caught up.
+      // A length past the end of the file looks like truncation, so the node must catch up to vote.
       const outcome = ended(() => rig.open().recovered.forgottenUpTo);
       const isNoticed = outcome === "log_corrupted" || outcome === logIndex(2);
       expect([byte, isNoticed]).toEqual([byte, true]);
     }
   });
 
-  test("stops the next start too, though the power fails behind the first refusal", () => {
+  test("also stops the next start after a power failure", () => {
     const rig = new StoreRig(roomy);
     rig.isDamaged = true;
     const opened = rig.open({ onDurable: () => rig.disk.kill() });
@@ -207,7 +207,7 @@ describe("damage at or below the mark", () => {
     expect(refusal(() => rig.open()).code).toBe("log_corrupted");
   });
 
-  test("forgets the marks of a start once the next one has mended the log", () => {
+  test("ignores old marks once a later start has repaired the log", () => {
     const rig = new StoreRig(roomy);
     const first = rig.open();
     for (let batch = 0; batch < 4; batch++) rig.append(first, 1);
@@ -217,12 +217,12 @@ describe("damage at or below the mark", () => {
     const second = rig.open({ onDurable: () => {} });
     rig.append(second, 2);
     rig.disk.crash(loseNothing);
-    // Only a torn tail: nothing of this start was durable yet.
+    // This is only a torn tail, because nothing from this start was durable yet.
     rig.disk.flipBit(SEGMENT, FIRST_BATCH_OFFSET + 100);
     expect(rig.open().recovered.trimmed).toContain("trimmed");
   });
 
-  test("stops the node also where only the hard state remembers", () => {
+  test("stops the node if only the hard state has the mark", () => {
     const rig = new StoreRig(roomy);
     const opened = rig.open();
     for (let batch = 0; batch < 4; batch++) rig.append(opened, 2);
@@ -232,7 +232,7 @@ describe("damage at or below the mark", () => {
     expect(refusal(() => rig.open()).code).toBe("log_corrupted");
   });
 
-  test("stops the node where the next segment was created, for that vouches for this one", () => {
+  test("stops the node if a later segment exists", () => {
     const rig = new StoreRig();
     rig.isDamaged = true;
     const opened = rig.open();
@@ -249,7 +249,7 @@ describe("damage at or below the mark", () => {
     expect(refusal(() => rig.open()).code).toBe("log_corrupted");
   });
 
-  test("stops the node at a whole record in a place that is not its own, whatever the mark", () => {
+  test("stops the node at an intact but misplaced record, regardless of the mark", () => {
     const rig = fourBatches();
     const file = rig.disk.file(SEGMENT);
     file.write(904, file.read(476, 214));
@@ -258,7 +258,7 @@ describe("damage at or below the mark", () => {
     expect(error.facts.offset).toBe(904);
   });
 
-  test("stops the node when a truncating batch is what is damaged", () => {
+  test("stops the node if a truncating batch is corrupt", () => {
     const rig = fourBatches((damaged, { store }) => {
       store.append(makeEntries(2, 1), { generation: 1, commitIndex: logIndex(0) });
       damaged.clock.run();
@@ -268,7 +268,7 @@ describe("damage at or below the mark", () => {
     expect(refusal(() => rig.open()).code).toBe("log_corrupted");
   });
 
-  test("stops the node in an earlier segment, and when one is missing", () => {
+  test("stops the node if an earlier segment is corrupt or missing", () => {
     for (const spoil of ["flip", "lose"] as const) {
       const rig = new StoreRig();
       rig.isDamaged = true;

@@ -1,4 +1,4 @@
-/** A full disk: the reserve, refusals that leave nothing behind, and the way back. */
+/** Tests a full disk: the reserve, rejected writes and recovery once there is space. */
 import { describe, expect, test } from "bun:test";
 import { RESERVE_FILE } from "../../../src/store/directory/reserve";
 import { NoSpaceError } from "../../../src/store/ports";
@@ -16,7 +16,7 @@ function nearlyFull(room: number) {
   return { rig, opened };
 }
 
-/** Where the last byte of a file stands that is not zero. */
+/** Returns the offset of the last nonzero byte in a file. */
 function lastByte(rig: StoreRig, name: string): number {
   const file = rig.disk.file(name);
   return file.read(0, file.size).findLastIndex((byte) => byte !== 0);
@@ -42,14 +42,14 @@ function errorOf(work: () => void): unknown {
 }
 
 describe("a full disk", () => {
-  test("the reserve stands from the first start, and is room", () => {
+  test("the reserve is allocated on the first start", () => {
     const rig = new StoreRig();
     const { store } = rig.open();
     expect(store.hasRoom).toBe(true);
     expect(rig.disk.file(RESERVE_FILE).size).toBe(reserveBytes);
   });
 
-  test("the reserve is spent on the append that finds no room; then hasRoom is false", () => {
+  test("an append that does not fit releases the reserve and clears hasRoom", () => {
     const { rig, opened } = nearlyFull(0);
     rig.append(opened, 1, { bytes: 1200 });
     expect(opened.store.hasRoom).toBe(false);
@@ -59,7 +59,7 @@ describe("a full disk", () => {
     expect(Number(rig.open().store.lastIndex)).toBe(2);
   });
 
-  test("what not even the reserve holds is refused, and nothing was appended", () => {
+  test("an append that exceeds the reserve is rejected and writes nothing", () => {
     const { rig, opened } = nearlyFull(0);
     const { lastIndex } = opened.store;
     expect(refused(() => rig.append(opened, 3, { bytes: 1300 }))).toBe(true);
@@ -71,7 +71,7 @@ describe("a full disk", () => {
     expect(Number(rig.open().store.lastIndex)).toBe(2);
   });
 
-  test("is met the same way when it is the next segment that finds no room", () => {
+  test("creating a segment also uses the reserve", () => {
     const { rig, opened } = nearlyFull(4096);
     let appended = 1;
     while (!refused(() => rig.append(opened, 1, { bytes: 700 }))) appended++;
@@ -82,7 +82,7 @@ describe("a full disk", () => {
     expect(Number(rig.open().store.lastIndex)).toBe(appended);
   });
 
-  test("a segment that found no room does not come back to vouch for what follows", () => {
+  test("a segment that could not be created does not reappear after a crash", () => {
     const rig = new StoreRig();
     const opened = rig.open();
     rig.append(opened, 1, { bytes: 3000 });
@@ -95,7 +95,7 @@ describe("a full disk", () => {
     rig.append(opened, 1);
     const segment = rig.disk.list().find((name) => name.startsWith("log-")) ?? "";
     const last = lastByte(rig, segment);
-    // The power fails, and of two changes of names only the first is kept: a creation.
+    // The power fails, and only the first of two directory changes, the creation, survives.
     const draws = [0.5, 0.5, 0.1, 0.9];
     rig.disk.crash(() => draws.shift() ?? 0.3);
     rig.disk.flipBit(segment, last);
@@ -103,7 +103,7 @@ describe("a full disk", () => {
     expect(rig.open().recovered.trimmed).toContain(segment);
   });
 
-  test("the reserve comes back, durably, once there is room", () => {
+  test("the reserve is durably restored once there is space", () => {
     const { rig, opened } = nearlyFull(0);
     rig.append(opened, 1, { bytes: 1200 });
     opened.store.restoreReserve();
@@ -120,7 +120,7 @@ describe("a full disk", () => {
     expect(rig.open().store.hasRoom).toBe(true);
   });
 
-  test("is left in peace where not even a name can be added", () => {
+  test("is tolerated when not even a file can be created", () => {
     const { rig, opened } = nearlyFull(0);
     rig.append(opened, 1, { bytes: 1200 });
     rig.disk.onOperation = ({ kind }) =>
@@ -149,7 +149,7 @@ describe("a full disk", () => {
     expect(rig.fatal.map(({ code }) => code)).toEqual([...fatal]);
   });
 
-  test("an append that needs the room meanwhile wins over the reserve's return", () => {
+  test("an append has priority over restoring the reserve", () => {
     const { rig, opened } = nearlyFull(0);
     rig.append(opened, 1, { bytes: 1200 });
     rig.disk.capacityBytes += reserveBytes;
@@ -159,7 +159,7 @@ describe("a full disk", () => {
     expect(opened.store.hasRoom).toBe(false);
   });
 
-  test("does not keep a node from starting, nor from voting", () => {
+  test("does not prevent a node from starting or voting", () => {
     const { rig, opened } = nearlyFull(0);
     rig.append(opened, 1, { bytes: 1200 });
     rig.clock.run();
@@ -174,7 +174,7 @@ describe("a full disk", () => {
   });
 });
 
-describe("a disk that is full when the log is read back", () => {
+describe("a full disk during recovery", () => {
   const reopened = (timesFull: number) => {
     const rig = new StoreRig();
     const opened = rig.open();
@@ -189,21 +189,21 @@ describe("a disk that is full when the log is read back", () => {
     return rig;
   };
 
-  test("the reserve makes room for what must be written again", () => {
+  test("releases the reserve to rewrite unsynced data", () => {
     const rig = reopened(1);
     expect(Number(rig.open().store.lastIndex)).toBe(2);
   });
 
-  test("it says that the disk is full, and comes back once there is room", () => {
+  test("reports the full disk and starts once there is space", () => {
     const rig = reopened(2);
-    const full = expect.stringMatching(/the disk is full: make room/);
+    const full = expect.stringMatching(/the disk is full: free some space/);
     expect(errorOf(() => rig.open())).toMatchObject({ code: "disk_full", message: full });
     expect(Number(rig.open().store.lastIndex)).toBe(2);
   });
 });
 
-describe("a write that takes only a part", () => {
-  test("goes on where it stopped", () => {
+describe("a partial write", () => {
+  test("continues from where it stopped", () => {
     const rig = new StoreRig();
     const opened = rig.open();
     rig.disk.onOperation = ({ kind }) =>
@@ -214,23 +214,26 @@ describe("a write that takes only a part", () => {
     expect(Number(rig.open().store.lastIndex)).toBe(2);
   });
 
-  // Entry 2 is whole in the part that is taken: refused, it must never be seen again.
-  test.each(["kept", "lost"])("and then fails leaves nothing that could come back (%s)", (fate) => {
-    const rig = new StoreRig();
-    const opened = rig.open();
-    rig.append(opened, 1);
-    rig.clock.run();
-    let writes = 0;
-    rig.disk.onOperation = ({ kind }) =>
-      kind === "write" && [1, 3].includes(++writes) ? { kind: "noSpace", bytesTaken: 150 } : null;
-    expect(refused(() => rig.append(opened, 2))).toBe(true);
-    expect(rig.fatal).toEqual([]);
-    rig.disk.onOperation = () => null;
-    rig.disk.crash(() => (fate === "kept" ? 0.3 : 0));
-    expect(Number(rig.open().store.lastIndex)).toBe(1);
-  });
+  // The partial write includes all of entry 2. It was rejected, so it must never reappear.
+  test.each(["that then fails leaves nothing that could reappear (%s)", "lost"])(
+    "and then fails leaves nothing that could come back (%s)",
+    (fate) => {
+      const rig = new StoreRig();
+      const opened = rig.open();
+      rig.append(opened, 1);
+      rig.clock.run();
+      let writes = 0;
+      rig.disk.onOperation = ({ kind }) =>
+        kind === "write" && [1, 3].includes(++writes) ? { kind: "noSpace", bytesTaken: 150 } : null;
+      expect(refused(() => rig.append(opened, 2))).toBe(true);
+      expect(rig.fatal).toEqual([]);
+      rig.disk.onOperation = () => null;
+      rig.disk.crash(() => (fate === "kept" ? 0.3 : 0));
+      expect(Number(rig.open().store.lastIndex)).toBe(1);
+    },
+  );
 
-  test("is retried at the same place once the reserve has made room", () => {
+  test("is retried at the same offset after the reserve is released", () => {
     const rig = new StoreRig();
     const opened = rig.open();
     rig.append(opened, 1);

@@ -7,7 +7,7 @@ import { makeEntries, StoreRig, tinyLimits } from "../store-rig";
 const none = { generation: 0, commitIndex: logIndex(0) };
 const recordsOf = (entries: readonly LogEntry[]) => entries.map((entry) => entry.record);
 
-/** A store whose reports of durability are written down. */
+/** A store that records its durability reports. */
 function reporting() {
   const rig = new StoreRig();
   const reports: [number, number][] = [];
@@ -34,7 +34,7 @@ describe("appending", () => {
     expect(store.durableIndex).toBe(logIndex(3));
   });
 
-  test("shares the next sync among all that was appended while one was under way", () => {
+  test("groups all appends during a sync into the next sync", () => {
     const { rig, store, reports } = reporting();
     const before = store.syncs;
     for (const first of [1, 2, 3, 4]) store.append(makeEntries(first, 1), none);
@@ -46,7 +46,7 @@ describe("appending", () => {
     expect(store.syncs - before).toBe(3);
   });
 
-  test("has begun the next sync when a completion is reported", () => {
+  test("starts the next sync before it reports a completion", () => {
     const rig = new StoreRig();
     const { store } = rig.open({
       onDurable: () => {
@@ -62,7 +62,7 @@ describe("appending", () => {
     expect(store.durableIndex).toBe(logIndex(3));
   });
 
-  test("a truncation meanwhile: the late completion bears the old generation, then the new", () => {
+  test("reports the old generation and then the new one after a truncation during a sync", () => {
     const { rig, store, reports } = reporting();
     store.append(makeEntries(1, 5), none);
     store.append(makeEntries(3, 2), { ...none, generation: 1 });
@@ -86,7 +86,7 @@ describe("appending", () => {
     expect(store.durableIndex).toBe(logIndex(1));
   });
 
-  test("refuses gaps and the replacement of what is committed", () => {
+  test("rejects gaps and the replacement of committed entries", () => {
     const { store } = reporting();
     const append = (entries: readonly LogEntry[]) => () => store.append(entries, none);
     store.append(makeEntries(1, 3), { generation: 0, commitIndex: logIndex(2) });
@@ -97,7 +97,7 @@ describe("appending", () => {
     expect(store.lastIndex).toBe(logIndex(3));
   });
 
-  test("counts its bytes", () => {
+  test("counts the bytes written", () => {
     const { store } = reporting();
     const entries = makeEntries(1, 2);
     store.append(entries, none);
@@ -107,7 +107,7 @@ describe("appending", () => {
 });
 
 describe("segments", () => {
-  test("roll at their limit, and a batch longer than it gets one alone", () => {
+  test("roll at their size limit, and an oversized batch gets its own", () => {
     const rig = new StoreRig();
     const opened = rig.open();
     for (let batch = 0; batch < 20; batch++) rig.append(opened, 1, { bytes: 1000 });
@@ -125,7 +125,7 @@ describe("segments", () => {
     expect(rig.open().store.lastIndex).toBe(logIndex(22));
   });
 
-  test("grow in steps: most appends overwrite zeros and leave the length alone", () => {
+  test("grow in steps, so most appends do not change the file size", () => {
     const { rig, store } = reporting();
     store.append(makeEntries(1, 1), none);
     const segment = rig.disk.file(rig.disk.list().find((name) => name.startsWith("log-")) ?? "");
@@ -137,7 +137,7 @@ describe("segments", () => {
     expect(sizes.size).toBeLessThanOrEqual(4);
   });
 
-  test("are numbered as written, so a truncation across them replays in order", () => {
+  test("are numbered in write order, so a truncation across them replays correctly", () => {
     const rig = new StoreRig();
     const opened = rig.open();
     for (let batch = 0; batch < 12; batch++) rig.append(opened, 1, { bytes: 900 });
@@ -149,7 +149,7 @@ describe("segments", () => {
 });
 
 describe("reading", () => {
-  test("gives the same bytes from memory, from disk and from both", () => {
+  test("returns the same bytes from memory, from disk and from both", () => {
     const { rig, store } = reporting();
     const entries = [10, 500, 40, 3000, 1, 700, 20].flatMap((bytes, place) =>
       makeEntries(place * 10 + 1, 10, bytes),
@@ -169,7 +169,7 @@ describe("reading", () => {
     }
   });
 
-  test("keeps to its limit of bytes, but gives at least one entry", () => {
+  test("respects the byte limit but returns at least one entry", () => {
     const { store } = reporting();
     const entries = makeEntries(1, 100, 400);
     const length = entries[0]?.record.length ?? 0;
@@ -185,7 +185,7 @@ describe("reading", () => {
     expect(count(1, 99 * length)).toBe(99);
   });
 
-  test("after a truncation gives the new entries, cached or not", () => {
+  test("returns the new entries after a truncation, cached or not", () => {
     const { store } = reporting();
     store.append(makeEntries(1, 50, 300), none);
     const replacement = makeEntries(20, 15, 300);
@@ -194,7 +194,7 @@ describe("reading", () => {
     expect(recordsOf(read)).toEqual(recordsOf(replacement));
   });
 
-  test("refuses ranges outside of the log", () => {
+  test("rejects ranges outside the log", () => {
     const { store } = reporting();
     store.append(makeEntries(1, 2), none);
     const read = (first: number, last: number) => () =>
@@ -204,7 +204,7 @@ describe("reading", () => {
     expect(read(1, 3)).toThrow(AssertionError);
   });
 
-  test("does not hold on to the chunk that entries arrived in", () => {
+  test("does not retain the network chunk that entries arrived in", () => {
     const { store } = reporting();
     const chunk = new Uint8Array(100_000);
     const [entry] = makeEntries(1, 1);
@@ -216,7 +216,7 @@ describe("reading", () => {
     expect(cached?.record.buffer.byteLength).toBeLessThan(1000);
   });
 
-  test("stops the node when a record has rotted meanwhile", () => {
+  test("stops the node at a record that became corrupt on disk", () => {
     const { rig, store } = reporting();
     store.append(makeEntries(1, 20, 400), none);
     const segment = rig.disk.list().find((name) => name.startsWith("log-")) ?? "";
@@ -229,7 +229,7 @@ describe("reading", () => {
 });
 
 describe("closing", () => {
-  test("waits for what was written, then lets the next process in", () => {
+  test("waits for pending writes, then releases the lock", () => {
     const { rig, store, reports } = reporting();
     store.append(makeEntries(1, 2), none);
     store.append(makeEntries(3, 2), none);

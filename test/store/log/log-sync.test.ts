@@ -1,4 +1,4 @@
-/** A disk that fails: the first fault ends the store, and nothing is promised after it. */
+/** The first disk error must stop the store, and nothing may be reported as durable after it. */
 import { describe, expect, test } from "bun:test";
 import { AssertionError } from "../../../src/base/assert";
 import { FatalError } from "../../../src/model/errors";
@@ -15,7 +15,7 @@ function failing(rig: StoreRig, isHit: (operation: DiskOperation) => boolean): v
 const isLog = (name: string) => name.startsWith("log-");
 
 describe("a data sync", () => {
-  test("is told when it begins and when it has ended, before what it made durable", () => {
+  test("reports its start and end before it reports durable entries", () => {
     const rig = new StoreRig();
     const told: string[] = [];
     const opened = rig.open({
@@ -32,7 +32,7 @@ describe("a data sync", () => {
     expect(Number(opened.store.durableIndex)).toBe(3);
   });
 
-  test("that fails has ended, too", () => {
+  test("reports its end even if it fails", () => {
     const rig = new StoreRig();
     let ended = 0;
     const opened = rig.open({ onSyncing: () => () => (ended += 1) });
@@ -65,7 +65,7 @@ describe("a failed sync", () => {
     expect(syncs).toBe(1);
   });
 
-  test("of the hard state stops the node; the vote was never called durable", () => {
+  test("of the hard state stops the node without reporting the vote as durable", () => {
     const rig = new StoreRig();
     const { store } = rig.open();
     failing(rig, ({ kind, name }) => kind === "sync" && name === HARD_STATE_FILE);
@@ -76,30 +76,30 @@ describe("a failed sync", () => {
     rig.clock.run();
   });
 
-  test("while turning to a new segment stops the node", () => {
+  test("during a segment roll stops the node", () => {
     const rig = new StoreRig();
     const opened = rig.open();
     rig.append(opened, 1, { bytes: 3000 });
     rig.clock.run();
     failing(rig, ({ kind, name }) => kind === "sync" && isLog(name));
-    expect(() => rig.append(opened, 1, { bytes: 3000 })).toThrow(/could not make written bytes/);
+    expect(() => rig.append(opened, 1, { bytes: 3000 })).toThrow(/fsync failed/);
     expect(rig.fatal.map(({ code }) => code)).toEqual(["fsync_failed"]);
   });
 
-  test("at start refuses to start", () => {
+  test("during startup aborts the start", () => {
     const rig = new StoreRig();
     const opened = rig.open();
     rig.append(opened, 1);
     rig.close(opened);
     failing(rig, ({ kind, name }) => kind === "sync" && isLog(name));
-    expect(() => rig.open()).toThrow(/could not make written bytes durable/);
+    expect(() => rig.open()).toThrow(/fsync failed/);
     rig.disk.onOperation = () => null;
     expect(Number(rig.open().store.lastIndex)).toBe(1);
   });
 });
 
 describe("a disk that turned read-only", () => {
-  test("stops the node at the next append, with the path and what to do", () => {
+  test("stops the node at the next append and reports the path and next step", () => {
     const rig = new StoreRig();
     const opened = rig.open();
     rig.disk.readOnly = true;
@@ -118,7 +118,7 @@ describe("a disk that turned read-only", () => {
 });
 
 describe("a hung disk", () => {
-  test("promises nothing, and everything once it answers", () => {
+  test("reports nothing as durable until the sync completes", () => {
     const rig = new StoreRig();
     rig.disk.syncDelayMs = () => 60_000;
     const opened = rig.open();
@@ -131,18 +131,18 @@ describe("a hung disk", () => {
   });
 });
 
-describe("a broken assumption of ours", () => {
-  test("is not blamed on the disk, and ends the store all the same", () => {
+describe("a failed assertion", () => {
+  test("stops the store and is not reported as a disk error", () => {
     const rig = new StoreRig();
     const opened = rig.open({ onDurable: () => expect.unreachable() });
     const { store } = opened;
     const entries = makeEntries(1, 20, 400);
     store.append(entries, { generation: 0, commitIndex: logIndex(0) });
-    // Not one bit is wrong, but entry 2 stands where entry 1 was written.
+    // The checksums are valid, but entry 2 is at the position of entry 1.
     const segment = rig.disk.list().find(isLog) ?? "";
     rig.disk.file(segment).write(96, entries[1]?.record ?? expect.unreachable());
     const read = () => store.read(logIndex(1), logIndex(1), 1);
-    expect(read).toThrow(new AssertionError("an entry stands at its position"));
+    expect(read).toThrow(new AssertionError("an entry is at its recorded position"));
     expect(rig.fatal).toEqual([]);
     const append = () =>
       store.append(makeEntries(21, 1), { generation: 0, commitIndex: logIndex(0) });

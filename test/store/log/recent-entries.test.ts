@@ -1,4 +1,4 @@
-/** Which entries are given from memory, and which are read from the disk. */
+/** Tests which reads are served from the entry cache and which from disk. */
 import { describe, expect, test } from "bun:test";
 import { indexPlus, logIndex, term } from "../../../src/model/types";
 import { BufferingLog } from "../../../src/store/log/buffering-log";
@@ -6,7 +6,7 @@ import { entriesFrom } from "../../machines/raft-words";
 
 const options = { generation: 0, commitIndex: logIndex(0) };
 
-/** Over a log of a hundred entries that answers any read, and says so. */
+/** Wraps a stub log of 100 entries that records its reads. */
 function recent(recentBytesMax = 1_000_000) {
   const reads: string[] = [];
   const written = {
@@ -27,8 +27,8 @@ function recent(recentBytesMax = 1_000_000) {
   return { append, log, read, reads };
 }
 
-describe("recent entries", () => {
-  test("are given as they were appended, over several batches", () => {
+describe("the entry cache", () => {
+  test("returns entries from several batches", () => {
     const { append, read, reads } = recent();
     append(entriesFrom(5, 1, 1));
     append(entriesFrom(7, 1));
@@ -39,7 +39,7 @@ describe("recent entries", () => {
     expect(reads).toEqual([]);
   });
 
-  test("older ones are read from the disk", () => {
+  test("falls back to the disk for older entries", () => {
     const { append, read, reads } = recent();
     read(1, 2);
     append(entriesFrom(5, 1, 1));
@@ -48,7 +48,7 @@ describe("recent entries", () => {
     expect(reads).toEqual(["1…2", "2…3", "4…4"]);
   });
 
-  test("entries that were replaced are forgotten, and those before them are not", () => {
+  test("drops replaced entries and keeps earlier ones", () => {
     const { append, read, reads } = recent();
     append(entriesFrom(5, 1, 1, 1));
     append(entriesFrom(6, 2));
@@ -64,7 +64,7 @@ describe("recent entries", () => {
     expect(reads).toEqual([]);
   });
 
-  test("are forgotten when the log begins anew behind a snapshot", () => {
+  test("is cleared when the log is reset to a snapshot", () => {
     const { append, log, read, reads } = recent();
     append(entriesFrom(5, 1));
     log.reset({ index: logIndex(5), term: term(1) });
@@ -73,7 +73,7 @@ describe("recent entries", () => {
     expect(reads).toEqual(["5…5"]);
   });
 
-  test("take a bounded amount of memory", () => {
+  test("uses a bounded amount of memory", () => {
     const [entry] = entriesFrom(1, 1);
     const { append, read, reads } = recent(10 * (entry?.record.length ?? 0));
     for (let at = 0; at < 100; at++) append(entriesFrom(indexPlus(logIndex(1), at), 1));

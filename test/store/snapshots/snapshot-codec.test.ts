@@ -21,7 +21,7 @@ const makeProjection = () => new KvProjection();
 const load = (bytes: Uint8Array) =>
   loadSnapshot({ file: sourceOf(bytes), expected: {}, makeProjection });
 
-/** The state that a snapshot of `kv` holds, which must be the same. */
+/** Round-trips `kv` through a snapshot and checks that the state is unchanged. */
 function through(kv: KvProjection, blockBytes?: number): KvProjection {
   const { state } = load(snapshotOf(kv, {}, blockBytes).bytes);
   expect(state.stateHash).toBe(kv.stateHash);
@@ -32,8 +32,8 @@ function through(kv: KvProjection, blockBytes?: number): KvProjection {
   return state;
 }
 
-describe("a snapshot is loaded as the state it was taken of", () => {
-  test("whatever the state and the length of its blocks, and both fold on alike", () => {
+describe("a snapshot round trip", () => {
+  test("preserves any state at any block size, and later entries apply identically", () => {
     for (const count of [0, 1, 2, 30, 200]) {
       for (const blockBytes of [1, 200, 1e6]) {
         const state = through(foldOf(count), blockBytes);
@@ -43,7 +43,7 @@ describe("a snapshot is loaded as the state it was taken of", () => {
     }
   });
 
-  test("every kind of value and key, however long", () => {
+  test("preserves keys and values of every kind and length", () => {
     const kv = new KvProjection();
     const log = new AppliedLog(kv);
     const keys = ["", "a", "\uFFFD", "😀", "é", "__proto__", "k".repeat(1024)];
@@ -57,7 +57,7 @@ describe("a snapshot is loaded as the state it was taken of", () => {
     through(kv);
   });
 
-  test("with every remembered answer: each retry is answered as before", () => {
+  test("preserves cached results for retries", () => {
     const kv = new KvProjection();
     const log = new AppliedLog(kv);
     const commands = [
@@ -81,7 +81,7 @@ describe("a snapshot is loaded as the state it was taken of", () => {
     expect(retries.command(other).kind).toBe("idempotencyMismatch");
   });
 
-  test("as do random histories", () => {
+  test("preserves random histories", () => {
     const { below } = seededRandom("snapshot codec");
     for (let round = 0; round < 10; round++) {
       const kv = new KvProjection();
@@ -96,8 +96,8 @@ describe("a snapshot is loaded as the state it was taken of", () => {
   });
 });
 
-describe("a snapshot's file", () => {
-  test("says what it is a snapshot of", () => {
+describe("a snapshot file", () => {
+  test("describes the state in its header", () => {
     const member = { id: nodeId(7), peerAddress: "h:1", diskId: diskId("disk") };
     const configuration = { index: logIndex(3), configuration: foundedBy([member]) };
     const kv = foldOf(20);
@@ -121,7 +121,7 @@ describe("a snapshot's file", () => {
     });
   });
 
-  test("is called by what its last record repeats", () => {
+  test("is identified by the checksum in its last record", () => {
     const { bytes, info } = snapshotOf(foldOf(20));
     const end = readEnd(bytes.subarray(-END_BYTES));
     expect(end?.checksum).toBe(info.checksum);
@@ -132,12 +132,12 @@ describe("a snapshot's file", () => {
     );
   });
 
-  test("is the same bytes on every node", () => {
+  test("is identical on every node", () => {
     const loaded = load(snapshotOf(foldOf(40)).bytes).state;
     expect(snapshotOf(loaded).bytes).toEqual(snapshotOf(foldOf(40)).bytes);
   });
 
-  test("is written in pieces of about a block, and read in as many", () => {
+  test("is written and read in steps of about one block", () => {
     const kv = new KvProjection();
     const log = new AppliedLog(kv);
     const random = new Uint8Array(100);
@@ -155,7 +155,7 @@ describe("a snapshot's file", () => {
     expect(steps).toBe(pieces.length - 1);
   });
 
-  test("has room in a block for the longest value there is", () => {
+  test("fits the largest possible value in a block", () => {
     expect(BLOCK_BYTES_MAX).toBeGreaterThan(9 * 1024 * 1024);
     const kv = new KvProjection();
     const bytes = crypto.getRandomValues(Buffer.alloc(60_000));
@@ -165,15 +165,15 @@ describe("a snapshot's file", () => {
   });
 });
 
-/** What the blocks of a snapshot hold, whatever the compression makes of it. */
+/** Returns the uncompressed contents of a snapshot's blocks. */
 const blocksOf = (kv: KvProjection, blockBytes: number) =>
   snapshotOf(kv, {}, blockBytes).pieces.flatMap((piece) => {
     const payload = piece.subarray(RECORD_HEADER_BYTES);
     return payload[0] === ITEMS || payload[0] === ANSWERS ? [decodeBlock(payload)] : [];
   });
 
-describe("the blocks of a state are the same bytes for ever", () => {
-  /** Short texts in long rows, with what is not ASCII, long or no text here and there. */
+describe("snapshot block encoding", () => {
+  /** Mostly short texts, with occasional non-ASCII, long and binary values. */
   function variedState(): KvProjection {
     const { below, pick } = randomFrom(1);
     const kv = foldOf(100);
@@ -196,15 +196,15 @@ describe("the blocks of a state are the same bytes for ever", () => {
     [1, 2_577],
     [4_096, 100],
     [65_536, 9],
-  ])("%d bytes at a time", (blockBytes, count) => {
+  ])("is stable with blocks of %d bytes", (blockBytes, count) => {
     const blocks = blocksOf(variedState(), blockBytes);
     expect(blocks.length).toBe(count);
-    // A node goes on with a transfer that another began only if both write the same bytes.
+    // A node can resume another node's transfer only if both write the same bytes.
     expect(crc32(Buffer.concat(blocks))).toBe(168_402_002);
   });
 });
 
-test("a snapshot of entries is the fold of entries", () => {
+test("a snapshot contains the state that its entries produce", () => {
   const { state } = load(snapshotOf(foldOf(9)).bytes);
   expect(state.apply(entryAt(10))).toEqual(foldOf(9).apply(entryAt(10)));
 });

@@ -1,4 +1,4 @@
-/** Damage of any kind is noticed before anything is believed, and told in a line. */
+/** Any corruption of a snapshot must be detected and reported before its state is used. */
 import { describe, expect, test } from "bun:test";
 import { crc32 } from "../../../src/base/crc32";
 import { RECORD_HEADER_BYTES, recordOf } from "../../../src/codec/byte-writer";
@@ -23,7 +23,7 @@ const makeProjection = () => new KvProjection();
 const load = (bytes: Uint8Array, expected: ExpectedSnapshot = {}) =>
   loadSnapshot({ file: sourceOf(bytes), expected, makeProjection });
 
-/** What the loader says of it. */
+/** Returns the loader's error message. */
 function damage(bytes: Uint8Array, expected?: ExpectedSnapshot): string {
   try {
     load(bytes, expected);
@@ -38,20 +38,20 @@ const sample = snapshotOf(foldOf(60));
 const [preamble, head, ...rest] = sample.pieces as [Uint8Array, Uint8Array, ...Uint8Array[]];
 const blocks = rest.slice(0, -1);
 
-/** A file of these records that says so itself. */
+/** Builds a file from these records with a matching `END` record. */
 function fileOf(...records: readonly Uint8Array[]): Uint8Array {
   const before = Buffer.concat([preamble, ...records]);
   return Buffer.concat([before, encodeEnd({ records: records.length, checksum: crc32(before) })]);
 }
 
 describe("a small snapshot", () => {
-  test("is whole, and the same when put together here", () => {
+  test("is valid, and unchanged when the test helper reassembles it", () => {
     expect(load(sample.bytes).state.stateHash).toBe(foldOf(60).stateHash);
     expect(fileOf(head, ...blocks)).toEqual(Buffer.from(sample.bytes));
     expect(blocks.length).toBeGreaterThan(3);
   });
 
-  test("is refused with any bit of any byte flipped", () => {
+  test("is rejected if any bit is flipped", () => {
     for (let byte = 0; byte < sample.bytes.length; byte++) {
       const bytes = sample.bytes.slice();
       bytes[byte] = (bytes[byte] ?? 0) ^ (1 << (byte % 8));
@@ -59,15 +59,15 @@ describe("a small snapshot", () => {
     }
   });
 
-  test("is refused when it is cut off anywhere, or longer than it should be", () => {
+  test("is rejected if it is truncated or has trailing bytes", () => {
     for (let length = 0; length < sample.bytes.length; length++) {
       expect(damage(sample.bytes.subarray(0, length))).toContain("sample: damaged at byte");
     }
     const longer = Buffer.concat([sample.bytes, new Uint8Array(1)]);
-    expect(damage(longer)).toContain("more follows the last record");
+    expect(damage(longer)).toContain("unexpected bytes after the last record");
   });
 
-  test("is refused with any stretch of it zeroed, or written elsewhere", () => {
+  test("is rejected if any range is zeroed or misplaced", () => {
     for (let start = 0; start < sample.bytes.length; start += 7) {
       const zeroed = Uint8Array.from(sample.bytes);
       zeroed.fill(0, start, start + 40);
@@ -78,7 +78,7 @@ describe("a small snapshot", () => {
     }
   });
 
-  test("is refused where the disk cannot read it", () => {
+  test("is rejected after a read error", () => {
     const file = {
       ...sourceOf(sample.bytes),
       read: () => {
@@ -89,21 +89,23 @@ describe("a small snapshot", () => {
   });
 });
 
-describe("records that are whole, yet not what they should be", () => {
-  test("a block that is missing, there twice or out of order", () => {
+describe("a snapshot with valid record checksums", () => {
+  test("is rejected if a block is missing, duplicated or out of order", () => {
     const [first, second, ...others] = blocks as [Uint8Array, Uint8Array, ...Uint8Array[]];
-    expect(damage(fileOf(head, second, ...others))).toContain("keys and speaks of");
+    expect(damage(fileOf(head, second, ...others))).toContain("keys, but its header says");
     expect(damage(fileOf(head, first, first, second, ...others))).toContain(
       "keys are out of order",
     );
     expect(damage(fileOf(head, second, first, ...others))).toContain("keys are out of order");
     const answers = others.at(-1) as Uint8Array;
-    expect(damage(fileOf(head, ...blocks, answers))).toContain("an answer is there twice");
+    expect(damage(fileOf(head, ...blocks, answers))).toContain("duplicate cached result");
     expect(damage(fileOf(head, answers, first))).toContain("a record is out of order");
-    expect(damage(fileOf(head, ...blocks.slice(0, -1)))).toContain("answers and speaks of");
+    expect(damage(fileOf(head, ...blocks.slice(0, -1)))).toContain(
+      "cached results, but its header says",
+    );
   });
 
-  test("a head that is missing, there twice or late", () => {
+  test("is rejected if its header is missing, duplicated or not first", () => {
     expect(damage(fileOf(...blocks))).toContain("a record is out of order");
     expect(damage(fileOf(head, head, ...blocks))).toContain("a record is out of order");
     expect(damage(fileOf())).toContain("a record is out of order");
@@ -113,16 +115,16 @@ describe("records that are whole, yet not what they should be", () => {
     expect(damage(fileOf(unknown, ...blocks))).toContain("a record is out of order");
   });
 
-  test("a last record that does not speak of these", () => {
+  test("is rejected if its last record does not match the others", () => {
     const before = Buffer.concat([preamble, head, ...blocks]);
     const whole = { records: blocks.length + 1, checksum: crc32(before) };
     const endingWith = (end: typeof whole) => Buffer.concat([before, encodeEnd(end)]);
     load(endingWith(whole));
     expect(damage(endingWith({ ...whole, records: 2 }))).toContain("records, not 2");
-    expect(damage(endingWith({ ...whole, checksum: 1 }))).toContain("checksum of the whole");
+    expect(damage(endingWith({ ...whole, checksum: 1 }))).toContain("file checksum mismatch");
   });
 
-  test("a state that is not the one the head speaks of", () => {
+  test("is rejected if its state does not match its header", () => {
     const other = new KvProjection();
     const log = new AppliedLog(other);
     log.set("a", "1");
@@ -134,7 +136,7 @@ describe("records that are whole, yet not what they should be", () => {
     expect(damage(fileOf(encodeHead(found), block))).toContain("hash");
   });
 
-  test("a block that unpacks to more than it says, or says too much", () => {
+  test("is rejected if a block declares a wrong or excessive size", () => {
     const bomb = encodeBlock(ITEMS, new Uint8Array(BLOCK_BYTES_MAX));
     expect(bomb.length).toBeLessThan(10_000);
     const lying = bomb.slice();
@@ -147,19 +149,19 @@ describe("records that are whole, yet not what they should be", () => {
     expect(damage(fileOf(head, lying))).toContain("a block is too long");
     const saying = (...bytes: number[]) =>
       damage(fileOf(head, encodeBlock(ITEMS, new Uint8Array(bytes))));
-    expect(saying(0)).toContain("within a field");
+    expect(saying(0)).toContain("unexpected end of input");
     expect(saying(7)).toContain("unknown kind 7 of value");
   });
 });
 
-describe("a snapshot that is whole, yet another one", () => {
+describe("an intact but unexpected snapshot", () => {
   const { info } = sample;
-  test("of another cluster", () => {
+  test("from another cluster is rejected", () => {
     expect(damage(sample.bytes, { clusterId: clusterId("other") })).toContain(
       "it belongs to cluster c, not to other",
     );
   });
-  test("of another entry than its name says, or of another encoding than was announced", () => {
+  test("with a different index or checksum is rejected", () => {
     load(sample.bytes, info);
     expect(damage(sample.bytes, { ...info, lastIndex: logIndex(59) })).toContain(
       "ends with entry 60",
@@ -167,12 +169,15 @@ describe("a snapshot that is whole, yet another one", () => {
     expect(damage(sample.bytes, { ...info, lastTerm: term(2) })).toContain("of term 1");
     expect(damage(sample.bytes, { ...info, checksum: 1 })).toContain("announced");
   });
-  test.each([2, 3, 4])("of the unreleased format %d is refused, but is not damage", (version) => {
-    const preamble = encodePreamble({ ...SNAPSHOT_FORMAT, version });
-    const bytes = Buffer.concat([preamble, sample.bytes.subarray(PREAMBLE_BYTES)]);
-    expect(() => load(bytes)).toThrow(StartupError);
-  });
-  test("of a later version is no damage: it is left to the version that wrote it", () => {
+  test.each([2, 3, 4])(
+    "in the unreleased format %d is rejected but not reported as corrupt",
+    (version) => {
+      const preamble = encodePreamble({ ...SNAPSHOT_FORMAT, version });
+      const bytes = Buffer.concat([preamble, sample.bytes.subarray(PREAMBLE_BYTES)]);
+      expect(() => load(bytes)).toThrow(StartupError);
+    },
+  );
+  test("from a later version is rejected but not reported as corrupt", () => {
     const later = encodePreamble({ ...SNAPSHOT_FORMAT, version: SNAPSHOT_FORMAT.version + 1 });
     const bytes = Buffer.concat([later, sample.bytes.subarray(PREAMBLE_BYTES)]);
     expect(() => load(bytes)).toThrow(StartupError);

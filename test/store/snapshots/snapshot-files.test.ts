@@ -5,7 +5,7 @@ import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { NoSpaceError, SnapshotDamagedError } from "../../../src/store/ports";
 import { about, foldOf, itemsOf, SnapshotRig, snapshotOf } from "./snapshot-rig";
 
-/** A rig whose store is open and holds so many entries. */
+/** An open store with the given number of entries. */
 function rigWith(entries: number, options?: ConstructorParameters<typeof SnapshotRig>[0]) {
   const rig = new SnapshotRig(options);
   rig.open();
@@ -31,8 +31,8 @@ function load(receiving: ReturnType<typeof receive>) {
   }
 }
 
-describe("a snapshot that is written", () => {
-  test("holds the state as it was when it was cut, and is found under its name", () => {
+describe("writing a snapshot", () => {
+  test("stores the state of its view under the expected name", () => {
     const rig = rigWith(30);
     const { projection, snapshots } = rig.opened;
     const expected = snapshotOf(foldOf(30));
@@ -56,7 +56,7 @@ describe("a snapshot that is written", () => {
     expect(rig.fatal).toEqual([]);
   });
 
-  test("creates no file before its first slice, and leaves none when it is abandoned", () => {
+  test("creates no file before the first slice and leaves none when abandoned", () => {
     const rig = rigWith(30);
     const { projection, snapshots } = rig.opened;
     for (const slices of [0, 1, 3]) {
@@ -69,7 +69,7 @@ describe("a snapshot that is written", () => {
       expect(rig.names).toEqual([]);
       expect(() => [...cut.items()]).toThrow("released");
     }
-    // Also while its sync is under way.
+    // Abandoning also works during the sync.
     rig.write().abandon();
     const writing = snapshots.write(projection.cut(), about);
     while (!writing.writeSlice());
@@ -80,7 +80,7 @@ describe("a snapshot that is written", () => {
     expect(rig.fatal).toEqual([]);
   });
 
-  test("a sync that fails ends the store, also when nobody wants the snapshot any more", () => {
+  test("stops the store if a sync fails, even after it was abandoned", () => {
     const rig = rigWith(10);
     const writing = rig.opened.snapshots.write(rig.opened.projection.cut(), about);
     while (!writing.writeSlice());
@@ -91,20 +91,20 @@ describe("a snapshot that is written", () => {
     expect(rig.fatal.map(({ code }) => code)).toEqual(["fsync_failed"]);
   });
 
-  test("is not published before it is durable, nor behind a newer one", () => {
+  test("cannot publish before the sync or after a newer snapshot", () => {
     const rig = rigWith(10);
     const { projection, snapshots } = rig.opened;
     const writing = snapshots.write(projection.cut(), about);
     expect(() => writing.publish()).toThrow("when all of it is written");
     while (!writing.writeSlice());
-    expect(() => writing.publish()).toThrow("only durable bytes get their name");
+    expect(() => writing.publish()).toThrow("only a synced file is published");
     const old = rig.write();
     rig.append(1);
     rig.takeSnapshot();
     expect(() => old.publish()).toThrow("snapshots never go backwards");
   });
 
-  test("replaces the oldest, unless a peer is being sent that one", () => {
+  test("replaces the oldest snapshot unless it is being sent to a peer", () => {
     const rig = rigWith(0);
     const { snapshots } = rig.opened;
     const indexes = () => snapshots.published.map(({ lastIndex }) => Number(lastIndex));
@@ -131,7 +131,7 @@ describe("a snapshot that is written", () => {
     expect(rig.names.length).toBe(2);
   });
 
-  test("may use the reserve, and waits where the disk is full to the last byte", () => {
+  test("uses the reserve, and waits if the disk is completely full", () => {
     const rig = rigWith(40);
     const { projection, snapshots, store } = rig.opened;
     let used = 0;
@@ -153,7 +153,7 @@ describe("a snapshot that is written", () => {
     expect(rig.fatal).toEqual([]);
   });
 
-  test("ends the store when the disk fails a write, a sync or a name", () => {
+  test("stops the store if a write, sync or rename fails", () => {
     for (const kind of ["write", "sync", "rename", "syncDirectory", "remove"] as const) {
       const rig = rigWith(10);
       for (let count = 0; count < 2; count++) {
@@ -166,7 +166,7 @@ describe("a snapshot that is written", () => {
       try {
         rig.write().publish();
       } catch {
-        // Told below.
+        // The failure is checked below.
       }
       expect(rig.fatal.length).toBe(1);
       expect(rig.fatal[0]?.code).toBe(kind === "sync" ? "fsync_failed" : "write_failed");
@@ -174,10 +174,10 @@ describe("a snapshot that is written", () => {
   });
 });
 
-describe("a snapshot that comes in", () => {
+describe("receiving a snapshot", () => {
   const incoming = snapshotOf(foldOf(50));
 
-  test("is kept beside, checked slice by slice, and takes every other one's place", () => {
+  test("verifies it slice by slice and then replaces all other snapshots", () => {
     const rig = rigWith(10);
     const { projection, snapshots } = rig.opened;
     rig.takeSnapshot();
@@ -195,7 +195,7 @@ describe("a snapshot that comes in", () => {
     expect(snapshots.read(incoming.info, 0, 1e6)).toEqual(incoming.bytes);
   });
 
-  test("must be loaded before it is published, and begins where it ended", () => {
+  test("requires contiguous chunks and a load before publishing", () => {
     const rig = rigWith(1);
     const receiving = rig.opened.snapshots.receive(incoming.info);
     receiving.write(0, incoming.bytes.subarray(0, 10));
@@ -204,7 +204,7 @@ describe("a snapshot that comes in", () => {
     expect(() => receiving.write(10, incoming.bytes)).toThrow(SnapshotDamagedError);
   });
 
-  test("that is damaged, cut, foreign or another one is refused, and leaves nothing", () => {
+  test("rejects a corrupt, truncated or unexpected one and leaves no file", () => {
     const flipped = incoming.bytes.slice();
     flipped[200] = (flipped[200] ?? 0) ^ 1;
     const foreign = snapshotOf(foldOf(50), { clusterId: clusterId("other") });
@@ -226,7 +226,7 @@ describe("a snapshot that comes in", () => {
     }
   });
 
-  test("finds the disk full, and room again", () => {
+  test("resumes after a full disk", () => {
     const rig = rigWith(1);
     rig.disk.capacityBytes = 0;
     const receiving = rig.opened.snapshots.receive(incoming.info);
@@ -237,7 +237,7 @@ describe("a snapshot that comes in", () => {
     load(receive(rig, incoming.bytes, incoming.info));
   });
 
-  test("may be the one that is being written here", () => {
+  test("works while the same snapshot is being written locally", () => {
     const rig = rigWith(50);
     const { projection, snapshots } = rig.opened;
     const writing = snapshots.write(projection.cut(), about);
@@ -247,7 +247,7 @@ describe("a snapshot that comes in", () => {
     expect(load(receiving).state.stateHash).toBe(projection.stateHash);
   });
 
-  test("is loaded into the projection that the store was given", () => {
+  test("loads it into a projection from makeProjection", () => {
     class Watched extends KvProjection {}
     const rig = rigWith(1, { makeProjection: () => new Watched() });
     expect(rig.opened.projection).toBeInstanceOf(Watched);

@@ -35,7 +35,7 @@ function fatalError(rig: SnapshotRig): FatalError {
 }
 
 describe("a restart", () => {
-  test("begins with the newest snapshot and applies what the log holds behind it", () => {
+  test("loads the newest snapshot and applies the log after it", () => {
     const rig = withTwo();
     const { projection, recovered } = rig.open();
     const expected = snapshotOf(foldOf(20)).info;
@@ -52,7 +52,7 @@ describe("a restart", () => {
     expect(rig.opened.snapshots.published[1]).toEqual(snapshotOf(foldOf(10)).info);
   });
 
-  test("goes on to write and to publish", () => {
+  test("can write and publish snapshots afterwards", () => {
     const rig = withTwo();
     rig.open();
     rig.append(3);
@@ -62,7 +62,7 @@ describe("a restart", () => {
     expect(rig.open().projection.stateHash).toBe(foldOf(28).stateHash);
   });
 
-  test("of a store without any snapshot begins with none", () => {
+  test("starts with an empty state if there is no snapshot", () => {
     const rig = new SnapshotRig();
     rig.open();
     rig.append(7);
@@ -73,7 +73,7 @@ describe("a restart", () => {
     expect(projection.stateHash).toBe(foldOf(7).stateHash);
   });
 
-  test("removes what a crash left half written, and what should be gone", () => {
+  test("removes temporary files and obsolete snapshots", () => {
     const rig = withTwo();
     rig.open();
     rig.opened.snapshots.write(rig.opened.projection.cut(), about).writeSlice();
@@ -88,8 +88,8 @@ describe("a restart", () => {
   });
 });
 
-describe("a damaged snapshot", () => {
-  test("at any byte is set aside for the one before, and said so", () => {
+describe("a corrupt snapshot", () => {
+  test("is quarantined and reported, and the previous one is used", () => {
     const size = withTwo().disk.file(NEWEST).size;
     for (let byte = 0; byte < size; byte += 23) {
       const rig = withTwo();
@@ -103,7 +103,7 @@ describe("a damaged snapshot", () => {
     }
   });
 
-  test("at its end is noticed in an older one, too", () => {
+  test("is detected in the last record of an older snapshot", () => {
     const rig = withTwo();
     rig.disk.cut(OLDER, rig.disk.file(OLDER).size - 1);
     const { recovered } = rig.open();
@@ -114,7 +114,7 @@ describe("a damaged snapshot", () => {
     expect(indexes(rig)).toEqual([20]);
   });
 
-  test("is kept once: the next one takes its place", () => {
+  test("replaces the previously quarantined one", () => {
     const rig = withTwo();
     rig.disk.flipBit(NEWEST, 100);
     rig.open();
@@ -126,7 +126,7 @@ describe("a damaged snapshot", () => {
     expect(rig.names).toEqual([OLDER, `${next}.damaged`]);
   });
 
-  test("stops the node where the log needs it, saying how to go on, and touches nothing", () => {
+  test("stops the node without changes if the log needs it, and names the next step", () => {
     const rig = withTwo();
     for (const name of [NEWEST, OLDER]) rig.disk.flipBit(name, 100);
     for (let start = 0; start < 2; start++) {
@@ -142,14 +142,14 @@ describe("a damaged snapshot", () => {
     expect(rig.open().projection.stateHash).toBe(foldOf(25).stateHash);
   });
 
-  test("counts as forgotten where it held more than the log, wherever a start is cut off", () => {
+  test("counts as lost entries if it exceeded the log, even after an interrupted start", () => {
     const { bytes, info } = snapshotOf(foldOf(8));
     const name = "snapshot-0000000000000008-0000000000000001.balsa";
     for (let operation = 0; ; operation++) {
       const rig = new SnapshotRig();
       const { snapshots, store } = rig.open();
       rig.append(5);
-      // The log reaches the snapshot's end when that is installed, but not on the disk.
+      // The log reaches the snapshot's last index at install time, but is not durable that far.
       rig.disk.syncDelayMs = () => null;
       store.append([6, 7, 8].map(entryAt), { generation: 0, commitIndex: logIndex(5) });
       rig.disk.syncDelayMs = () => 0;
@@ -170,7 +170,7 @@ describe("a damaged snapshot", () => {
     }
   });
 
-  test("is not needed where the log is whole", () => {
+  test("is not needed if the log starts at entry 1", () => {
     const rig = new SnapshotRig();
     rig.open();
     rig.append(10);
@@ -183,7 +183,7 @@ describe("a damaged snapshot", () => {
     expect(projection.stateHash).toBe(foldOf(10).stateHash);
   });
 
-  test("is also one of another cluster; one of a later version is left alone", () => {
+  test("includes one from another cluster, but not one from a later version", () => {
     const rig = withTwo();
     const file = rig.disk.file(NEWEST);
     file.write(0, snapshotOf(foldOf(20), { clusterId: clusterId("d") }).bytes);
@@ -196,8 +196,8 @@ describe("a damaged snapshot", () => {
   });
 });
 
-describe("the power fails at every single operation", () => {
-  /** Opens what the failure left, twice, and holds it against the fold of the same entries. */
+describe("a power failure at any operation", () => {
+  /** Recovers twice and compares the state with one built from the same entries. */
   function expectWhole(rig: SnapshotRig): void {
     rig.disk.onOperation = () => null;
     for (let start = 0; start < 2; start++) {
@@ -212,7 +212,7 @@ describe("the power fails at every single operation", () => {
     }
   }
 
-  /** Lets a script die at each of its operations in turn, and the power fail with it. */
+  /** Repeats a workload with a power failure at each of its operations. */
   function failEverywhere(script: (rig: SnapshotRig) => void): void {
     for (let operation = 0; ; operation++) {
       for (const seed of [1, 2]) {
@@ -228,7 +228,7 @@ describe("the power fails at every single operation", () => {
     }
   }
 
-  test("of snapshots written, published and removed, with the log cut behind them", () => {
+  test("is survived while snapshots are written, published and removed", () => {
     failEverywhere((rig) => {
       rig.open();
       rig.append(8);
@@ -242,7 +242,7 @@ describe("the power fails at every single operation", () => {
     });
   });
 
-  test("of a snapshot that is received and installed, with the log begun anew behind it", () => {
+  test("is survived while a snapshot is received and installed", () => {
     const { bytes, info } = snapshotOf(foldOf(60));
     failEverywhere((rig) => {
       const { projection, snapshots, store } = rig.open();
@@ -267,7 +267,7 @@ describe("the power fails at every single operation", () => {
   });
 });
 
-test("the directory of another node is refused before any snapshot is looked at", () => {
+test("another node's directory is rejected before any snapshot is read", () => {
   const rig = withTwo();
   rig.disk.flipBit(NEWEST, 100);
   expect(() => rig.open({ nodeId: nodeId(2) })).toThrow(StartupError);

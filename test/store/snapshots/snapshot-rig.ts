@@ -1,4 +1,6 @@
-/** A node's store and state on a simulated disk: a log of commands, and snapshots of their fold. */
+/**
+ * A node's store on a simulated disk, with a log of commands and snapshots of the resulting state.
+ */
 
 import { encodeCommand } from "../../../src/codec/commands";
 import { encodeEntry } from "../../../src/codec/entries";
@@ -35,7 +37,7 @@ export const about: SnapshotAbout = {
   configuration: { index: logIndex(0), configuration: founders },
 };
 
-/** The whole file of a snapshot, and what it is called. */
+/** A snapshot's bytes and its metadata. */
 export function snapshotOf(
   kv: KvProjection,
   options: Partial<SnapshotAbout> = {},
@@ -54,18 +56,18 @@ export function snapshotOf(
   }
 }
 
-/** Some bytes as a snapshot is read from. */
+/** Wraps bytes as a `SnapshotSource`. */
 export const sourceOf = (bytes: Uint8Array) => ({
   path: "sample",
   size: () => bytes.length,
   read: (position: number, length: number) => bytes.slice(position, position + length),
 });
 
-/** All that a projection holds, in the order of keys. */
+/** Returns all items of a projection in key order. */
 export const itemsOf = (kv: KvProjection) =>
   pageOf(kv, { prefix: keyOfText(""), after: null, limit: 1e9, bytesMax: 1e12 }).items;
 
-/** The command of entry `index`: sets, deletes and retries, all different, over few keys. */
+/** Returns the command of entry `index`: a unique set, delete or retry on a small set of keys. */
 export function commandAt(index: number): Command {
   const key = `key ${(index * 7) % 13}${index % 5 === 0 ? " ä" : ""}`;
   if (index % 6 === 0) return deleteCommand(key);
@@ -79,7 +81,7 @@ export function entryAt(index: number): LogEntry {
   return encodeEntry({ kind: "command", command: encodeCommand(commandAt(index)) }, place);
 }
 
-/** The fold of the first `count` entries. */
+/** Returns the state after the first `count` entries. */
 export function foldOf(count: number, kv = new KvProjection()): KvProjection {
   for (let index = kv.appliedIndex + 1; index <= count; index++) kv.apply(entryAt(index));
   return kv;
@@ -141,7 +143,7 @@ export class SnapshotRig extends MortalRig {
     this.#applyAll(this.opened);
   }
 
-  /** Begins a snapshot and writes all of it, durably, without its name. */
+  /** Writes and syncs a snapshot without publishing it. */
   write(): SnapshotWriting {
     const { projection, snapshots } = this.opened;
     const writing = snapshots.write(projection.cut(), about);
@@ -151,7 +153,7 @@ export class SnapshotRig extends MortalRig {
     return writing;
   }
 
-  /** Takes a snapshot and cuts the log behind the one before it, as a node does. */
+  /** Takes a snapshot and cuts the log at the previous one, as a node does. */
   takeSnapshot(): SnapshotInfo {
     const { snapshots, store } = this.opened;
     store.roll();

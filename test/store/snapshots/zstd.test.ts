@@ -4,8 +4,8 @@ import { compress, decompress, store, unpackStored } from "../../../src/store/sn
 const LENGTHS = [0, 1, 255, 256, 65_791, 65_792, 131_072, 131_073, 300_000];
 const bytesOf = (length: number) => Uint8Array.from({ length }, (_, at) => (at * at) >>> 3);
 
-describe("compressed bytes", () => {
-  test("come back whole, whatever their length, and however they were packed", () => {
+describe("zstd", () => {
+  test("round-trips any length, compressed or stored", () => {
     for (const length of LENGTHS) {
       const bytes = bytesOf(length);
       for (const packed of [compress(bytes), store(bytes)]) {
@@ -16,16 +16,16 @@ describe("compressed bytes", () => {
     }
   });
 
-  test("that say less than they hold are refused", () => {
+  test("rejects a frame that holds more than it declares", () => {
     const bomb = compress(new Uint8Array(2 ** 24));
     const lying = new Uint8Array(bomb);
-    // Behind magic, descriptor and window.
+    // The size follows the magic number, the descriptor and the window byte.
     new DataView(lying.buffer, lying.byteOffset).setUint32(6, 70_000, true);
     expect(decompress(bomb, 2 ** 24)).not.toBeNull();
     expect(decompress(lying, 70_000)).toBeNull();
   });
 
-  test("that are cut or none at all are refused, natively and without help", () => {
+  test("rejects truncated or invalid frames with both decoders", () => {
     const stored = store(bytesOf(1000));
     for (let length = 0; length < stored.length; length++) {
       expect(decompress(stored.subarray(0, length), 1000)).toBeNull();
