@@ -36,16 +36,16 @@ import { watchRoutes } from "./watches/routes";
 import { WatchStreams } from "./watches/streams";
 
 export interface ApiOptions {
-  /** `host:port` under which this node's own API is known, besides what members announce. */
+  /** The `host:port` addresses of this node's API, in addition to those that members announce. */
   readonly apiAddresses: readonly Address[];
-  /** Absent where no client shows a certificate. */
+  /** Absent if the server does not request client certificates. */
   readonly certificateName?: CertificateName;
-  /** What an operator allows besides; nothing where absent. */
+  /** Additional hosts and origins that the operator allows. The default is none. */
   readonly allowed?: AllowedOrigins;
-  /** Called with every operating error that is answered. */
+  /** Called with every expected error that is sent to a client. */
   readonly onRefused?: (error: RequestError, request: Request) => void;
   readonly observatory: Observatory;
-  /** Without them, the dashboard and the scripts of `/openapi` are not found. */
+  /** Without these files, the dashboard and the scripts of `/openapi` respond with 404. */
   readonly staticFiles?: StaticFiles;
 }
 
@@ -57,9 +57,11 @@ interface RequestContext {
 }
 
 /**
- * Hooks are synchronous, because an asynchronous one delays every request.
- * Destructure the context in the parameter list of hooks and handlers: Elysia reads their source to
- * see what to prepare, and prepares everything for a context that is passed on whole.
+ * Creates the REST API.
+ *
+ * Hooks are synchronous, because an asynchronous hook delays every request. Destructure the context
+ * in the parameter list of hooks and handlers: Elysia reads their source to decide which fields to
+ * compute, and computes all of them if the whole context is passed on.
  */
 export function createApi(service: Service, options: ApiOptions) {
   const { clock, node } = service;
@@ -72,12 +74,12 @@ export function createApi(service: Service, options: ApiOptions) {
   const addresses = () => [...options.apiAddresses, ...node.status.announcedApiAddresses()];
   const origins = new OriginRule(addresses, options.allowed);
 
-  /** Only the request that came by a connection leads to that: to its certificate and its timer. */
-  const received = new WeakMap<Request, Request>();
+  /** Maps a rewritten request to the original, which Bun needs to look up the connection. */
+  const originals = new WeakMap<Request, Request>();
   const keepOpen = (request: Request) =>
-    served.server?.timeout(received.get(request) ?? request, 0);
+    elysia.server?.timeout(originals.get(request) ?? request, 0);
   const certificateName = (request: Request) =>
-    options.certificateName?.(received.get(request) ?? request) ?? null;
+    options.certificateName?.(originals.get(request) ?? request) ?? null;
 
   const finish = (context: RequestContext, response: Response): Response => {
     const { method, origin, route = "none", startedAtMs } = context;
@@ -92,15 +94,15 @@ export function createApi(service: Service, options: ApiOptions) {
     return finish(context, replies.problem(refusal, request));
   };
 
-  /** Nothing of the request has been read or run yet, so it simply starts over. */
+  /** Handles the request again after authentication. This is safe because its body is unread. */
   const resume = (context: RequestContext, request: Request, authenticated: Promise<unknown>) =>
     authenticated.then(
-      (): Promise<Response> => served.handle(request),
+      (): Promise<Response> => elysia.handle(request),
       (error) => refuse(context, request, error),
     );
 
-  const served = new Elysia({ normalize: false, strictPath: true });
-  const app = served
+  const elysia = new Elysia({ normalize: false, strictPath: true });
+  const app = elysia
     .decorate(requestState)
     .onRequest((context) => {
       const { request } = context;
@@ -108,13 +110,13 @@ export function createApi(service: Service, options: ApiOptions) {
       context.origin = origins.admit(request);
       if (node.status.stopping && pathOf(request.url) !== "/livez") throw shuttingDown();
       assertCluster(request.headers, node);
-      // Only Bun's server replaces bytes; requests made in this process keep their URL.
-      if (served.server !== null) assertUtf8Url(request.url);
+      // Only Bun's server replaces invalid bytes. In-process requests keep their URL.
+      if (elysia.server !== null) assertUtf8Url(request.url);
       assertPlainQuery(request.url);
       const sent = new RequestCredentials(request, certificateName);
       const isChecked = node.access.index > 0 && !isOpen(request);
       const credentials = isChecked ? service.authenticate(sent) : sent;
-      // Elysia makes a hook asynchronous if its source has a call after the keyword below.
+      // Elysia makes a hook asynchronous if it returns the result of a call, so use a variable.
       let response: Promise<Response> | undefined;
       if (credentials instanceof Promise) {
         const { origin, startedAtMs } = context;
@@ -128,14 +130,14 @@ export function createApi(service: Service, options: ApiOptions) {
       }
     })
     .onError(async ({ code, error, request, route, set, startedAtMs, origin }) => {
-      // Elysia would put 500 in place of the 200 of a request that is handled again.
+      // Otherwise Elysia replaces the 200 of a rewritten request with 500.
       set.status = 200;
       const failed = { method: request.method, route, startedAtMs, origin };
       if (code === "NOT_FOUND") {
-        const found = withFullUrl(request) ?? unrouted.withKeyEscaped(request);
-        if (found === null) return finish(failed, unrouted.answer(request));
-        received.set(found, received.get(request) ?? request);
-        return served.handle(found);
+        const rewritten = withFullUrl(request) ?? unrouted.withKeyEscaped(request);
+        if (rewritten === null) return finish(failed, unrouted.answer(request));
+        originals.set(rewritten, originals.get(request) ?? request);
+        return elysia.handle(rewritten);
       }
       const expected = requestErrorIn(error) ?? (code === "VALIDATION" ? invalidPart(error) : null);
       return refuse(failed, request, expected ?? error);
@@ -153,9 +155,9 @@ export function createApi(service: Service, options: ApiOptions) {
     .use(inspectionRoutes(observatory, service, replies))
     .use(dashboardRoutes(addresses, replies, options.staticFiles))
     .use(healthRoutes(service, metrics, replies));
-  const described = app.use(openApiRoutes(app, replies, options.staticFiles));
-  unrouted.learn(described.routes);
-  return described;
+  const api = app.use(openApiRoutes(app, replies, options.staticFiles));
+  unrouted.learn(api.routes);
+  return api;
 }
 
 export type Api = ReturnType<typeof createApi>;

@@ -31,7 +31,7 @@ const PAGE = `<!doctype html>
 <head>
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
-<title>Balsa: the HTTP interface</title>
+<title>Balsa REST API</title>
 <link rel="icon" href="data:,">
 <link rel="stylesheet" href="/openapi/page.css">
 </head>
@@ -42,7 +42,7 @@ const PAGE = `<!doctype html>
 </body>
 </html>
 `;
-const START = `SwaggerUIBundle({
+const START_SCRIPT = `SwaggerUIBundle({
   url: "/openapi/json",
   dom_id: "#page",
   deepLinking: true,
@@ -50,7 +50,7 @@ const START = `SwaggerUIBundle({
 });
 `;
 
-/** Describes the routes that `app` has when the document is first asked for. */
+/** Serves the OpenAPI document. It is generated from the routes of `app` on the first request. */
 export function openApiRoutes(app: AnyElysia, replies: Replies, files: StaticFiles | undefined) {
   const swaggerFile = (name: string): Blob => {
     if (files === undefined) throw nothingAt(`/openapi/${name}`);
@@ -63,17 +63,17 @@ export function openApiRoutes(app: AnyElysia, replies: Replies, files: StaticFil
   return new Elysia({ normalize: false })
     .get("/openapi", () => replies.body(PAGE, { type: "text/html; charset=utf-8", headers }), {
       query: NoQuery,
-      detail: { summary: "This description, as a page", tags: ["Health"] },
+      detail: { summary: "Browse the API documentation", tags: ["Health"] },
     })
     .get(
       "/openapi/json",
       () => {
-        document ??= JSON.stringify(describe(app), withoutErrors);
+        document ??= JSON.stringify(generateDocument(app), withoutErrors);
         return replies.json(document);
       },
-      { query: NoQuery, detail: { summary: "This description", tags: ["Health"] } },
+      { query: NoQuery, detail: { summary: "Get the OpenAPI document", tags: ["Health"] } },
     )
-    .get("/openapi/page.js", () => replies.body(START, script), hidden)
+    .get("/openapi/page.js", () => replies.body(START_SCRIPT, script), hidden)
     .get(
       "/openapi/bundle.js",
       () => replies.body(swaggerFile("swagger-ui-bundle.js"), script),
@@ -91,25 +91,25 @@ const withoutErrors = (name: string, value: unknown): unknown =>
   name === "error" && typeof value === "string" ? undefined : value;
 
 interface ParameterSchema {
-  /** Of a number's text. */
+  /** Present if the parameter is a number. */
   readonly minimum?: number;
-  /** Whether a query may give it more than once. */
+  /** Whether the parameter may be repeated. */
   readonly isRepeated?: boolean;
 }
-/** A generated operation, as far as it is completed here. */
+/** The fields of a generated operation that `completeOperation` reads. */
 interface Operation {
   readonly parameters?: readonly { readonly schema: ParameterSchema }[];
   readonly responses?: Readonly<Record<string, { readonly description?: string }>>;
 }
 
-/** Generates the document, and adds what the code checks without a schema. */
-function describe(app: AnyElysia) {
+/** Generates the document, and adds the headers and bodies that are validated without a schema. */
+function generateDocument(app: AnyElysia) {
   const { paths, components } = toOpenAPISchema(app);
   for (const { hooks, method, path } of app.routes) {
     const name = method.toLowerCase();
     const operations: Record<string, unknown> = paths[path.replaceAll(/:(\w+)/g, "{$1}")] ?? {};
     const operation = operations[name];
-    if (operation) operations[name] = complete(operation, hooks.body);
+    if (operation) operations[name] = completeOperation(operation, hooks.body);
   }
   return {
     openapi: "3.1.0",
@@ -117,20 +117,20 @@ function describe(app: AnyElysia) {
       title: "Balsa",
       version: "1",
       description:
-        "A distributed key-value store with Raft consensus. Every node takes every request. " +
-        "Every answer carries `X-Balsa-Cluster`, `X-Balsa-Node` and, where known, " +
+        "A distributed key-value store with Raft consensus. Any node accepts any request. " +
+        "Every response carries `X-Balsa-Cluster`, `X-Balsa-Node` and, if known, " +
         "`X-Balsa-Leader`, `X-Balsa-Term` and `X-Balsa-Revision`.",
     },
     servers: [{ url: "/" }],
-    // Once accounts are enabled; until then none is needed.
+    // Credentials are needed only while authentication is on.
     security: [{}, { token: [] }, { password: [] }],
     tags: [
       { name: "Keys", description: "Keys and their values." },
-      { name: "Coordination", description: "What lasts while somebody keeps it up." },
-      { name: "Cluster", description: "The nodes and their log." },
-      { name: "Access", description: "Accounts, and what they may do." },
-      { name: "Inspection", description: "What a node's machines do, and why." },
-      { name: "Health", description: "What watches over a node." },
+      { name: "Coordination", description: "Leases, locks and elections." },
+      { name: "Cluster", description: "Membership, the log, snapshots and backups." },
+      { name: "Access", description: "Authentication, accounts and rights." },
+      { name: "Inspection", description: "State machines and diagnostics." },
+      { name: "Health", description: "Health probes, metrics and API documentation." },
     ],
     paths,
     components: {
@@ -148,37 +148,52 @@ const PROBLEM = {
   "application/problem+json": { schema: { $ref: "#/components/schemas/Problem" } },
 };
 const CONDITION_HEADERS = [
-  header("If-Match", IF_MATCH_PATTERN, "Only if one of these is the key's `ETag`; `*`: any."),
-  header("If-None-Match", IF_NONE_MATCH_PATTERN, "Only if none of these is; `*`: no such key."),
+  header(
+    "If-Match",
+    IF_MATCH_PATTERN,
+    "Write only if the key's `ETag` is listed. `*`: only if the key exists.",
+  ),
+  header(
+    "If-None-Match",
+    IF_NONE_MATCH_PATTERN,
+    "Write only if the key's `ETag` is not listed. `*`: only if the key is absent.",
+  ),
 ];
-const RETRIED = header(
+const IDEMPOTENCY_HEADER = header(
   "Idempotency-Key",
   IDEMPOTENCY_KEY_PATTERN,
   "Makes a retry safe, on any node.",
 );
-const HELD = header("If-None-Match", ".", "Answers 304 if one of these tags is the key's `ETag`.");
+const REVALIDATION_HEADER = header(
+  "If-None-Match",
+  ".",
+  "Responds with 304 if the key's `ETag` is listed.",
+);
 
 function header(name: string, pattern: string, description: string) {
   return { name, in: "header", required: false, description, schema: { type: "string", pattern } };
 }
 
-/** What a parameter is: schemas of paths and queries describe its text. */
-function plain({ isRepeated, ...schema }: ParameterSchema): object {
+/** Converts a parameter's schema, which describes a string, to the type that it represents. */
+function parameterSchema({ isRepeated, ...schema }: ParameterSchema): object {
   if (isRepeated) return { type: "array", items: schema };
   return schema.minimum === undefined ? schema : { ...schema, type: "integer" };
 }
 
-function complete(operation: Operation, body: TSchema | undefined) {
+function completeOperation(operation: Operation, body: TSchema | undefined) {
   const { parameters = [], responses = { 200: {} } } = operation;
   const headers = [
     ...("412" in responses ? CONDITION_HEADERS : []),
-    ...("422" in responses ? [RETRIED] : []),
-    ...("304" in responses ? [HELD] : []),
+    ...("422" in responses ? [IDEMPOTENCY_HEADER] : []),
+    ...("304" in responses ? [REVALIDATION_HEADER] : []),
   ];
   return {
     ...operation,
     parameters: [
-      ...parameters.map(({ schema, ...parameter }) => ({ ...parameter, schema: plain(schema) })),
+      ...parameters.map(({ schema, ...parameter }) => ({
+        ...parameter,
+        schema: parameterSchema(schema),
+      })),
       ...headers,
     ],
     // The generator leaves out bodies that a custom parser reads. One with a default is optional.
@@ -189,13 +204,16 @@ function complete(operation: Operation, body: TSchema | undefined) {
       },
     }),
     responses: Object.fromEntries(
-      Object.entries(responses).map(([status, response]) => [status, answer(status, response)]),
+      Object.entries(responses).map(([status, response]) => [
+        status,
+        describeResponse(status, response),
+      ]),
     ),
   };
 }
 
-function answer(status: string, response: { readonly description?: string }) {
+function describeResponse(status: string, response: { readonly description?: string }) {
   if (status === "304") return { description: response.description };
-  if (Number(status) < 400) return { description: "As asked.", ...response };
-  return { description: `A problem of status ${status}.`, content: PROBLEM };
+  if (Number(status) < 400) return { description: "Success.", ...response };
+  return { description: `An error with status ${status}.`, content: PROBLEM };
 }

@@ -1,6 +1,6 @@
 /**
- * What requests may say. Paths and queries use Elysia's `t`, which also reads booleans out of their
- * text; bodies use TypeBox itself.
+ * Request schemas. Paths and queries use Elysia's `t`, which also parses booleans from strings.
+ * Bodies use plain TypeBox.
  */
 import { Type } from "@sinclair/typebox";
 import { t } from "elysia";
@@ -18,13 +18,13 @@ import { closed, JsonValue, Key, LEASE_PATTERN } from "./schemas";
 interface WholeNumber {
   readonly minimum: number;
   readonly maximum: number;
-  /** The answer's `detail` for anything else. */
+  /** The `detail` of the error for an invalid value. */
   readonly error: string;
   readonly description?: string;
   readonly examples?: readonly number[];
 }
 
-/** A number in a path or query, in digits alone: `1e0`, `0x1`, `+1` and `01` are refused. */
+/** A decimal integer in a path or query. `1e0`, `0x1`, `+1` and `01` are rejected. */
 const wholeNumber = (options: WholeNumber) =>
   t
     .Transform(t.String(options))
@@ -36,19 +36,19 @@ const wholeNumber = (options: WholeNumber) =>
     .Encode(String);
 
 /**
- * The same in its text, for the routes that must be fast: where one parameter is a `Transform`,
- * Elysia decodes every query at length, an absent one, too. `readWholeNumber` reads it.
+ * Like `wholeNumber`, but leaves the value a string for `readWholeNumber` to parse. Hot routes use
+ * it, because one `Transform` makes Elysia run its slow decoder on every query, even an empty one.
  */
 const wholeNumberText = (options: Omit<WholeNumber, "minimum" | "maximum">) =>
   t.String({ ...options, pattern: "^[1-9][0-9]{0,15}$" });
 
-export const limit = (maximum: number, unasked: number) =>
+export const limit = (maximum: number, defaultLimit: number) =>
   t.Optional(
     wholeNumber({
       minimum: 1,
       maximum,
       error: `limit must be an integer from 1 to ${maximum}`,
-      description: `Items a page; ${unasked} where absent.`,
+      description: `The maximum number of items per page. Default: ${defaultLimit}.`,
     }),
   );
 export const from = (what: string, description: string) =>
@@ -68,7 +68,7 @@ const timeout = t.Optional(
   t.String({
     pattern: DURATION_PATTERN,
     error: TIMEOUT_RULE,
-    description: "How long the request may take, 1ms to 60s; 5s where absent.",
+    description: "How long the request may take, from 1ms to 60s. Default: 5s.",
     examples: ["2s"],
   }),
 );
@@ -76,8 +76,8 @@ const consistency = t.Optional(
   t.UnionEnum(["linearizable", "stale"], {
     error: "consistency must be linearizable or stale",
     description:
-      "`stale` answers at once from this node's own copy, labelled with its age in " +
-      "`X-Balsa-Staleness-Ms`; `linearizable` where absent.",
+      "`stale` reads this node's local copy without waiting, and reports its age in " +
+      "`X-Balsa-Staleness-Ms`. Default: `linearizable`.",
   }),
 );
 
@@ -85,16 +85,16 @@ export const REVISION_RULE = "revision must be an integer, 1 or more";
 const atRevision = t.Optional(
   wholeNumberText({
     error: REVISION_RULE,
-    description: "Reads what was there at this revision; the present where absent.",
+    description: "The revision to read at. Default: the current revision.",
     examples: [7],
   }),
 );
 
-export const LEASE_RULE = "lease must be the number of a lease";
+export const LEASE_RULE = "lease must be a lease ID";
 const lease = (name: string, description: string) =>
   t.String({
     pattern: LEASE_PATTERN,
-    error: `${name} must be the number of a lease`,
+    error: `${name} must be a lease ID`,
     description,
     examples: ["1204"],
   });
@@ -102,7 +102,7 @@ const lease = (name: string, description: string) =>
 export const NoQuery = t.Object({}, closed);
 export const SetQuery = t.Object(
   {
-    lease: t.Optional(lease("lease", "The key ends with this lease.")),
+    lease: t.Optional(lease("lease", "Attaches the key to this lease.")),
     timeout,
   },
   closed,
@@ -114,7 +114,7 @@ export const LockQuery = t.Object(
       t.String({
         pattern: DURATION_PATTERN,
         error: WAIT_RULE,
-        description: "How long to wait in turn, up to 10m; tries once where absent.",
+        description: "How long to wait in the queue, up to 10m. Default: do not wait.",
         examples: ["30s"],
       }),
     ),
@@ -127,8 +127,8 @@ export const ReleaseQuery = t.Object(
     token: wholeNumber({
       minimum: 1,
       maximum: Number.MAX_SAFE_INTEGER,
-      error: "token must be that of the answer to the request for the lock",
-      description: "The token of whoever is to go.",
+      error: "token must be the fencing token that the lock request returned",
+      description: "The fencing token of the holder or waiter to remove.",
       examples: [1207],
     }),
     timeout,
@@ -137,7 +137,7 @@ export const ReleaseQuery = t.Object(
 );
 export const LeasesQuery = t.Object(
   {
-    after: t.Optional(lease("after", "`next_after` of the page before.")),
+    after: t.Optional(lease("after", "The `next_after` of the previous page.")),
     limit: limit(LEASES_ITEMS_MAX, LEASES_ITEMS_MAX),
     timeout,
   },
@@ -147,10 +147,10 @@ export const TimeoutQuery = t.Object({ timeout }, closed);
 export const ReadQuery = t.Object({ consistency, revision: atRevision, timeout }, closed);
 export const ListQuery = t.Object(
   {
-    prefix: t.Optional(t.String({ description: "Only keys that begin so." })),
+    prefix: t.Optional(t.String({ description: "Lists only keys with this prefix." })),
     limit: limit(LIST_ITEMS_MAX, LIST_ITEMS_MAX),
-    cursor: t.Optional(t.String({ description: "`next_cursor` of the page before." })),
-    keys_only: flag("keys_only", "Leaves the values out."),
+    cursor: t.Optional(t.String({ description: "The `next_cursor` of the previous page." })),
+    keys_only: flag("keys_only", "Omits the values."),
     revision: atRevision,
     consistency,
     timeout,
@@ -161,14 +161,14 @@ const keyEncoding = (description: string) =>
   t.Optional(t.Literal("base64", { error: "key_encoding must be base64, or absent", description }));
 export const HistoryQuery = t.Object(
   {
-    key: t.String({ description: "The key whose changes are wanted.", examples: ["name"] }),
-    key_encoding: keyEncoding("`key` stands for bytes."),
+    key: t.String({ description: "The key whose history to list.", examples: ["name"] }),
+    key_encoding: keyEncoding("`key` is base64-encoded bytes."),
     before: t.Optional(
       wholeNumber({
         minimum: 1,
         maximum: Number.MAX_SAFE_INTEGER,
         error: "before must be a revision, 1 or more",
-        description: "Only changes before this revision: `next_before` of the page before.",
+        description: "Lists only changes before this revision. Pass the previous `next_before`.",
         examples: [7],
       }),
     ),
@@ -183,22 +183,22 @@ export const WatchQuery = t.Object(
     key: t.Optional(
       t.String({
         isRepeated: true,
-        description: "A key to watch; may be given several times, together with prefixes.",
+        description: "A key to watch. It may be repeated, and combined with `prefix`.",
         examples: ["name"],
       }),
     ),
     prefix: t.Optional(
       t.String({
         isRepeated: true,
-        description: "Watches all keys that begin so; an empty one is for every key.",
+        description: "Watches all keys with this prefix. An empty prefix matches all keys.",
       }),
     ),
-    key_encoding: keyEncoding("Every `key` and `prefix` stands for bytes."),
+    key_encoding: keyEncoding("Every `key` and `prefix` is base64-encoded bytes."),
     from: from(
       "a revision",
-      "The first revision wanted; what comes after the request where absent.",
+      "The first revision to report. Default: only changes after the request.",
     ),
-    previous: flag("previous", "With what each key was just before."),
+    previous: flag("previous", "Includes the previous version of each changed key."),
     timeout,
   },
   closed,
@@ -206,22 +206,22 @@ export const WatchQuery = t.Object(
 export const LogQuery = t.Object(
   {
     timeout,
-    from: from("an index", "The first index wanted; the first there is where absent."),
+    from: from("an index", "The first index to return. Default: the oldest one in the log."),
     limit: limit(LOG_ITEMS_MAX, LOG_ITEMS_DEFAULT),
   },
   closed,
 );
 export const AddMemberQuery = t.Object(
   {
-    learner: flag("learner", "Stays a learner: gets the log, and has no say."),
-    wait: flag("wait", "Answer when it is what it is to become, or when the time is up."),
+    learner: flag("learner", "Keeps the node a learner, which receives the log but does not vote."),
+    wait: flag("wait", "Waits until the member reaches its final state, or until the timeout."),
     timeout,
   },
   closed,
 );
 export const RemoveMemberQuery = t.Object(
   {
-    force: flag("force", "Even if those who are left and reachable are no majority."),
+    force: flag("force", "Removes it even if the reachable remaining voters are not a quorum."),
     timeout,
   },
   closed,
@@ -246,7 +246,7 @@ export const LockParams = t.Object({
     examples: ["job"],
   }),
 });
-export const LeaseParams = t.Object({ lease: lease("lease", "The number of the lease.") });
+export const LeaseParams = t.Object({ lease: lease("lease", "The lease ID.") });
 export const MemberParams = t.Object({ id: wholeNumber(memberIds) });
 
 export const SetBody = Type.Object({ key: Key, value: JsonValue }, closed);
@@ -255,7 +255,7 @@ export const CompactBody = Type.Object(
     revision: Type.Integer({
       minimum: 1,
       maximum: Number.MAX_SAFE_INTEGER,
-      description: "The oldest revision that can still be read then.",
+      description: "The oldest revision that remains readable.",
       examples: [900],
     }),
   },
@@ -263,18 +263,18 @@ export const CompactBody = Type.Object(
 );
 const MemberId = Type.Integer(memberIds);
 const PeerAddress = Type.String({
-  description: "`host:port` of its peer port, as the other members dial it.",
+  description: "The `host:port` at which other members reach the node's peer port.",
   examples: ["127.0.0.1:9084"],
 });
 export const AddMemberBody = Type.Object({ id: MemberId, peer_address: PeerAddress }, closed);
 export const ChangeMemberBody = Type.Object(
   {
     peer_address: Type.Optional(PeerAddress),
-    learner: Type.Optional(Type.Boolean({ description: "False makes a voter of a learner, now." })),
+    learner: Type.Optional(Type.Boolean({ description: "False promotes a learner immediately." })),
   },
   closed,
 );
 export const TransferBody = Type.Object(
   { to: Type.Optional(MemberId) },
-  { ...closed, default: {}, description: "May be absent: to the best voter then." },
+  { ...closed, default: {}, description: "Optional. Without `to`, the leader picks a voter." },
 );

@@ -1,4 +1,4 @@
-/** Signing in. Accounts and their rights are managed by `balsa auth`. */
+/** Handlers of etcd's Auth service. Only sign-in is supported: `balsa auth` manages accounts. */
 import type { Handlers } from "./calls";
 import { etcdError, withErrors } from "./errors";
 import { METHODS } from "./protocol/methods";

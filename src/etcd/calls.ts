@@ -1,4 +1,4 @@
-/** The types of etcd's handlers, and the one way from a handler into the service. */
+/** The types of the etcd handlers, and `Call`, through which they reach the service. */
 import type { CallContext, Streaming, Unary } from "../grpc/calls";
 import { TXN_BYTES_MAX } from "../model/limits";
 import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "../model/service-request";
@@ -11,7 +11,7 @@ type Methods = typeof METHODS;
 type RequestOf<M extends MethodPath> = Message<Methods[M]["request"]>;
 type ResponseOf<M extends MethodPath> = Draft<Methods[M]["answer"]>;
 
-/** What gRPC and the gateway serve. A missing method responds with UNIMPLEMENTED. */
+/** The methods that gRPC and the gateway serve. A missing one responds with UNIMPLEMENTED. */
 export type Calls = {
   readonly [M in MethodPath]?: Methods[M]["kind"] extends "unary"
     ? Unary<RequestOf<M>, ResponseOf<M>>
@@ -25,7 +25,7 @@ export type Handlers = {
     : (requests: AsyncIterable<RequestOf<M>>, call: Call) => AsyncIterable<ResponseOf<M>>;
 };
 
-/** etcd's own limit: 5 s and two election timeouts. */
+/** The same request timeout as in etcd: 5 s plus two election timeouts. */
 const CALL_MS_MAX = 7_000;
 /** A client that stops reading may block the large responses of others for this long. */
 export const RESPONSE_HOLD_MS_MAX = 30_000;
@@ -39,7 +39,7 @@ export class Call {
     readonly credentials: Credentials,
   ) {}
 
-  /** Makes a request of the service, by default within the time that the client has left. */
+  /** Sends a request to the service. The default timeout is the client's remaining time. */
   send<Kind extends ServiceKind>(
     request: ServiceRequestOf<Kind>,
     { bodyBytes = 0, timeoutMs = this.#timeLeftMs() }: Partial<CallOptions> = {},

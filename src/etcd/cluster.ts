@@ -1,4 +1,4 @@
-/** Members: listing, adding, moving, promoting and removing them. */
+/** Handlers of etcd's Cluster service, which lists and changes the members. */
 import { readReachableAddress } from "../base/addresses";
 import type { MemberStatus } from "../model/cluster-status";
 import { type NodeId, nodeId } from "../model/types";
@@ -6,7 +6,7 @@ import type { Call, Handlers } from "./calls";
 import { etcdError, withErrors } from "./errors";
 import type { Draft } from "./protocol/messages";
 
-/** Too short to query other nodes, so the response has what this node already knows. */
+/** A timeout too short to query other nodes, so the response uses only local state. */
 export const LOCAL_VIEW = { timeoutMs: 1 };
 
 export const clusterHandlers = {
@@ -17,7 +17,7 @@ export const clusterHandlers = {
 
   /** Takes the next free ID. Unless it is a learner, the node is promoted once it has caught up. */
   "/etcdserverpb.Cluster/MemberAdd": async ({ isLearner: stays, peerURLs }, call) => {
-    const peerAddress = addressIn(peerURLs);
+    const peerAddress = parsePeerUrls(peerURLs);
     const { members, removed } = await call.send({ kind: "members" }, LOCAL_VIEW);
     // kubeadm continues if it finds that the member already exists.
     if (members.some((member) => member.peerAddress === peerAddress)) {
@@ -25,22 +25,26 @@ export const clusterHandlers = {
     }
     const id = nodeId(Math.max(...members.map((member) => member.id), ...removed, 0) + 1);
     const { member } = await call.send({ kind: "addMember", id, peerAddress, stays, waits: false });
-    return { ...(await memberList(call)), member: { ...memberOf(member), isLearner: stays } };
+    return { ...(await memberList(call)), member: { ...toEtcdMember(member), isLearner: stays } };
   },
 
   "/etcdserverpb.Cluster/MemberRemove": async ({ ID }, call) => {
-    const change = { kind: "remove", id: idOf(ID), force: false } as const;
+    const change = { kind: "remove", id: toNodeId(ID), force: false } as const;
     await call.send({ kind: "changeMembers", change });
     return memberList(call);
   },
 
   "/etcdserverpb.Cluster/MemberUpdate": async ({ ID, peerURLs }, call) => {
-    await call.send({ kind: "updateMember", peerAddress: addressIn(peerURLs), id: idOf(ID) });
+    await call.send({
+      kind: "updateMember",
+      peerAddress: parsePeerUrls(peerURLs),
+      id: toNodeId(ID),
+    });
     return memberList(call);
   },
 
   "/etcdserverpb.Cluster/MemberPromote": async ({ ID }, call) => {
-    const id = idOf(ID);
+    const id = toNodeId(ID);
     const { state } = await call.send({ kind: "member", id }, LOCAL_VIEW);
     if (state === "voter") throw etcdError("notALearner");
     await withErrors(call.send({ kind: "updateMember", id, learner: false }), {
@@ -52,11 +56,11 @@ export const clusterHandlers = {
 
 async function memberList(call: Call): Promise<Draft<"MemberListResponse">> {
   const { members } = await call.send({ kind: "members" }, LOCAL_VIEW);
-  return { header: call.headers.withoutRevision(), members: members.map(memberOf) };
+  return { header: call.headers.withoutRevision(), members: members.map(toEtcdMember) };
 }
 
 /** A member that has never connected has no name, so clients skip it. */
-const memberOf = ({ etcdUrl, id, peerAddress, state }: MemberStatus): Draft<"Member"> => ({
+const toEtcdMember = ({ etcdUrl, id, peerAddress, state }: MemberStatus): Draft<"Member"> => ({
   ID: BigInt(id),
   name: state === "joining" ? "" : `node-${id}`,
   peerURLs: [`http://${peerAddress}`],
@@ -64,13 +68,13 @@ const memberOf = ({ etcdUrl, id, peerAddress, state }: MemberStatus): Draft<"Mem
   isLearner: state !== "voter",
 });
 
-function idOf(id: bigint): NodeId {
+function toNodeId(id: bigint): NodeId {
   if (id < 1n || id > BigInt(Number.MAX_SAFE_INTEGER)) throw etcdError("memberNotFound");
   return nodeId(Number(id));
 }
 
 /** A member has exactly one address. */
-function addressIn(urls: readonly string[]): string {
+function parsePeerUrls(urls: readonly string[]): string {
   const [url = "", ...others] = urls;
   const address = url.replace(/^https?:\/\//, "").replace(/\/$/, "");
   const isReachable = typeof readReachableAddress(address) !== "string";

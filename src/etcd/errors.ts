@@ -1,4 +1,4 @@
-/** What etcd says when it refuses something. Its clients compare code and text to the letter. */
+/** etcd's errors. Its clients compare both the status code and the exact message. */
 import { GrpcError, STATUS } from "../grpc/calls";
 import { RequestError } from "../model/errors";
 
@@ -21,7 +21,7 @@ const ERRORS = {
   leaseNotFound: [STATUS.NOT_FOUND, "requested lease not found"],
   leaseExists: [STATUS.FAILED_PRECONDITION, "lease already exists"],
   leaseTtlTooLarge: [STATUS.OUT_OF_RANGE, "too large lease TTL"],
-  hashInThePast: [STATUS.UNIMPLEMENTED, "a hash is only of the present revision here"],
+  hashInThePast: [STATUS.UNIMPLEMENTED, "only the current revision can be hashed"],
   memberNotFound: [STATUS.NOT_FOUND, "member not found"],
   notLeader: [STATUS.FAILED_PRECONDITION, "not leader"],
   badTransferee: [STATUS.FAILED_PRECONDITION, "bad leader transferee"],
@@ -40,7 +40,7 @@ const ERRORS = {
   forbidden: [STATUS.PERMISSION_DENIED, "permission denied"],
   authNotEnabled: [STATUS.FAILED_PRECONDITION, "authentication is not enabled"],
   managedElsewhere: [STATUS.UNIMPLEMENTED, "accounts are managed by balsa auth"],
-  authEnabled: [STATUS.UNAVAILABLE, "accounts are needed now; call again"],
+  authEnabled: [STATUS.UNAVAILABLE, "authentication was turned on; retry the call"],
   noSnapshot: [STATUS.UNIMPLEMENTED, "no snapshot in etcd's format; use balsa backup"],
 } as const;
 export type EtcdErrorName = keyof typeof ERRORS;
@@ -50,7 +50,7 @@ export function etcdError(name: EtcdErrorName): GrpcError {
   return new GrpcError(code, `etcdserver: ${text}`);
 }
 
-const NAMES: Partial<Record<RequestError["code"], EtcdErrorName>> = {
+const ETCD_ERROR_BY_CODE: Partial<Record<RequestError["code"], EtcdErrorName>> = {
   compacted: "compacted",
   forbidden: "forbidden",
   unauthenticated: "invalidToken",
@@ -66,22 +66,25 @@ const NAMES: Partial<Record<RequestError["code"], EtcdErrorName>> = {
   too_large: "tooLarge",
 };
 
-/** Of errors that etcd doesn't have. */
-const STATUSES: Partial<Record<RequestError["code"], number>> = {
+/** gRPC statuses for the errors that have no equivalent in etcd. */
+const STATUS_BY_CODE: Partial<Record<RequestError["code"], number>> = {
   membership_conflict: STATUS.FAILED_PRECONDITION,
   not_enabled: STATUS.UNAVAILABLE,
 };
 
 /**
- * The error that a client of etcd is told in place of one of ours. Where nobody knows what became
- * of a write, only a timeout says so: clients may repeat a write after any other error.
+ * Translates an error for an etcd client. A write with an unknown outcome must be reported as a
+ * timeout, because clients may retry after any other error.
  */
 export function etcdErrorOf({ code, facts }: RequestError): GrpcError {
   if (code === "internal") return new GrpcError(STATUS.INTERNAL, "internal error");
   if (facts.outcome === "unknown") return etcdError("timeout");
-  const name = NAMES[code];
+  const name = ETCD_ERROR_BY_CODE[code];
   if (name !== undefined) return etcdError(name);
-  return new GrpcError(STATUSES[code] ?? STATUS.INVALID_ARGUMENT, `etcdserver: ${facts.detail}`);
+  return new GrpcError(
+    STATUS_BY_CODE[code] ?? STATUS.INVALID_ARGUMENT,
+    `etcdserver: ${facts.detail}`,
+  );
 }
 
 /** Resolves to null if the lease or lock entry does not exist. */

@@ -1,6 +1,6 @@
 /**
- * etcd's API as JSON over HTTP: `POST /v3/kv/range` and the like. A call that answers several
- * messages sends each as one line, and as one chunk, because some clients read chunk by chunk.
+ * etcd's API as JSON over HTTP, such as `POST /v3/kv/range`. A streaming call sends each message as
+ * one line in its own chunk, because some clients parse chunk by chunk.
  */
 import { concatBytes, utf8Bytes } from "../base/bytes";
 import { BodyWriter } from "../base/streams";
@@ -29,14 +29,14 @@ const HTTP_STATUS: Readonly<Record<number, number>> = {
   [STATUS.UNAVAILABLE]: 503,
   [STATUS.DEADLINE_EXCEEDED]: 504,
 };
-/** Also of earlier versions of etcd. */
+/** Matches `/v3`, and the prefixes that earlier versions of etcd used. */
 const PREFIX = /^\/v3(alpha|beta)?(?=\/)/;
 
 /** Fits the largest gRPC message in base64, with the JSON around it. */
 export const GATEWAY_BODY_BYTES_MAX = 3 * 1024 * 1024;
 /**
- * Objects, arrays and commas in a body. They determine the cost of parsing; the largest valid
- * transaction has fewer than a quarter of this.
+ * The maximum number of objects, arrays and commas in a body, which determine the cost of parsing.
+ * The largest valid transaction has less than a quarter of this.
  */
 export const GATEWAY_BODY_ITEMS_MAX = 32_768;
 /** HAProxy checks health with OPTIONS unless it is configured otherwise. */
@@ -51,7 +51,7 @@ export class Gateway {
   constructor(
     private readonly service: Service,
     private readonly calls: Calls,
-    /** The memory of the process, for `/metrics`. */
+    /** Returns the resident memory of the process, for `/metrics`. */
     private readonly residentBytes: () => number | null = () => null,
   ) {}
 
@@ -64,12 +64,12 @@ export class Gateway {
   }
 
   async #route(request: Request): Promise<Response> {
-    const url = urlOf(request);
+    const url = parseUrl(request);
     const { pathname } = url;
     const path = PREFIX.test(pathname) ? routes.get(pathname.replace(PREFIX, "")) : undefined;
     if (PROBE_METHODS.includes(request.method)) {
       const probed = await this.#probe(url, request).catch((error) =>
-        refusal(this.#errorOf(error)),
+        errorResponse(this.#toGrpcError(error)),
       );
       if (probed !== null) return probed;
     }
@@ -77,16 +77,16 @@ export class Gateway {
     if (request.method === "OPTIONS") return new Response(null);
     if (path === undefined) return new Response("Not Found", { status: 404 });
     if (request.method !== "POST") return new Response("Method Not Allowed", { status: 405 });
-    // Only a page in a browser says where it comes from, and no page has to write here.
+    // Only browsers send `Origin`, and web pages must not be able to use the gateway.
     if (request.headers.has("origin")) return new Response("Forbidden", { status: 403 });
     try {
       return await this.#call(path, request);
     } catch (error) {
-      return refusal(this.#errorOf(error));
+      return errorResponse(this.#toGrpcError(error));
     }
   }
 
-  /** Health is for everybody; metrics are for those who have an account, as by the other API. */
+  /** Health probes need no account. `/metrics` needs one, as it does in the REST API. */
   async #probe(url: URL, { headers }: Request): Promise<Response | null> {
     if (url.pathname !== "/metrics") return answerProbe(this.service.node, url);
     const credentials = credentialsIn({ metadata: new Map(headers), certificateName: null });
@@ -124,25 +124,25 @@ export class Gateway {
         throw error;
       }
     }
-    const answers = (call as AnyStreaming)(only(message), context);
-    const lineOf = (answer: object) => ({ result: toJson(method.answer, answer) });
-    const body = this.#lines(answers, { lineOf, client });
+    const responses = (call as AnyStreaming)(singleItem(message), context);
+    const toLine = (answer: object) => ({ result: toJson(method.answer, answer) });
+    const body = this.#streamLines(responses, { lineOf: toLine, client });
     return new Response(body, { headers: JSON_TYPE });
   }
 
-  /** Each answer in a turn of the event loop of its own, which makes it a chunk of its own. */
-  #lines(
-    answers: AsyncIterable<object>,
-    { client, lineOf }: { lineOf(answer: object): JsonObject; client: AbortController },
+  /** Writes each response in its own turn of the event loop, so that it becomes its own chunk. */
+  #streamLines(
+    responses: AsyncIterable<object>,
+    { client, lineOf: toLine }: { lineOf(answer: object): JsonObject; client: AbortController },
   ): ReadableStream<Uint8Array> {
-    const iterator = answers[Symbol.asyncIterator]();
+    const iterator = responses[Symbol.asyncIterator]();
     const next = async (): Promise<JsonObject | null> => {
       try {
         const { done, value } = await iterator.next();
         if (client.signal.reason instanceof GrpcError) throw client.signal.reason;
-        return done ? null : lineOf(value);
+        return done ? null : toLine(value);
       } catch (error) {
-        return { error: streamError(this.#errorOf(error)) };
+        return { error: streamError(this.#toGrpcError(error)) };
       }
     };
     const { clock } = this.service;
@@ -165,7 +165,7 @@ export class Gateway {
     return writer.body;
   }
 
-  #errorOf(error: unknown): GrpcError {
+  #toGrpcError(error: unknown): GrpcError {
     return error instanceof MalformedMessage
       ? new GrpcError(STATUS.INVALID_ARGUMENT, error.message)
       : statusOf(this.service, error);
@@ -173,7 +173,7 @@ export class Gateway {
 }
 
 /** Ignores the host: HTTP/1.0 needs none, and Bun then reports only the path. */
-const urlOf = ({ url }: Request): URL =>
+const parseUrl = ({ url }: Request): URL =>
   new URL(`http://localhost/${url.replace(/^(?:https?:\/\/[^/]*)?\/?/, "")}`);
 
 /** Stops reading at `bytesMax`, because a chunked body declares no length. */
@@ -204,7 +204,7 @@ type AnyStreaming = (
   context: CallContext,
 ) => AsyncIterable<object>;
 
-async function* only<Item>(item: Item): AsyncGenerator<Item> {
+async function* singleItem<Item>(item: Item): AsyncGenerator<Item> {
   yield item;
 }
 
@@ -213,7 +213,7 @@ const JSON_TYPE = { "content-type": "application/json" };
 const json = (status: number, body: JsonObject): Response =>
   new Response(JSON.stringify(body), { status, headers: JSON_TYPE });
 
-/** Sends the body in pieces, and calls `release` after the last one or when the client is gone. */
+/** Streams the body, and calls `release` after the last chunk or when the client disconnects. */
 function largeJson(body: JsonObject, release: () => void): Response {
   let rest = utf8Bytes(JSON.stringify(body));
   const writer: BodyWriter = new BodyWriter({
@@ -232,8 +232,8 @@ function largeJson(body: JsonObject, release: () => void): Response {
 const unimplemented = (path: string) =>
   new GrpcError(STATUS.UNIMPLEMENTED, `unknown method ${path}`);
 
-/** Clients of different ages look for the text under `error` or `message`. */
-function refusal({ code, message }: GrpcError): Response {
+/** Older clients read the message from `error`, and newer ones from `message`. */
+function errorResponse({ code, message }: GrpcError): Response {
   return json(HTTP_STATUS[code] ?? 500, { error: message, message, code });
 }
 

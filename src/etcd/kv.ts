@@ -1,4 +1,4 @@
-/** Keys and values. Every read becomes a range, and every write a transaction. */
+/** Handlers of etcd's KV service. Every read becomes a range, and every write a transaction. */
 import type { TxnResult } from "../model/command";
 import { keyOfBytes } from "../model/key";
 import { deleteTxn, setTxn } from "../model/single-key";
@@ -19,10 +19,10 @@ export const keyHandlers = {
   "/etcdserverpb.KV/Compact": compact,
 } satisfies Handlers;
 
-/** etcd does not limit what a transaction or a delete returns. This is what a node can spare. */
+/** Limits the results of a transaction or delete to protect memory. etcd has no such limit. */
 const RESULTS_BYTES_MAX = 64 * 1024 * 1024;
 
-/** What `invalid_request` means for a read at a revision. */
+/** For a read at a revision, `invalid_request` means that the revision is in the future. */
 const FUTURE_REVISION = { invalid_request: "futureRevision" } as const;
 
 const NO_OPERATION: Message<"RequestOp"> = {
@@ -46,7 +46,7 @@ async function range(
     FUTURE_REVISION,
   );
   call.holdUntilSent(found.release);
-  // The header of a read in the past has the current revision.
+  // As in etcd, the header of a historical read has the current revision.
   const header = call.headers.at(revision === null ? found.revision : undefined);
   return { header, ...selected(request, found) };
 }
@@ -86,7 +86,7 @@ async function transact(request: Message<"TxnRequest">, call: Call): Promise<Dra
     readsHistory ? FUTURE_REVISION : {},
   );
   call.holdUntilSent(release);
-  // It was applied, but what it read is no longer known.
+  // The transaction was applied, but its results are no longer available.
   if (results === null) throw etcdError("timeout");
   const responses = responsesOf(succeeded ? request.success : request.failure, results, revision);
   return { header: call.headers.at(revision), succeeded, responses };
@@ -96,7 +96,7 @@ function transactOne(operation: Partial<Message<"RequestOp">>, call: Call) {
   return transact({ compare: [], success: [{ ...NO_OPERATION, ...operation }], failure: [] }, call);
 }
 
-/** Waits until a new cluster keeps history, because clients read back to their first write. */
+/** Waits until a new cluster keeps history, because clients expect to read their first write. */
 function commit(
   txn: Txn,
   bodyBytes: number,

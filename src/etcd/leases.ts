@@ -1,4 +1,4 @@
-/** Leases: granting, revoking, renewing and listing them. */
+/** Handlers of etcd's Lease service. */
 import { MessageQueue } from "../grpc/message-queue";
 import { LEASE_TTL_MS_MAX, LIST_ITEMS_MAX } from "../model/limits";
 import { NO_LEASE } from "../model/types";
@@ -15,10 +15,10 @@ export const leaseHandlers = {
   "/etcdserverpb.Lease/LeaseLeases": (_, call) => list(call),
 } satisfies Handlers;
 
-/** Renewals in progress on one stream. */
+/** The maximum number of concurrent renewals on one stream. */
 const RENEWALS_MAX = 1_000;
 
-const secondsOf = (ms: number): number => Math.floor(ms / 1000);
+const toSeconds = (ms: number): number => Math.floor(ms / 1000);
 
 async function grant(
   { ID, TTL }: Message<"LeaseGrantRequest">,
@@ -32,7 +32,7 @@ async function grant(
   const granted = await withErrors(call.send({ kind: "grant", command }), {
     precondition_failed: "leaseExists",
   });
-  return { header: call.headers.at(), ID: idOfLease(granted.id), TTL: secondsOf(granted.ttlMs) };
+  return { header: call.headers.at(), ID: idOfLease(granted.id), TTL: toSeconds(granted.ttlMs) };
 }
 
 async function revoke(
@@ -78,11 +78,11 @@ async function* keepAlive(
 
 /** A lease that does not exist gets a TTL of 0, which is not an error. */
 async function renew(ID: bigint, call: Call): Promise<Draft<"LeaseKeepAliveResponse">> {
-  // Taken before the renewal, so that it has no revision after the lease's expiry.
+  // The header is taken first, so that its revision cannot be later than the lease's expiry.
   const header = call.headers.at();
   const command = { op: "renew", idempotencyKey: null, leases: [leaseOf(ID)] } as const;
   const [renewed] = await call.send({ kind: "renew", command, isUrgent: false });
-  return { header, ID, TTL: secondsOf(renewed?.ttlMs ?? 0) };
+  return { header, ID, TTL: toSeconds(renewed?.ttlMs ?? 0) };
 }
 
 async function timeToLive(
@@ -97,8 +97,8 @@ async function timeToLive(
   return {
     header: call.headers.at(),
     ID,
-    TTL: secondsOf(lease.expiresInMs),
-    grantedTTL: secondsOf(lease.ttlMs),
+    TTL: toSeconds(lease.expiresInMs),
+    grantedTTL: toSeconds(lease.ttlMs),
     keys: lease.keys.map(bytesOf),
   };
 }

@@ -1,6 +1,6 @@
 /**
- * Locks and elections for clients that let the server wait. They are the same locks as those of
- * `etcdctl lock` and of Balsa's own API.
+ * Handlers of etcd's Lock and Election services, in which the server waits for the lock. They use
+ * the same keys as `etcdctl lock` and Balsa's REST API.
  * Source: `etcdserver/api/v3lock` and `v3election` of etcd-io/etcd.
  */
 import { compareBytes } from "../base/bytes";
@@ -34,13 +34,13 @@ export const lockHandlers = {
   "/v3electionpb.Election/Resign": resign,
 } satisfies Handlers;
 
-/** The TTL of the lease that a client gets if it brings none. */
+/** The TTL of the lease that is granted if the client passes none. */
 const DEFAULT_TTL_MS = 60_000;
 const NO_VALUE: Value = { kind: "text", text: "" };
-/** With this many unread leaders, an observer's watch waits for the client. */
+/** An observer's watch pauses while this many responses are unread. */
 const UNREAD_LEADERS_MAX = 16;
-/** Ends of a watch that the client sees as an error. After any other, it may watch again. */
-const ENDS: Readonly<Record<string, EtcdErrorName>> = {
+/** The reasons for closing a watch that are reported as errors. Others close it normally. */
+const ERROR_BY_END_REASON: Readonly<Record<string, EtcdErrorName>> = {
   forbidden: "forbidden",
   lagging: "lagging",
   shutting_down: "stopped",
@@ -51,7 +51,7 @@ async function lock(
   call: Call,
 ): Promise<Draft<"LockResponse">> {
   const { key, token } = await acquire(keyOfBytes(name), lease, NO_VALUE, call);
-  return { header: headerSince(token, call), key: bytesOf(key) };
+  return { header: headerAtLeast(token, call), key: bytesOf(key) };
 }
 
 async function unlock(
@@ -71,7 +71,7 @@ async function campaign(
   const value = valueFrom(request.value);
   const before = call.headers.revision;
   const { key, lease, token } = await acquire(name, request.lease, value, call);
-  // The revision at which it became a candidate, however long it has waited since.
+  // The header has the revision at which the client became a candidate, not the current one.
   const header = call.headers.at(revision(Math.max(before, token)));
   // The client's lease may have campaigned before, with another value.
   if (request.lease !== 0n) {
@@ -96,7 +96,7 @@ async function proclaim(
   call: Call,
 ): Promise<Draft<"ProclaimResponse">> {
   const at = await nullIfMissing(
-    call.send({ kind: "proclaim", ...candidateOf(leader), value: valueFrom(value) }),
+    call.send({ kind: "proclaim", ...parseLeaderKey(leader), value: valueFrom(value) }),
   );
   if (at === null) throw new GrpcError(STATUS.UNKNOWN, "election: not leader");
   return { header: call.headers.at(at) };
@@ -116,7 +116,7 @@ async function* observe(
   call: Call,
 ): AsyncGenerator<Draft<"LeaderResponse">> {
   for await (const { name } of requests) {
-    yield* leadersOf(keyOfBytes(name), call);
+    yield* watchLeaders(keyOfBytes(name), call);
     return;
   }
 }
@@ -126,11 +126,11 @@ async function resign(
   { leader }: Message<"ResignRequest">,
   call: Call,
 ): Promise<Draft<"ResignResponse">> {
-  const at = await nullIfMissing(call.send({ kind: "unlock", ...candidateOf(leader) }));
+  const at = await nullIfMissing(call.send({ kind: "unlock", ...parseLeaderKey(leader) }));
   return { header: call.headers.at(at ?? undefined) };
 }
 
-/** Waits for as long as the client does. A client that brings a lease renews it itself. */
+/** Waits until the client cancels. A client that passes a lease must renew it itself. */
 const acquire = (name: Key, lease: bigint, value: Value, call: Call): Promise<HeldLock> =>
   call.send({
     kind: "lock",
@@ -141,7 +141,7 @@ const acquire = (name: Key, lease: bigint, value: Value, call: Call): Promise<He
     idempotencyKey: null,
   });
 
-async function* leadersOf(name: Key, call: Call): AsyncGenerator<Draft<"LeaderResponse">> {
+async function* watchLeaders(name: Key, call: Call): AsyncGenerator<Draft<"LeaderResponse">> {
   const { signal } = call.context;
   let watch: Watch | null = null;
   const leaders = new MessageQueue<LockEntry | GrpcError>(() => watch?.resume());
@@ -151,7 +151,7 @@ async function* leadersOf(name: Key, call: Call): AsyncGenerator<Draft<"LeaderRe
   const sink = (message: LeaderMessage): boolean => {
     if (message.kind === "leader" && message.leader !== null) leaders.push(message.leader);
     if (message.kind === "end") {
-      const error = ENDS[message.reason];
+      const error = ERROR_BY_END_REASON[message.reason];
       if (error !== undefined) leaders.push(etcdError(error));
       leaders.end();
     }
@@ -161,7 +161,7 @@ async function* leadersOf(name: Key, call: Call): AsyncGenerator<Draft<"LeaderRe
   try {
     for await (const leader of leaders) {
       if (leader instanceof GrpcError) throw leader;
-      yield { header: headerSince(leader.modRevision, call), kv: keyValueOf(leader) };
+      yield { header: headerAtLeast(leader.modRevision, call), kv: keyValueOf(leader) };
     }
   } finally {
     watch.cancel();
@@ -169,11 +169,11 @@ async function* leadersOf(name: Key, call: Call): AsyncGenerator<Draft<"LeaderRe
 }
 
 /** The header of the current revision, or of `at` if this node has not applied that yet. */
-const headerSince = (at: Revision, { headers }: Call): Draft<"ResponseHeader"> =>
+const headerAtLeast = (at: Revision, { headers }: Call): Draft<"ResponseHeader"> =>
   headers.at(revision(Math.max(at, headers.revision)));
 
 /** Like etcd, identifies a candidate by its key and revision alone. */
-function candidateOf(leader: Message<"LeaderKey"> | null): { name: Key; token: Revision } {
+function parseLeaderKey(leader: Message<"LeaderKey"> | null): { name: Key; token: Revision } {
   if (leader === null) throw new GrpcError(STATUS.UNKNOWN, '"leader" field must be provided');
   const key = keyOfBytes(leader.key);
   return { name: key.slice(0, key.lastIndexOf("/")) as Key, token: fromEtcd(leader.rev) };

@@ -1,4 +1,4 @@
-/** Status, alarms, hashes and leadership transfer. */
+/** Handlers of etcd's Maintenance service: status, alarms, hashes and leadership transfer. */
 import { utf8Bytes } from "../base/bytes";
 import { crc32 } from "../base/crc32";
 import { nodeId } from "../model/types";
@@ -15,7 +15,7 @@ import type { Draft } from "./protocol/messages";
  */
 export const ETCD_VERSION = { server: "3.5.36", cluster: "3.5.0" } as const;
 
-/** What etcd calls the size of its database, which includes the history. */
+/** Returns the equivalent of etcd's database size, which includes the history. */
 export function databaseBytesOf(node: NodeFacts): number {
   const { historyBytes, liveBytes } = node.status.holdings();
   return liveBytes + historyBytes;
@@ -36,7 +36,7 @@ export const maintenanceHandlers = {
     return { header: call.headers.at(), alarms: isRaised ? [alarm] : [] };
   },
 
-  /** There is nothing to do, because memory is returned as it becomes free. */
+  /** Does nothing, because Balsa frees memory continuously. */
   "/etcdserverpb.Maintenance/Defragment": async (_, call) => {
     await call.send(AUTHENTICATE);
     return { header: call.headers.at() };

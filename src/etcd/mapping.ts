@@ -1,4 +1,4 @@
-/** How etcd's clients see our revisions, keys, values and leases. */
+/** Converts revisions, keys, values and leases between Balsa's and etcd's representation. */
 import { compareBytes, latin1Bytes, readUtf8, utf8Bytes } from "../base/bytes";
 import { keyOfBytes } from "../model/key";
 import type { KeySpan } from "../model/txn";
@@ -17,23 +17,23 @@ import type { Draft } from "./protocol/messages";
 
 /** An empty store is at revision 1 for etcd, and at 0 here. */
 export const toEtcd = (at: Revision): number => at + 1;
-/** One that is too great to be exact becomes another that is as far in the future. */
+/** Clamps a revision above 2^53 to the largest safe integer, which is still in the future. */
 export const fromEtcd = (at: number): Revision =>
   revision(Math.min(at - 1, Number.MAX_SAFE_INTEGER));
 
-/** One key without `rangeEnd`; with the byte 0 as `rangeEnd`, all from `key` on. */
+/** An empty `rangeEnd` selects one key. A single zero byte selects all keys from `key` on. */
 export function spanOf(key: Uint8Array, rangeEnd: Uint8Array): KeySpan {
   const isOpen = rangeEnd.length === 1 && rangeEnd[0] === 0;
   const end = isOpen ? ("" as Key) : keyOfBytes(rangeEnd);
   return { key: keyOfBytes(key), end: rangeEnd.length === 0 ? null : end };
 }
 
-/** No key lies in it. */
+/** An empty range. */
 export const NO_KEYS: KeySpan = { key: "\0" as Key, end: "\0" as Key };
 
 export const bytesOf = (key: Key): Uint8Array => latin1Bytes(key);
 
-/** As text if it is UTF-8, so that other clients can read it. */
+/** Stores valid UTF-8 as text, so that REST clients can read it, and anything else as bytes. */
 export function valueFrom(bytes: Uint8Array): Value {
   const text = readUtf8(bytes, 0, bytes.length);
   // Invalid bytes decode to the replacement character, but valid text may contain it too.
@@ -55,14 +55,14 @@ export const keyValueOf = (item: KeyValue): Draft<"KeyValue"> => ({
   lease: idOfLease(item.lease ?? NO_LEASE),
 });
 
-/** For etcd a lease's number has a sign. */
+/** Lease IDs are signed in etcd and unsigned in Balsa. */
 export const leaseOf = (id: bigint): LeaseId => leaseId(BigInt.asUintN(64, id));
 export const idOfLease = (lease: LeaseId): bigint => BigInt.asIntN(64, BigInt(lease));
 
-/** Makes the header of every answer. */
+/** Builds the `ResponseHeader` of every response. */
 export class Headers {
   readonly #node: NodeFacts;
-  /** Converted again when it changes, which it does once in a restored cluster. */
+  /** Caches the numeric cluster ID. The ID changes once, after a restore. */
   #cluster = { id: "", number: 0n };
   readonly #memberId: bigint;
 
@@ -71,21 +71,21 @@ export class Headers {
     this.#memberId = BigInt(node.status.vitals().id);
   }
 
-  /** The present one of this node. */
+  /** This node's current revision. */
   get revision(): Revision {
     return this.#node.status.vitals().revision;
   }
 
-  /** Of answers that are about members: they are no part of what has revisions. */
+  /** Returns a header with revision 0, as etcd does for membership responses. */
   withoutRevision(): Draft<"ResponseHeader"> {
     return { ...this.at(), revision: 0 };
   }
 
-  /** `at` is what was read or written, or the present revision. */
+  /** Returns a header with the revision `at`. The default is the current revision. */
   at(at?: Revision): Draft<"ResponseHeader"> {
     const { clusterId: id, revision: current, term } = this.#node.status.vitals();
     if (id !== this.#cluster.id) {
-      // Go's clients print it, and some others keep it as a signed number.
+      // The ID is limited to 63 bits, because some clients store it as a signed integer.
       this.#cluster = { id, number: BigInt.asUintN(63, BigInt(`0x${id.slice(0, 16)}`)) };
     }
     return {

@@ -1,4 +1,4 @@
-/** What load balancers, probes and Prometheus ask a member of etcd. */
+/** etcd's health, version and metrics endpoints, for load balancers, probes and Prometheus. */
 
 import { GrpcError, STATUS } from "../grpc/calls";
 import { gauge, type Metric } from "../model/metric";
@@ -8,17 +8,17 @@ import { sleep } from "../service/sleep";
 import type { Handlers } from "./calls";
 import { databaseBytesOf, ETCD_VERSION } from "./maintenance";
 
-/** How often a health watch checks for a change. Units: ms. */
+/** How often a health watch checks for a change. */
 const HEALTH_POLL_MS = 250;
 
 /**
- * gRPC's health checks. The default service is `SERVING` once the node has caught up. Losing the
- * leader does not change that, because a probe would restart the node, which brings no leader. The
- * service `liveness` is always `SERVING`.
+ * gRPC health checks. The default service is `SERVING` once the node has caught up. It stays so
+ * without a leader, because restarting the node would not restore the quorum. The service
+ * `liveness` is always `SERVING`.
  */
 export const healthHandlers = {
   "/grpc.health.v1.Health/Check": async (request, { service }) => {
-    const status = healthOf(service.node, request.service);
+    const status = servingStatus(service.node, request.service);
     if (status === "SERVICE_UNKNOWN") throw new GrpcError(STATUS.NOT_FOUND, "unknown service");
     return { status };
   },
@@ -26,7 +26,7 @@ export const healthHandlers = {
     for await (const request of requests) {
       let sent: string | null = null;
       while (!signal.aborted) {
-        const status = healthOf(service.node, request.service);
+        const status = servingStatus(service.node, request.service);
         if (status !== sent) yield { status };
         sent = status;
         await sleep(service.clock, HEALTH_POLL_MS, signal);
@@ -36,12 +36,15 @@ export const healthHandlers = {
   },
 } satisfies Handlers;
 
-function healthOf(node: NodeFacts, name: string): "SERVING" | "NOT_SERVING" | "SERVICE_UNKNOWN" {
+function servingStatus(
+  node: NodeFacts,
+  name: string,
+): "SERVING" | "NOT_SERVING" | "SERVICE_UNKNOWN" {
   if (name === "") return node.status.isCaughtUp ? "SERVING" : "NOT_SERVING";
   return name === "liveness" ? "SERVING" : "SERVICE_UNKNOWN";
 }
 
-/** null for what is no probe. */
+/** Responds to a probe. Returns null if the path is not a probe. */
 export function answerProbe(
   node: NodeFacts,
   { pathname, searchParams }: Pick<URL, "pathname" | "searchParams">,
@@ -67,18 +70,18 @@ export function answerProbe(
 
 const UNAVAILABLE = { status: 503 } as const;
 
-/** `serializable=true` asks of this node alone, `exclude=NOSPACE` not of its disk. */
-function health(node: NodeFacts, asked: URLSearchParams): Response {
+/** `serializable=true` skips the check for a leader, and `exclude=NOSPACE` the disk check. */
+function health(node: NodeFacts, query: URLSearchParams): Response {
   const isFull =
-    !node.status.holdings().hasDiskRoom && !asked.getAll("exclude").includes("NOSPACE");
-  const unreadiness = asked.get("serializable") === "true" ? null : node.status.unreadiness();
-  const isAlone = unreadiness !== null && node.status.vitals().leaderId === null;
-  const reason = isFull ? "ALARM NOSPACE" : isAlone ? "RAFT NO LEADER" : (unreadiness ?? "");
+    !node.status.holdings().hasDiskRoom && !query.getAll("exclude").includes("NOSPACE");
+  const unreadiness = query.get("serializable") === "true" ? null : node.status.unreadiness();
+  const hasNoLeader = unreadiness !== null && node.status.vitals().leaderId === null;
+  const reason = isFull ? "ALARM NOSPACE" : hasNoLeader ? "RAFT NO LEADER" : (unreadiness ?? "");
   const body = { health: String(reason === ""), reason };
   return Response.json(body, reason === "" ? {} : UNAVAILABLE);
 }
 
-/** What has the same meaning for etcd, by its name here. */
+/** Maps Balsa's metrics to their equivalents in etcd. */
 const ETCD_NAMES: Readonly<Record<string, string>> = {
   balsa_is_leader: "etcd_server_is_leader",
   balsa_leader_changes_total: "etcd_server_leader_changes_seen_total",
@@ -87,21 +90,21 @@ const ETCD_NAMES: Readonly<Record<string, string>> = {
   balsa_writes_under_way: "etcd_server_proposals_pending",
 };
 
-/** `residentBytes` is the memory of the process, or null where the runtime does not report it. */
+/** `residentBytes` is the memory of the process, or null if the runtime does not report it. */
 export function metricsResponse({ node, requests }: Service, residentBytes: number | null) {
   const memory = gauge(
     "process_resident_memory_bytes",
     "Memory of the process",
     residentBytes ?? 0,
   );
-  const metrics = [...metricsOf(node), ...(residentBytes === null ? [] : [memory])];
+  const metrics = [...collectMetrics(node), ...(residentBytes === null ? [] : [memory])];
   const lines = [...metrics.flatMap(renderMetric), ...requests.render()];
   const headers = { "content-type": "text/plain; version=0.0.4; charset=utf-8" };
   return new Response(`${lines.join("\n")}\n`, { headers });
 }
 
-/** The node's own metrics, and those that dashboards and alerts for etcd look for. */
-function metricsOf(node: NodeFacts): readonly Metric[] {
+/** Returns the node's metrics, plus those that etcd dashboards and alerts expect. */
+function collectMetrics(node: NodeFacts): readonly Metric[] {
   const own = node.status.metrics();
   const renamed = own.flatMap((metric) => {
     const name = ETCD_NAMES[metric.name];
@@ -117,6 +120,6 @@ function metricsOf(node: NodeFacts): readonly Metric[] {
       node.status.vitals().leaderId ? 1 : 0,
     ),
     gauge("etcd_mvcc_db_total_size_in_bytes", "Keys and values with their history", bytes),
-    gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "The same: none of it is free", bytes),
+    gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Always equal to the total size", bytes),
   ];
 }

@@ -1,4 +1,4 @@
-/** Ranges: which keys are read, and what is answered of them. */
+/** Implements the filtering, sorting and limits of etcd's range requests. */
 
 import { compareBytes } from "../base/bytes";
 import { UNRECOGNIZED } from "../grpc/schema";
@@ -9,14 +9,14 @@ import type { Draft, Message } from "./protocol/messages";
 
 type Request = Message<"RangeRequest">;
 
-/** What is read for a request: where it filters or sorts, all of the span. */
+/** Options for reading from the store. A request that filters or sorts reads the whole range. */
 export interface Reading {
-  /** At most so many items. */
+  /** The maximum number of items to read. */
   readonly limit: number;
   readonly keysOnly: boolean;
 }
 
-/** **Errors**: `emptyKey`, `invalidSort`. */
+/** Throws etcd's error for an empty key or an invalid sort option. */
 export function assertRange({ key, sort_order, sort_target }: Request): void {
   if (key.length === 0) throw etcdError("emptyKey");
   if (sort_order === UNRECOGNIZED || sort_target === UNRECOGNIZED) throw etcdError("invalidSort");
@@ -26,25 +26,28 @@ export function readingOf(request: Request): Reading {
   const { count_only, keys_only, limit, sort_order, sort_target } = request;
   const isInOrder = sort_target === "KEY" && sort_order !== "DESCEND";
   const isPlain = isInOrder && !hasFilters(request);
-  const most = isPlain && limit > 0 ? limit : Number.POSITIVE_INFINITY;
-  return { limit: count_only ? 0 : most, keysOnly: keys_only && sort_target !== "VALUE" };
+  const readLimit = isPlain && limit > 0 ? limit : Number.POSITIVE_INFINITY;
+  return { limit: count_only ? 0 : readLimit, keysOnly: keys_only && sort_target !== "VALUE" };
 }
 
-/** What is answered of the items that were read of a span, which has `count` in all. */
+/** Filters, sorts and limits the items that were read. `count` is the total in the range. */
 export function selected(
   request: Request,
   { count, items }: { readonly count: number; readonly items: readonly KeyValue[] },
 ): Draft<"RangeResponse"> {
   const { count_only, keys_only, limit } = request;
   if (count_only) return { count };
-  const isCut = items.length < count;
-  const left = sorted(request, hasFilters(request) ? items.filter(filterOf(request)) : items);
-  const kept = limit > 0 ? left.slice(0, limit) : left;
+  const isTruncated = items.length < count;
+  const matching = sorted(
+    request,
+    hasFilters(request) ? items.filter(revisionFilter(request)) : items,
+  );
+  const kept = limit > 0 ? matching.slice(0, limit) : matching;
   const kvs = kept.map(keyValueOf);
   return {
     kvs: keys_only ? kvs.map((kv) => ({ ...kv, value: undefined })) : kvs,
     count,
-    more: isCut || kept.length < left.length,
+    more: isTruncated || kept.length < matching.length,
   };
 }
 
@@ -54,7 +57,7 @@ const hasFilters = (request: Request): boolean =>
   request.min_create_revision !== 0 ||
   request.max_create_revision !== 0;
 
-const filterOf =
+const revisionFilter =
   (request: Request) =>
   ({ createRevision, modRevision }: KeyValue): boolean => {
     const [created, modified] = [toEtcd(createRevision), toEtcd(modRevision)];
@@ -67,7 +70,7 @@ const filterOf =
     );
   };
 
-/** Items that are equal in the target stay in the order of their keys. */
+/** The sort is stable, so equal items stay in key order. */
 function sorted({ sort_order, sort_target }: Request, items: readonly KeyValue[]) {
   const isDescending = sort_order === "DESCEND";
   if (sort_target === "KEY" || sort_target === UNRECOGNIZED) {

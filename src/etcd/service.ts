@@ -1,4 +1,4 @@
-/** etcd's API on a service: connects each method to its handler and translates errors. */
+/** Connects each etcd method to its handler, and adds authentication and error translation. */
 
 import type { Admit } from "../grpc/calls";
 import { type CallContext, GrpcError, type Streaming, type Unary } from "../grpc/calls";
@@ -43,7 +43,7 @@ export function etcdCalls(service: Service): Calls {
     async (request, context) => {
       if (!isOpen && lacksLeader(service, context)) throw etcdError("noLeader");
       try {
-        // Once for all its requests, because a session may expire while a campaign waits.
+        // Authenticate once per call, because the session may expire while a campaign waits.
         const caller = isOpen ? {} : service.authenticate(credentialsIn(context));
         const credentials = caller instanceof Promise ? await caller : caller;
         return await handler(request, new Call(service, headers, context, credentials));
@@ -112,8 +112,8 @@ const lacksLeader = ({ node }: Service, headers: CallHeaders): boolean =>
   requiresLeader(headers) && node.status.vitals().leaderId === null;
 
 /**
- * Sends a client that requires a leader to another node if this one has none for three election
- * timeouts. Otherwise its leases could expire while it waits here. Returns how to stop checking.
+ * Aborts a stream that requires a leader if this node has none for three election timeouts, so that
+ * the client moves to another node before its leases expire. Returns a cleanup function.
  */
 function abortWithoutLeader(service: Service, context: CallContext): () => void {
   if (!requiresLeader(context)) return () => {};
@@ -130,8 +130,9 @@ function abortWithoutLeader(service: Service, context: CallContext): () => void 
 }
 
 /**
- * A stream whose credentials were not needed yet runs without an account. When authentication is
- * turned on, it fails with a status on which clients reconnect. Returns how to cancel that.
+ * A stream that started while authentication was off has no account. When authentication is turned
+ * on, this aborts the stream with a status that makes clients reconnect. Returns a cleanup
+ * function.
  */
 function abortWhenAuthIsEnabled(
   service: Service,

@@ -1,4 +1,4 @@
-/** Transactions: etcd's conditions, operations and answers as ours. */
+/** Translates etcd's transactions to Balsa's, and the results back. */
 
 import { UNRECOGNIZED } from "../grpc/schema";
 import { RequestError } from "../model/errors";
@@ -20,9 +20,9 @@ import { fromEtcd, keyValueOf, leaseOf, NO_KEYS, spanOf, toEtcd, valueFrom } fro
 import type { Draft, Message } from "./protocol/messages";
 import { assertRange, readingOf, selected } from "./range";
 
-/** **Errors**: those of a request that etcd refuses by its form. */
+/** Translates a transaction. Throws etcd's errors for an invalid request. */
 export function txnOf(request: Message<"TxnRequest">): Txn {
-  const txn = translated(request, TXN_OPERATIONS_MAX);
+  const txn = translateTxn(request, TXN_OPERATIONS_MAX);
   try {
     assertWrittenOnce(txn);
   } catch (error) {
@@ -31,38 +31,38 @@ export function txnOf(request: Message<"TxnRequest">): Txn {
   return txn;
 }
 
-function translated(
+function translateTxn(
   { compare, failure, success }: Message<"TxnRequest">,
   operationsMax: number,
 ): Txn {
   const operations = Math.max(compare.length, success.length, failure.length);
   if (operations > operationsMax) throw etcdError("tooManyOperations");
   const translate = (operation: Message<"RequestOp">) =>
-    operationOf(operation, operationsMax - operations);
+    translateOperation(operation, operationsMax - operations);
   return {
-    compares: compare.map(compareOf),
+    compares: compare.map(translateCompare),
     success: success.map(translate),
     failure: failure.map(translate),
   };
 }
 
-/** `operationsMax` is for a transaction within. */
-function operationOf(operation: Message<"RequestOp">, operationsMax: number): Operation {
+/** `operationsMax` is the remaining limit for a nested transaction. */
+function translateOperation(operation: Message<"RequestOp">, operationsMax: number): Operation {
   const { request_delete_range, request_put, request_range, request_txn } = operation;
-  if (request_range !== null) return rangeOf(request_range);
-  if (request_put !== null) return putOf(request_put);
-  if (request_txn !== null) return { op: "txn", ...translated(request_txn, operationsMax) };
-  // etcd, too, says so of an operation that is none.
+  if (request_range !== null) return translateRange(request_range);
+  if (request_put !== null) return translatePut(request_put);
+  if (request_txn !== null) return { op: "txn", ...translateTxn(request_txn, operationsMax) };
+  // etcd returns the same error for an empty operation.
   if (request_delete_range === null) throw etcdError("keyNotFound");
   const { key, prev_kv: wantsPrevious, range_end } = request_delete_range;
   if (key.length === 0) throw etcdError("emptyKey");
   return { op: "delete", ...spanOf(key, range_end), wantsPrevious };
 }
 
-function rangeOf(request: Message<"RangeRequest">): RangeOperation {
+function translateRange(request: Message<"RangeRequest">): RangeOperation {
   assertRange(request);
   const { limit, keysOnly } = readingOf(request);
-  // At etcd's first revision nothing had been written.
+  // etcd's revision 1 is the empty store.
   const span = request.revision === 1 ? NO_KEYS : spanOf(request.key, request.range_end);
   const options = {
     limit: Number.isSafeInteger(limit) ? limit : 0,
@@ -73,14 +73,14 @@ function rangeOf(request: Message<"RangeRequest">): RangeOperation {
   return { op: "range", ...span, options };
 }
 
-/** **Errors**: those of a put that etcd refuses by its form. */
+/** Throws etcd's errors for an invalid put. */
 export function assertPut(request: Message<"PutRequest">): void {
   if (request.key.length === 0) throw etcdError("emptyKey");
   if (request.ignore_value && request.value.length > 0) throw etcdError("valueProvided");
   if (request.ignore_lease && request.lease !== 0n) throw etcdError("leaseProvided");
 }
 
-function putOf(request: Message<"PutRequest">): PutOperation {
+function translatePut(request: Message<"PutRequest">): PutOperation {
   assertPut(request);
   const { ignore_lease, ignore_value, prev_kv: wantsPrevious, value } = request;
   return {
@@ -100,7 +100,7 @@ const RELATIONS: Readonly<Record<Message<"Compare">["result"], Relation | null>>
   [UNRECOGNIZED]: null,
 };
 
-function compareOf(compare: Message<"Compare">): Compare {
+function translateCompare(compare: Message<"Compare">): Compare {
   const relation = RELATIONS[compare.result];
   if (compare.key.length === 0) throw etcdError("emptyKey");
   if (relation === null) throw etcdError("keyNotFound");
@@ -123,7 +123,7 @@ function compareOf(compare: Message<"Compare">): Compare {
 
 type Comparison = Pick<Compare, "target" | "relation" | "operand">;
 
-/** No key has as many versions. */
+/** A version that no key can reach. */
 const NO_VERSION = Number.MAX_SAFE_INTEGER;
 const always = (holds: boolean): Comparison => ({
   target: "version",
@@ -131,14 +131,14 @@ const always = (holds: boolean): Comparison => ({
   operand: NO_VERSION,
 });
 
-/** What is compared is never negative, and never as great as a number that is not exact. */
+/** Stored values are non-negative safe integers, so any other operand gives a constant result. */
 function numberCompare(target: Compare["target"], relation: Relation, operand: number): Comparison {
   if (operand < 0) return always(relation === "greater" || relation === "notEqual");
   if (operand > NO_VERSION) return always(relation === "less" || relation === "notEqual");
   return { target, relation, operand };
 }
 
-/** An absent key has 0 on both sides, and nothing is of etcd's first revision. */
+/** An absent key has revision 0 in both systems, and no key has etcd's revision 1. */
 function revisionCompare(target: "create" | "mod", relation: Relation, at: number): Comparison {
   if (at !== 1) return numberCompare(target, relation, at > 1 ? fromEtcd(at) : at);
   if (relation === "greater") return { target: "version", relation, operand: 0 };
@@ -146,51 +146,56 @@ function revisionCompare(target: "create" | "mod", relation: Relation, at: numbe
   return always(relation === "notEqual");
 }
 
-/** Words what the operations of the chosen branch have answered; `at` is the revision behind it. */
+/** Translates the results of the branch that ran. `at` is the revision after the transaction. */
 export function responsesOf(
   requests: readonly Message<"RequestOp">[],
   results: readonly OperationResult[],
   at: Revision,
 ): readonly Draft<"ResponseOp">[] {
-  // Reads before the first change tell the revision that they have seen.
+  // Reads before the first write report the revision before the transaction.
   const header = { revision: toEtcd(at) - (results.some(hasChanged) ? 1 : 0) };
-  const wordAll = (
-    asked: typeof requests,
-    answered: typeof results,
-  ): readonly Draft<"ResponseOp">[] => answered.map((result, place) => word(asked[place], result));
-  const word = (
+  const toResponses = (
+    branchRequests: typeof requests,
+    branchResults: typeof results,
+  ): readonly Draft<"ResponseOp">[] =>
+    branchResults.map((result, index) => toResponse(branchRequests[index], result));
+  const toResponse = (
     request: Message<"RequestOp"> | undefined,
     result: OperationResult,
   ): Draft<"ResponseOp"> => {
     if (result.op !== "txn" && hasChanged(result)) header.revision = toEtcd(at);
-    const present = { ...header };
+    const currentHeader = { ...header };
     switch (result.op) {
       case "range": {
         const read = request?.request_range;
-        return { response_range: { header: present, ...(read && selected(read, result)) } };
+        return { response_range: { header: currentHeader, ...(read && selected(read, result)) } };
       }
       case "put":
         return {
           response_put: {
-            header: present,
+            header: currentHeader,
             prev_kv: result.previous && keyValueOf(result.previous),
           },
         };
       case "delete": {
         const { deleted, previous } = result;
         return {
-          response_delete_range: { header: present, deleted, prev_kvs: previous.map(keyValueOf) },
+          response_delete_range: {
+            header: currentHeader,
+            deleted,
+            prev_kvs: previous.map(keyValueOf),
+          },
         };
       }
       case "txn": {
         const { results: inner, succeeded } = result;
-        const within = request?.request_txn;
-        const branch = (succeeded ? within?.success : within?.failure) ?? [];
-        return { response_txn: { header: {}, succeeded, responses: wordAll(branch, inner) } };
+        const nested = request?.request_txn;
+        const branch = (succeeded ? nested?.success : nested?.failure) ?? [];
+        return { response_txn: { header: {}, succeeded, responses: toResponses(branch, inner) } };
       }
     }
   };
-  return wordAll(requests, results);
+  return toResponses(requests, results);
 }
 
 const hasChanged = (result: OperationResult): boolean =>

@@ -1,6 +1,6 @@
 /**
- * The watches that a client has on one stream. What they tell waits in one queue. It holds little
- * for a client that reads slowly, because each watch goes on from the history once there is room.
+ * Multiplexes a client's watches on one stream. Their responses share one queue. The queue stays
+ * small for a slow client, because watches pause when it is full and later resume from history.
  */
 
 import { type Deferred, deferred } from "../base/deferred";
@@ -14,36 +14,36 @@ import { fromEtcd, type Headers, toEtcd } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
 import { nextOf, valueBytes, WatchedKeys, watchedSpan } from "./watched-keys";
 
-type Answer = Draft<"WatchResponse">;
+type WatchResponse = Draft<"WatchResponse">;
 
-/** Answers that wait for the client before watches wait for it. */
+/** Watches pause while this many responses are queued. */
 const QUEUE_MAX = 64;
-/** The same for the values in them: a client may have many streams, and read none. */
+/** Watches also pause at this many bytes of values, because a client may have many streams. */
 const QUEUE_BYTES_MAX = 65_536;
-/** Answers that wait for the client before its requests do, because each adds one. */
+/** The stream stops reading requests at this many queued responses, because each adds one. */
 export const UNREAD_ANSWERS_MAX = 10_000;
-/** How long a watch that begins later waits for a leader before it tries again. Units: ms. */
-const BEGIN_MS = 5_000;
+/** How long a watch on a future revision waits for a leader before it retries. */
+const START_TIMEOUT_MS = 5_000;
 const RETRY_MS = 1_000;
-/** Stands for no watch, or for all of them. */
+/** The watch ID of a response that concerns no watch, or all watches. */
 const NO_ID = -1;
 
 export class WatchStream {
   readonly #call: Call;
   readonly #headers: Headers;
   readonly #watches = new Map<number, WatchedKeys>();
-  readonly #queue: Answer[] = [];
-  /** Values that were queued since the queue was empty. */
+  readonly #queue: WatchResponse[] = [];
+  /** Bytes of values queued since the queue was last empty. */
   #queuedBytes = 0;
-  /** Watches that wait for the client. */
-  readonly #full = new Set<WatchedKeys>();
-  /** Watches that have still to say how far they are before the client is told that. */
-  readonly #asked = new Set<WatchedKeys>();
-  /** The latest revision of which the client was told something. */
-  #told = revision(0);
+  /** Watches that are paused until the client has read the queue. */
+  readonly #paused = new Set<WatchedKeys>();
+  /** Watches that must report their progress before a progress request can be answered. */
+  readonly #awaitingProgress = new Set<WatchedKeys>();
+  /** The highest revision that was sent to the client. */
+  #sentRevision = revision(0);
   #lastId = NO_ID;
   #hasAllRequests = false;
-  #isOver = false;
+  #isClosed = false;
   #failure: { readonly error: unknown } | null = null;
   #wake = () => {};
   #emptied: Deferred<void> | null = null;
@@ -54,47 +54,48 @@ export class WatchStream {
   }
 
   /**
-   * Answers until the client goes or the node stops, even if the requests end before. It ends by
-   * itself once they have and no watch is left: a client that waited on would miss changes.
+   * Yields responses until the client disconnects or the node stops, even after the client has
+   * half-closed the stream. Returns if it has half-closed and no watch is left, because a client
+   * that kept waiting would miss changes.
    */
-  async *run(requests: AsyncIterable<Message<"WatchRequest">>): AsyncGenerator<Answer> {
+  async *run(requests: AsyncIterable<Message<"WatchRequest">>): AsyncGenerator<WatchResponse> {
     const { signal } = this.#call.context;
     signal.addEventListener("abort", () => this.#wake());
     this.#receive(requests);
     try {
       while (!signal.aborted) {
-        const answer = this.#queue.shift();
-        if (answer !== undefined) yield answer;
+        const response = this.#queue.shift();
+        if (response !== undefined) yield response;
         else if (this.#failure !== null) throw this.#failure.error;
         else if (this.#hasAllRequests && this.#watches.size === 0) return;
-        else await this.#nextAnswer();
+        else await this.#waitForResponse();
       }
     } finally {
-      this.#isOver = true;
+      this.#isClosed = true;
       for (const { watch } of this.#watches.values()) watch?.cancel();
       this.#watches.clear();
     }
   }
 
-  /** The client has taken all that there was. */
-  #nextAnswer(): Promise<void> {
+  /** Called when the queue is empty. Resumes the paused watches and waits for a response. */
+  #waitForResponse(): Promise<void> {
     this.#queuedBytes = 0;
     this.#emptied?.resolve();
-    for (const watched of this.#full) {
-      if (watched.isOver) this.#begin(watched);
+    for (const watched of this.#paused) {
+      if (watched.needsRestart) this.#start(watched);
       else watched.watch?.resume();
     }
-    this.#full.clear();
+    this.#paused.clear();
     return new Promise((resolve) => {
       this.#wake = resolve;
     });
   }
 
-  /** `at` is how far the client is told to be. */
-  #send(answer: Answer, at?: Revision): void {
-    // Watches that lag behind the others tell earlier revisions.
-    if (at !== undefined && at > this.#told) this.#told = at;
-    this.#queue.push({ header: this.#headers.at(at), ...answer });
+  /** Queues a response. `at` is the revision for its header. */
+  #send(response: WatchResponse, at?: Revision): void {
+    // A lagging watch sends earlier revisions than the others.
+    if (at !== undefined && at > this.#sentRevision) this.#sentRevision = at;
+    this.#queue.push({ header: this.#headers.at(at), ...response });
     this.#wake();
   }
 
@@ -108,7 +109,7 @@ export class WatchStream {
       for await (const { cancel_request, create_request, progress_request } of requests) {
         if (create_request !== null) await this.#create(create_request);
         else if (cancel_request !== null) this.#cancel(cancel_request.watch_id);
-        else if (progress_request !== null) this.#askHowFar();
+        else if (progress_request !== null) this.#requestProgress();
         if (this.#queue.length < UNREAD_ANSWERS_MAX) continue;
         this.#emptied = deferred();
         await this.#emptied.promise;
@@ -121,28 +122,29 @@ export class WatchStream {
   }
 
   async #create(request: Message<"WatchCreateRequest">): Promise<void> {
-    const refusal = this.#refusalOf(request) ?? (await this.#denialOf(watchedSpan(request)));
-    if (this.#isOver) return;
+    const refusal =
+      this.#validationError(request) ?? (await this.#authorizationError(watchedSpan(request)));
+    if (this.#isClosed) return;
     if (refusal !== null) {
       this.#send({ watch_id: NO_ID, created: true, canceled: true, cancel_reason: refusal });
       return;
     }
     const id = request.watch_id || this.#freeId();
-    const present = this.#headers.revision;
+    const current = this.#headers.revision;
     const { start_revision: start } = request;
-    // Nothing was changed at the first revision.
-    const from = start > 0 ? fromEtcd(Math.max(2, start)) : nextOf(present);
+    // etcd's revision 1 is the empty store, so changes start at 2.
+    const from = start > 0 ? fromEtcd(Math.max(2, start)) : nextOf(current);
     const watched = new WatchedKeys(id, request, from);
     this.#watches.set(id, watched);
-    // A client that loses this stream goes on behind the revision that it is told here, although
-    // changes before the present one may still be on their way to it.
-    this.#send({ watch_id: id, created: true }, revision(Math.min(present, from - 1)));
-    if (this.#asked.size > 0) this.#asked.add(watched);
-    this.#begin(watched);
+    // After a disconnect, a client resumes after the revision in this header. It must therefore not
+    // be later than the first change that the client has yet to receive.
+    this.#send({ watch_id: id, created: true }, revision(Math.min(current, from - 1)));
+    if (this.#awaitingProgress.size > 0) this.#awaitingProgress.add(watched);
+    this.#start(watched);
   }
 
-  /** Why no such watch can begin; null if it can. */
-  #refusalOf(request: Message<"WatchCreateRequest">): string | null {
+  /** Returns why the request is invalid, or null if it is valid. */
+  #validationError(request: Message<"WatchCreateRequest">): string | null {
     if (request.start_revision < 0) return etcdError("compacted").message;
     if (request.watch_id !== 0 && this.#watches.has(request.watch_id)) {
       return "mvcc: duplicate watch ID provided on the WatchStream";
@@ -151,14 +153,15 @@ export class WatchStream {
   }
 
   /**
-   * Why the keys may not be read. Go's client passes it on only if the watch is not created first.
-   * null also while nobody knows, because this copy may be older than the right.
+   * Returns why the caller may not read the keys, or null. This runs first because Go's client
+   * reports a denial only before the watch is created. It also returns null if the check cannot
+   * complete, because this node may not have applied the grant yet.
    */
-  async #denialOf(span: KeySpan): Promise<string | null> {
+  async #authorizationError(span: KeySpan): Promise<string | null> {
     const { credentials, service } = this.#call;
     const request = { spans: [span], from: null, wantsPrevious: false, sink: () => false };
     try {
-      await service.authorize(credentials, { kind: "watch", ...request }, this.#beginOptions);
+      await service.authorize(credentials, { kind: "watch", ...request }, this.#startOptions);
       return null;
     } catch (error) {
       const failure = service.hide(error);
@@ -167,8 +170,8 @@ export class WatchStream {
     }
   }
 
-  get #beginOptions(): { readonly timeoutMs: number } {
-    return { timeoutMs: this.#call.service.node.status.readTimeoutMs(BEGIN_MS) };
+  get #startOptions(): { readonly timeoutMs: number } {
+    return { timeoutMs: this.#call.service.node.status.readTimeoutMs(START_TIMEOUT_MS) };
   }
 
   #freeId(): number {
@@ -177,37 +180,38 @@ export class WatchStream {
     return this.#lastId;
   }
 
-  /** Begins a watch, or goes on with one that the node has ended. */
-  async #begin(watched: WatchedKeys): Promise<void> {
+  /** Starts a watch, or restarts one that the node has closed. */
+  async #start(watched: WatchedKeys): Promise<void> {
     watched.restart();
     const { next: from, request, span } = watched;
-    const wanted = { spans: [span], from, wantsPrevious: request.prev_kv };
-    const isThere = () => this.#watches.get(watched.id) === watched;
-    const sink = (message: WatchMessage) => isThere() && this.#tell(watched, message);
+    const watchRequest = { spans: [span], from, wantsPrevious: request.prev_kv };
+    const isActive = () => this.#watches.get(watched.id) === watched;
+    const sink = (message: WatchMessage) => isActive() && this.#onMessage(watched, message);
     try {
       const watch = await this.#call.send(
-        { kind: "watch", ...wanted, allowsFuture: true, sink },
-        this.#beginOptions,
+        { kind: "watch", ...watchRequest, allowsFuture: true, sink },
+        this.#startOptions,
       );
       watched.watch = watch;
-      if (!isThere()) watch.cancel();
-      else if (this.#asked.has(watched)) watch.tellProgress();
+      if (!isActive()) watch.cancel();
+      else if (this.#awaitingProgress.has(watched)) watch.tellProgress();
     } catch (error) {
-      if (!isThere()) return;
-      if (error instanceof RequestError && error.code !== "internal") this.#refuse(watched, error);
+      if (!isActive()) return;
+      if (error instanceof RequestError && error.code !== "internal")
+        this.#onWatchError(watched, error);
       else this.#fail(error);
     }
   }
 
-  #refuse(watched: WatchedKeys, error: RequestError): void {
+  #onWatchError(watched: WatchedKeys, error: RequestError): void {
     const { clock, node } = this.#call.service;
     if (error.code === "compacted") {
       this.#endCompacted(watched, error.facts.compactedRevision);
     } else if (error.code === "timeout" && !node.status.isCaughtUp) {
       this.#fail(etcdError("lagging"));
     } else if (error.code === "no_leader" || error.code === "timeout") {
-      // Only a revision that this node has not heard of needs a leader.
-      clock.setTimeout(() => this.#watches.has(watched.id) && this.#begin(watched), RETRY_MS);
+      // A leader is needed only for a revision that this node has not reached.
+      clock.setTimeout(() => this.#watches.has(watched.id) && this.#start(watched), RETRY_MS);
     } else if (error.code === "shutting_down") {
       this.#fail(etcdError("stopped"));
     } else {
@@ -217,26 +221,26 @@ export class WatchStream {
     }
   }
 
-  /** Takes a message of a watch; false where it has to wait for the client. */
-  #tell(watched: WatchedKeys, message: WatchMessage): boolean {
+  /** Handles a message of a watch. Returns false to pause the watch. */
+  #onMessage(watched: WatchedKeys, message: WatchMessage): boolean {
     switch (message.kind) {
       case "changes": {
-        const answer = watched.answerTo(message);
-        if (answer !== null) {
-          this.#queuedBytes += valueBytes(answer);
-          this.#send(answer, message.revision);
+        const response = watched.toResponse(message);
+        if (response !== null) {
+          this.#queuedBytes += valueBytes(response);
+          this.#send(response, message.revision);
         }
         break;
       }
       case "progress":
-        this.#noteProgress(watched, message.revision);
+        this.#onProgress(watched, message.revision);
         break;
       case "end":
         this.#onEnd(watched, message);
         return false;
     }
     if (this.#queue.length < QUEUE_MAX && this.#queuedBytes < QUEUE_BYTES_MAX) return true;
-    this.#full.add(watched);
+    this.#paused.add(watched);
     return false;
   }
 
@@ -244,11 +248,11 @@ export class WatchStream {
     if (message.reason === "compacted") this.#endCompacted(watched, message.compactedRevision);
     else if (message.reason === "shutting_down") this.#fail(etcdError("stopped"));
     else if (message.reason === "lagging") this.#fail(etcdError("lagging"));
-    else if (message.reason === "forbidden") this.#refuse(watched, forbidden());
+    else if (message.reason === "forbidden") this.#onWatchError(watched, forbidden());
     else {
-      // The client has read nothing for long. It may go on whenever it likes.
-      watched.isOver = true;
-      this.#full.add(watched);
+      // The node closed the watch as too slow. It restarts when the client reads again.
+      watched.needsRestart = true;
+      this.#paused.add(watched);
     }
   }
 
@@ -267,34 +271,34 @@ export class WatchStream {
 
   #remove(watched: WatchedKeys): void {
     this.#watches.delete(watched.id);
-    this.#full.delete(watched);
+    this.#paused.delete(watched);
     watched.watch?.cancel();
-    if (this.#asked.delete(watched)) this.#tellHowFar();
+    if (this.#awaitingProgress.delete(watched)) this.#sendProgress();
   }
 
-  /** The client is told once all watches have said so, because one may lag behind the others. */
-  #askHowFar(): void {
+  /** Requests progress from all watches, because any of them may lag behind the others. */
+  #requestProgress(): void {
     for (const watched of this.#watches.values()) {
-      this.#asked.add(watched);
+      this.#awaitingProgress.add(watched);
       watched.watch?.tellProgress();
     }
   }
 
-  #noteProgress(watched: WatchedKeys, at: Revision): void {
+  #onProgress(watched: WatchedKeys, at: Revision): void {
     watched.next = nextOf(at);
-    if (this.#asked.delete(watched)) this.#tellHowFar();
+    if (this.#awaitingProgress.delete(watched)) this.#sendProgress();
     else if (watched.request.progress_notify && watched.hasCaughtUp) {
       this.#send({ watch_id: watched.id }, at);
     }
     watched.hasCaughtUp = true;
   }
 
-  #tellHowFar(): void {
-    if (this.#asked.size > 0 || this.#watches.size === 0) return;
+  #sendProgress(): void {
+    if (this.#awaitingProgress.size > 0 || this.#watches.size === 0) return;
     let next = Number.POSITIVE_INFINITY;
     for (const watched of this.#watches.values()) next = Math.min(next, watched.next);
     const at = revision(next - 1);
-    // Some watches have told more since others have answered. The client asks again.
-    if (at >= this.#told) this.#send({ watch_id: NO_ID }, at);
+    // Skip the response if a later revision was sent in the meantime. The client will retry.
+    if (at >= this.#sentRevision) this.#send({ watch_id: NO_ID }, at);
   }
 }

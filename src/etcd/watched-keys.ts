@@ -1,4 +1,4 @@
-/** One watch of a stream: what it asks for, how far it has come, and its events as etcd's. */
+/** The state of one watch on a stream, and the conversion of its changes to etcd events. */
 import type { KeySpan } from "../model/txn";
 import { type Key, type Revision, revision } from "../model/types";
 import type { Watch, WatchedChange, WatchMessage } from "../model/watch";
@@ -6,31 +6,31 @@ import { bytesOf, keyValueOf, spanOf, toEtcd } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
 
 export type ChangesMessage = Extract<WatchMessage, { kind: "changes" }>;
-type Answer = Draft<"WatchResponse">;
+type WatchResponse = Draft<"WatchResponse">;
 type Event = Draft<"Event">;
 
 const ZERO = new Uint8Array(1);
 
-/** An empty key stands for the first one. */
+/** An empty key means the smallest possible key. */
 export const watchedSpan = ({ key, range_end }: Message<"WatchCreateRequest">): KeySpan =>
   spanOf(key.length === 0 ? ZERO : key, range_end);
 
 export class WatchedKeys {
   readonly span: KeySpan;
-  /** Set once the watch has begun. */
+  /** Set once the watch has started. */
   watch: Watch | null = null;
-  /** Everything before this revision was told. */
+  /** All changes before this revision have been sent. */
   next: Revision;
-  /** Whether the node has ended it, so that it has to begin anew. */
-  isOver = false;
-  /** Whether it has told everything up to some present revision. */
+  /** Whether the node has closed the watch, so that it must be restarted. */
+  needsRestart = false;
+  /** Whether the watch has caught up with the store at least once. */
   hasCaughtUp = false;
-  /** Of a revision that comes in several messages. */
+  /** Collects the events of a revision that arrives in several messages. */
   readonly #events: Event[] = [];
   #isWithinFragments = false;
-  /** Events of `next` that were sent in fragments, and how many of them are still told again. */
+  /** How many events of `next` were sent as fragments, and how many to skip after a restart. */
   #sent = 0;
-  #repeated = 0;
+  #toSkip = 0;
 
   constructor(
     readonly id: number,
@@ -42,16 +42,16 @@ export class WatchedKeys {
   }
 
   /**
-   * What is to be sent of a message; null for nothing. All events of a revision travel together
-   * unless the client takes them in fragments.
+   * Returns the response for a message, or null if there is nothing to send yet. All events of a
+   * revision are sent together, unless the client accepts fragments.
    */
-  answerTo(message: ChangesMessage): Answer | null {
+  toResponse(message: ChangesMessage): WatchResponse | null {
     const { fragment, filters } = this.request;
     const { changes, more, revision: at } = message;
     for (const change of changes) {
       if (filters.includes(change.item === null ? "NODELETE" : "NOPUT")) continue;
-      if (this.#repeated > 0) this.#repeated--;
-      else this.#events.push(eventOf(change, at));
+      if (this.#toSkip > 0) this.#toSkip--;
+      else this.#events.push(toEvent(change, at));
     }
     if (!more) this.next = nextOf(at);
     if (more && !fragment) return null;
@@ -62,27 +62,27 @@ export class WatchedKeys {
     return { watch_id: this.id, events, fragment: more };
   }
 
-  /** Whatever came of the next revision is told again, from its first change on. */
+  /** Prepares for a restart, after which the node repeats revision `next` from its first change. */
   restart(): void {
-    this.isOver = false;
+    this.needsRestart = false;
     this.#events.length = 0;
-    this.#repeated = this.#sent;
+    this.#toSkip = this.#sent;
   }
 }
 
-const eventOf = ({ item, key, previous }: WatchedChange, at: Revision): Event => ({
+const toEvent = ({ item, key, previous }: WatchedChange, at: Revision): Event => ({
   type: item === null ? "DELETE" : "PUT",
-  kv: item === null ? tombstoneOf(key, at) : keyValueOf(item),
+  kv: item === null ? tombstone(key, at) : keyValueOf(item),
   prev_kv: previous && keyValueOf(previous),
 });
 
-const tombstoneOf = (key: Key, at: Revision): Draft<"KeyValue"> => ({
+const tombstone = (key: Key, at: Revision): Draft<"KeyValue"> => ({
   key: bytesOf(key),
   mod_revision: toEtcd(at),
 });
 
-/** The size of the values in an answer. */
-export const valueBytes = ({ events = [] }: Answer): number =>
+/** Returns the total size of the values in a response. */
+export const valueBytes = ({ events = [] }: WatchResponse): number =>
   events.reduce((sum, { kv, prev_kv }) => {
     return sum + (kv?.value?.length ?? 0) + (prev_kv?.value?.length ?? 0);
   }, 0);

@@ -1,8 +1,8 @@
-/** gRPC's header fields: how timeouts and statuses are written. */
+/** Encodes and parses gRPC's timeout and status headers. */
 import { STATUS, type Status } from "./calls";
 import { encodeHeaders, type HeaderField } from "./h2/hpack";
 
-/** Characters of a status in the header fields. */
+/** The maximum length of a status message, in characters. */
 const STATUS_TEXT_MAX = 4096;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
@@ -15,14 +15,14 @@ const UNITS_MS: Readonly<Record<string, number>> = {
   n: 0.000_001,
 };
 
-/** **Units**: ms from now on; null if `text` is no timeout. */
+/** Parses a `grpc-timeout` header to milliseconds. Returns null if it is invalid. */
 export function timeoutOf(text: string): number | null {
   const unit = UNITS_MS[text.slice(-1)];
   if (unit === undefined || !/^\d{1,8}.$/.test(text)) return null;
   return Math.min(TIMER_MS_MAX, Number(text.slice(0, -1)) * unit);
 }
 
-/** Bytes outside of printable ASCII, and `%` itself, travel as `%XX`. */
+/** Percent-encodes `%` and all bytes outside printable ASCII. */
 const percentEncoded = (text: string): string =>
   Buffer.from(text.slice(0, STATUS_TEXT_MAX))
     .toString("latin1")
@@ -30,7 +30,7 @@ const percentEncoded = (text: string): string =>
       return `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`;
     });
 
-const ANSWER_FIELDS: readonly HeaderField[] = [
+const RESPONSE_FIELDS: readonly HeaderField[] = [
   { name: ":status", value: "200" },
   { name: "content-type", value: "application/grpc" },
 ];
@@ -42,18 +42,18 @@ const statusFields = ({ code, message }: Status): readonly HeaderField[] => [
 
 export const SUCCESS: Status = { code: STATUS.OK, message: "" };
 
-/** Precedes the first message of an answer. */
-export const ANSWER: Uint8Array = encodeHeaders(ANSWER_FIELDS);
+/** The header block that precedes the first message of a response. */
+export const ANSWER: Uint8Array = encodeHeaders(RESPONSE_FIELDS);
 
 const successTrailers = encodeHeaders(statusFields(SUCCESS));
-/** Follows the last message of an answer. */
+/** Encodes the trailers that follow the last message of a response. */
 export const trailers = (status: Status): Uint8Array =>
   status === SUCCESS ? successTrailers : encodeHeaders(statusFields(status));
 
-/** Stands for the whole answer of a call that has no message. */
+/** Encodes a Trailers-Only response, for a call that sends no message. */
 export const statusOnly = (status: Status, more: readonly HeaderField[] = []): Uint8Array =>
-  encodeHeaders([...ANSWER_FIELDS, ...statusFields(status), ...more]);
+  encodeHeaders([...RESPONSE_FIELDS, ...statusFields(status), ...more]);
 
-/** The answer to a request that isn't gRPC at all. */
+/** Encodes a plain HTTP status, for a request that is not gRPC. */
 export const httpStatus = (status: number): Uint8Array =>
   encodeHeaders([{ name: ":status", value: String(status) }]);

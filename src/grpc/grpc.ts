@@ -1,5 +1,5 @@
 /**
- * gRPC on streams of HTTP/2: reads calls, and answers them with messages and a status.
+ * A gRPC server on HTTP/2 streams. It decodes requests, and sends responses and a status.
  * Source: grpc/grpc, `doc/PROTOCOL-HTTP2.md`.
  */
 
@@ -41,14 +41,14 @@ export interface GrpcService {
   readonly calls: Readonly<Record<string, Unary<never, object> | Streaming<never, object>>>;
   /** Runs before the messages of a call are decoded. */
   readonly admit: Admit;
-  /** Ends the streaming calls when the server stops. */
+  /** The status of streaming calls that are aborted because the server stops. */
   readonly stopped: Status;
-  /** Refuses a request with more than `NESTED_MESSAGES_MAX` messages. */
+  /** The status for a request with more than `NESTED_MESSAGES_MAX` messages. */
   readonly tooManyMessages: Status;
 }
 
 /** The status of a call that has thrown `error`. */
-function statusOf(error: unknown, service: GrpcService): Status {
+function errorToStatus(error: unknown, service: GrpcService): Status {
   endIfAssertionFailed(error);
   if (error instanceof GrpcError) return error;
   if (error instanceof TooManyMessages) return service.tooManyMessages;
@@ -58,7 +58,7 @@ function statusOf(error: unknown, service: GrpcService): Status {
   return new GrpcError(STATUS.UNKNOWN, error instanceof Error ? error.message : String(error));
 }
 
-const OUT_OF_TIME = { code: STATUS.DEADLINE_EXCEEDED, message: "context deadline exceeded" };
+const DEADLINE_EXCEEDED = { code: STATUS.DEADLINE_EXCEEDED, message: "context deadline exceeded" };
 const CANCELLED = { code: STATUS.CANCELLED, message: "context canceled" };
 
 interface BoundMethod extends MethodSignature {
@@ -74,14 +74,14 @@ interface StreamingMethod extends BoundMethod {
 }
 type Method = UnaryMethod | StreamingMethod;
 
-/** What all calls share: messages in, messages and one status out. */
+/** The common part of unary and streaming calls: framing, deadline and final status. */
 abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext {
   readonly deadlineMs: number | null;
   private readonly reader: MessageReader;
   private readonly timer: ReturnType<typeof setTimeout> | null;
   private controller: AbortController | null = null;
   protected isAborted = false;
-  private hasAnswered = false;
+  private hasResponded = false;
   private isFinished = false;
   private onSent: (() => void) | null = null;
 
@@ -98,11 +98,11 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
       timeoutMs === null
         ? null
         : setTimeout(() => {
-            this.abort(OUT_OF_TIME);
+            this.abort(DEADLINE_EXCEEDED);
           }, timeoutMs);
   }
 
-  /** Made when somebody looks, because most calls are answered without it. */
+  /** Created lazily, because most calls never use it. */
   get signal(): AbortSignal {
     this.controller ??= new AbortController();
     if (this.isAborted) this.controller.abort();
@@ -123,7 +123,7 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
         throw new GrpcError(STATUS.INTERNAL, "the request ends within a message");
       }
       if (isLast) this.onLast();
-      else this.stream.allow(this.reader.missingBytes + this.room());
+      else this.stream.allow(this.reader.missingBytes + this.receiveCapacity());
     } catch (error) {
       this.fail(error);
     }
@@ -135,7 +135,7 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
     this.controller?.abort();
   }
 
-  /** Ends it before what answers it has come to an end. */
+  /** Finishes the call without waiting for its handler. */
   abort(status: Status): void {
     this.onClose();
     this.finish(status);
@@ -145,45 +145,45 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
     this.onSent = callback;
   }
 
-  /** Called once the handler has returned. A stream has room again when its data is written. */
+  /** Called after the handler has returned. Runs `onSent` once the stream is writable again. */
   protected awaitSending(): void {
-    if (this.onSent !== null) void Promise.resolve(this.stream.room()).then(this.onSent);
+    if (this.onSent !== null) void Promise.resolve(this.stream.whenWritable()).then(this.onSent);
   }
 
   abstract onDrain(): void;
   protected abstract onMessage(message: unknown, bytes: number): void;
   protected abstract onLast(): void;
-  /** How many bytes the client may send besides the message that it has begun. */
-  protected abstract room(): number;
+  /** How many bytes the client may send beyond the message that it has started. */
+  protected abstract receiveCapacity(): number;
 
-  protected send(answer: object): void {
+  protected send(response: object): void {
     if (this.isFinished) return;
-    if (!this.hasAnswered) this.stream.headers(ANSWER);
-    this.hasAnswered = true;
-    const message = this.method.service.protobuf.encode(this.method.answer, answer, PREFIX_BYTES);
+    if (!this.hasResponded) this.stream.headers(ANSWER);
+    this.hasResponded = true;
+    const message = this.method.service.protobuf.encode(this.method.answer, response, PREFIX_BYTES);
     writeLength(message);
     this.stream.data(message);
   }
 
   protected fail(error: unknown): void {
-    this.finish(statusOf(error, this.method.service));
+    this.finish(errorToStatus(error, this.method.service));
   }
 
   protected finish(status: Status): void {
     if (this.isFinished) return;
     this.isFinished = true;
     if (this.timer !== null) clearTimeout(this.timer);
-    this.stream.end(this.hasAnswered ? trailers(status) : statusOnly(status));
+    this.stream.end(this.hasResponded ? trailers(status) : statusOnly(status));
   }
 }
 
 class UnaryCall extends GrpcCall<UnaryMethod> {
   private request: unknown = null;
 
-  /** Its answer is on the way. */
+  /** A unary call is allowed to finish during shutdown. */
   onDrain(): void {}
 
-  /** A request that was cut off is never answered, so the call ends here. */
+  /** The handler never runs for a truncated request, so the call must finish here. */
   override onClose(): void {
     super.onClose();
     if (this.stream.isClosed && !this.stream.hasClientEnded) this.finish(CANCELLED);
@@ -197,14 +197,14 @@ class UnaryCall extends GrpcCall<UnaryMethod> {
   protected onLast(): void {
     if (this.request === null) throw new GrpcError(STATUS.INTERNAL, "no request");
     const whenRead = this.stream.whenRead();
-    if (whenRead === null) this.answer();
-    else void whenRead.then(() => (this.isAborted ? this.finish(CANCELLED) : this.answer()));
+    if (whenRead === null) this.respond();
+    else void whenRead.then(() => (this.isAborted ? this.finish(CANCELLED) : this.respond()));
   }
 
-  private answer(): void {
+  private respond(): void {
     this.method.call(this.request, this).then(
-      (answer) => {
-        this.send(answer);
+      (response) => {
+        this.send(response);
         this.finish(SUCCESS);
         this.awaitSending();
       },
@@ -215,7 +215,7 @@ class UnaryCall extends GrpcCall<UnaryMethod> {
     );
   }
 
-  protected room(): number {
+  protected receiveCapacity(): number {
     return DEFAULT_WINDOW;
   }
 }
@@ -238,7 +238,7 @@ class StreamingCall extends GrpcCall<StreamingMethod> {
 
   override onClose(): void {
     super.onClose();
-    // Nobody would end what a request begins that is read after this.
+    // Drop unread requests, because nothing would clean up the work that they start.
     void this.requests.return();
   }
 
@@ -251,16 +251,16 @@ class StreamingCall extends GrpcCall<StreamingMethod> {
     this.requests.end();
   }
 
-  protected room(): number {
+  protected receiveCapacity(): number {
     return Math.max(0, DEFAULT_WINDOW - this.unreadBytes);
   }
 
   private async run(): Promise<void> {
     try {
-      for await (const answer of this.method.call(this.requests, this)) {
-        this.send(answer);
-        const room = this.stream.room();
-        if (room !== null) await room;
+      for await (const response of this.method.call(this.requests, this)) {
+        this.send(response);
+        const writable = this.stream.whenWritable();
+        if (writable !== null) await writable;
         if (this.stream.isClosed) break;
       }
       this.finish(SUCCESS);
@@ -280,17 +280,19 @@ function afterAdmission(
   service: GrpcService,
   start: () => StreamHandler,
 ): StreamHandler {
-  const held: ((call: StreamHandler) => void)[] = [];
+  const buffered: ((call: StreamHandler) => void)[] = [];
   const onAdmitted = () => {
     if (stream.isClosed) return stream.end(statusOnly(CANCELLED));
     const call = start();
     stream.handler = call;
-    for (const event of held) event(call);
+    for (const event of buffered) event(call);
   };
-  admission.then(onAdmitted, (error: unknown) => stream.end(statusOnly(statusOf(error, service))));
+  admission.then(onAdmitted, (error: unknown) =>
+    stream.end(statusOnly(errorToStatus(error, service))),
+  );
   return {
-    onData: (bytes, isLast) => void held.push((call) => call.onData(bytes, isLast)),
-    onDrain: () => void held.push((call) => call.onDrain()),
+    onData: (bytes, isLast) => void buffered.push((call) => call.onData(bytes, isLast)),
+    onDrain: () => void buffered.push((call) => call.onDrain()),
     onClose() {},
   };
 }
@@ -298,14 +300,14 @@ function afterAdmission(
 export const isGrpc = (fields: RequestFields): boolean =>
   /^application\/grpc($|[+;])/.test(fields.get("content-type") ?? "");
 
-/** How a client's messages may be compressed. Answers never are. */
+/** The accepted compression of requests. Responses are never compressed. */
 const ENCODINGS: readonly string[] = ["identity", "gzip"];
 const encodingOf = (fields: RequestFields): string => fields.get("grpc-encoding") ?? "identity";
 
 const ignored: StreamHandler = { onData() {}, onDrain() {}, onClose() {} };
 
-/** The whole answer to what is no call that can be taken up; null if it is one. */
-function refusalOf(fields: RequestFields | null): Uint8Array | null {
+/** Returns the error response for a request that is not a valid gRPC call, or null. */
+function rejectInvalidCall(fields: RequestFields | null): Uint8Array | null {
   if (fields === null) {
     const message = "the header fields are too large";
     return statusOnly({ code: STATUS.RESOURCE_EXHAUSTED, message });
@@ -319,14 +321,14 @@ function refusalOf(fields: RequestFields | null): Uint8Array | null {
   return statusOnly({ code: STATUS.UNIMPLEMENTED, message }, [accepted]);
 }
 
-/** Why there is no answer at `path`, in the words of Go's servers. */
-function whyUnimplemented(path: string, { methods }: GrpcService): string {
+/** Returns the message for an unknown method, worded as in grpc-go. */
+function unimplementedMessage(path: string, { methods }: GrpcService): string {
   const [, service = "", method = ""] = path.split("/");
   const isKnown = Object.keys(methods).some((known) => known.startsWith(`/${service}/`));
   return isKnown ? `unknown method ${method} for service ${service}` : `unknown service ${service}`;
 }
 
-/** Takes up the calls of a client whose certificate has this name. */
+/** Starts a call on a new stream. `certificateName` identifies the client, if it has one. */
 export type AcceptCall = (
   stream: Http2Stream,
   fields: RequestFields | null,
@@ -342,7 +344,7 @@ export function serveGrpc(service: GrpcService): AcceptCall {
     }),
   );
   return (stream, fields, certificateName) => {
-    const refusal = refusalOf(fields);
+    const refusal = rejectInvalidCall(fields);
     const path = fields?.get(":path") ?? "";
     const method = methods.get(path);
     if (fields !== null && refusal === null && method !== undefined) {
@@ -355,7 +357,7 @@ export function serveGrpc(service: GrpcService): AcceptCall {
     }
     stream.end(
       refusal ??
-        statusOnly({ code: STATUS.UNIMPLEMENTED, message: whyUnimplemented(path, service) }),
+        statusOnly({ code: STATUS.UNIMPLEMENTED, message: unimplementedMessage(path, service) }),
     );
     return ignored;
   };

@@ -1,11 +1,11 @@
-/** Messages in the order of their arrival, for one reader. */
+/** An asynchronous FIFO queue with a single reader. */
 export class MessageQueue<T> implements AsyncIterableIterator<T> {
   private readonly messages: T[] = [];
   private isEnded = false;
   private wake: (() => void) | null = null;
 
   constructor(
-    /** Called when the reader asks for a message and has taken all before it. */
+    /** Called when the reader finds the queue empty. */
     private readonly onEmpty: () => void,
   ) {}
 
@@ -18,7 +18,7 @@ export class MessageQueue<T> implements AsyncIterableIterator<T> {
     this.wake?.();
   }
 
-  /** What has arrived before can still be read. */
+  /** Ends the queue. Messages that are already queued can still be read. */
   end(): void {
     this.isEnded = true;
     this.wake?.();
@@ -36,7 +36,7 @@ export class MessageQueue<T> implements AsyncIterableIterator<T> {
     }
   }
 
-  /** Its reader wants no more. */
+  /** Ends the queue and drops unread messages. */
   async return(): Promise<IteratorResult<T, undefined>> {
     this.messages.length = 0;
     this.end();

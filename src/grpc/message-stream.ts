@@ -5,20 +5,20 @@ import { uint32 } from "./h2/frame-reader";
 
 /** Fits 1.5 MiB of keys and values with the fields around them. */
 export const MESSAGE_BYTES_MAX = 2_097_152;
-/** Before each message: a byte that tells whether it is compressed, and its length. */
+/** Each message is prefixed with a compression flag and a 32-bit length. */
 export const PREFIX_BYTES = 5;
 
-/** Cuts a body into messages. */
+/** Splits a body into messages. */
 export class MessageReader {
   private parts: Uint8Array[] = [];
   private bytes = 0;
-  /** With how many bytes the next prefix or message is complete. */
+  /** How many buffered bytes are needed to complete the next prefix or message. */
   private needed = PREFIX_BYTES;
 
-  /** `encoding` is that of compressed messages: `gzip`, or `identity` for none. */
+  /** `encoding` is the call's `grpc-encoding`: `gzip` or `identity`. */
   constructor(private readonly encoding: string) {}
 
-  /** How much of the present message is still to come. */
+  /** How many bytes of the current message are still missing. */
   get missingBytes(): number {
     return this.needed - this.bytes;
   }
@@ -28,8 +28,8 @@ export class MessageReader {
   }
 
   /**
-   * The messages that are complete with `part`. They share its memory unless they were compressed.
-   * **Errors**: `GrpcError` for one that is too large or can't be decompressed.
+   * Returns the messages that `part` completes. Uncompressed ones share its memory. Throws
+   * `GrpcError` if a message is too large or cannot be decompressed.
    */
   read(part: Uint8Array): readonly Uint8Array[] {
     this.parts.push(part);
@@ -40,7 +40,7 @@ export class MessageReader {
     let at = 0;
     this.needed = PREFIX_BYTES;
     while (all.length - at >= PREFIX_BYTES) {
-      this.needed = PREFIX_BYTES + lengthOf(all, at);
+      this.needed = PREFIX_BYTES + readLength(all, at);
       if (all.length - at < this.needed) break;
       const message = all.subarray(at + PREFIX_BYTES, at + this.needed);
       messages.push(all[at] === 0 ? message : this.decompressed(message));
@@ -54,7 +54,7 @@ export class MessageReader {
 
   private decompressed(message: Uint8Array): Uint8Array {
     if (this.encoding !== "gzip") {
-      throw new GrpcError(STATUS.INTERNAL, "a message is compressed in no announced encoding");
+      throw new GrpcError(STATUS.INTERNAL, "a message is compressed without grpc-encoding");
     }
     try {
       return gunzipSync(message, { maxOutputLength: MESSAGE_BYTES_MAX });
@@ -71,7 +71,7 @@ export class MessageReader {
   }
 }
 
-function lengthOf(body: Uint8Array, at: number): number {
+function readLength(body: Uint8Array, at: number): number {
   const length = uint32(body, at + 1);
   if (length > MESSAGE_BYTES_MAX) {
     throw new GrpcError(
@@ -82,7 +82,7 @@ function lengthOf(body: Uint8Array, at: number): number {
   return length;
 }
 
-/** Completes the prefix of a message that isn't compressed. */
+/** Writes the length into the prefix of an uncompressed message. */
 export function writeLength(message: Uint8Array): void {
   const length = message.length - PREFIX_BYTES;
   message[1] = length >>> 24;

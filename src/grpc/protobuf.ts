@@ -1,4 +1,4 @@
-/** Protobuf's binary form, by the tables of messages. Source: protobuf.dev, "Encoding". */
+/** A table-driven codec for protobuf's binary format. Source: protobuf.dev, "Encoding". */
 import { assert } from "../base/assert";
 import {
   type EnumTables,
@@ -9,7 +9,7 @@ import {
 } from "./schema";
 import { LENGTH_DELIMITED, Reader, TWO_POW_32, VARINT, Writer } from "./wire";
 
-/** Messages within messages: as many as protobuf's own decoders read. */
+/** The maximum nesting depth, which is the same as in the official decoders. */
 export const DEPTH_MAX = 100;
 
 /** A message contains more nested messages than its reader accepts. */
@@ -18,16 +18,16 @@ export class TooManyMessages extends MalformedMessage {}
 const NO_BYTES = new Uint8Array(0);
 const NONE: readonly unknown[] = [];
 
-/** A 64-bit number and its halves in the same memory, low half first. */
+/** Two views of one buffer, to convert a 64-bit integer to and from its halves, low first. */
 const whole = new BigUint64Array(1);
 const halves = new Uint32Array(whole.buffer);
 const textDecoder = new TextDecoder("utf-8", { fatal: true });
 const textEncoder = new TextEncoder();
 
-/** How one type is read and written. */
+/** Reads and writes the values of one type. */
 interface Codec {
   readonly wireType: number;
-  /** What a missing field is read as. */
+  /** The default value of a missing field. */
   readonly zero: unknown;
   read(reader: Reader): unknown;
   write(writer: Writer, value: unknown): void;
@@ -104,7 +104,7 @@ function readText(bytes: Uint8Array): string {
   try {
     return textDecoder.decode(bytes);
   } catch {
-    throw new MalformedMessage("a text is not UTF-8");
+    throw new MalformedMessage("a string is not UTF-8");
   }
 }
 
@@ -117,7 +117,7 @@ const enumCodec = (names: readonly string[]): Codec =>
 
 interface FieldCodec {
   readonly name: string;
-  /** Number and wire type, as they stand before the value. */
+  /** The field number and wire type, which precede the value. */
   readonly tag: number;
   readonly isRepeated: boolean;
   readonly codec: Codec;
@@ -125,7 +125,7 @@ interface FieldCodec {
 
 type Fields = Record<string, unknown>;
 
-/** Reads and writes one kind of message, on its own or within another. */
+/** Reads and writes one message type, at the top level or nested. */
 class MessageCodec implements Codec {
   readonly wireType = LENGTH_DELIMITED;
   readonly zero = null;
@@ -133,7 +133,7 @@ class MessageCodec implements Codec {
   private readonly byNumber: FieldCodec[] = [];
   private empty: Fields = {};
 
-  /** Apart from the constructor, because messages contain each other. */
+  /** Sets the fields. This is separate from the constructor because messages are recursive. */
   define(fields: readonly FieldCodec[]): void {
     this.fields = fields;
     for (const field of fields) this.byNumber[field.tag >>> 3] = field;
@@ -197,7 +197,7 @@ function readElements(field: FieldCodec, wireType: number, reader: Reader, messa
   } else elements.push(readValue(field, wireType, reader));
 }
 
-/** Zero values are left out, but not as elements of a list. */
+/** Omits zero values, except as elements of a list. */
 function writeField({ codec, tag }: FieldCodec, writer: Writer, value: unknown): void {
   if (value === undefined || value === codec.zero) return;
   if (Array.isArray(value)) {
@@ -232,23 +232,23 @@ export class Protobuf {
   }
 
   /**
-   * Unknown fields are skipped. Values of type `bytes` share memory with `bytes`.
-   * **Errors**: `MalformedMessage`.
+   * Skips unknown fields. Decoded `bytes` fields share memory with the input. Throws
+   * `MalformedMessage`.
    */
   decode(name: string, bytes: Uint8Array, nestedMessagesMax = Number.POSITIVE_INFINITY): Fields {
     const reader = new Reader(bytes);
     reader.messagesLeft = nestedMessagesMax;
-    return this.#codecOf(name).readFields(reader);
+    return this.#codecFor(name).readFields(reader);
   }
 
   /** The result begins with `reservedBytes` that the caller can fill. */
   encode(name: string, message: object, reservedBytes = 0): Uint8Array {
     this.#writer.clear();
-    this.#codecOf(name).writeFields(this.#writer, message as Fields);
+    this.#codecFor(name).writeFields(this.#writer, message as Fields);
     return this.#writer.written(reservedBytes);
   }
 
-  #codecOf(name: string): MessageCodec {
+  #codecFor(name: string): MessageCodec {
     const codec = this.#messages.get(name);
     assert(codec !== undefined, `there is no message ${name}`);
     return codec;

@@ -1,4 +1,4 @@
-/** The wire types of protobuf: varints, and values behind their length. */
+/** Reads and writes protobuf's wire types: varints and length-delimited values. */
 import { MalformedMessage } from "./schema";
 
 export const VARINT = 0;
@@ -7,10 +7,10 @@ export const LENGTH_DELIMITED = 2;
 export const FIXED_32 = 5;
 export const TWO_POW_32 = 2 ** 32;
 
-const FIRST_BYTES = 4096;
-const KEPT_BYTES_MAX = 65_536;
+const INITIAL_BYTES = 4096;
+const RETAINED_BYTES_MAX = 65_536;
 
-/** Reads front to back. */
+/** Reads a buffer from front to back. */
 export class Reader {
   at = 0;
   depth = 0;
@@ -22,7 +22,7 @@ export class Reader {
 
   constructor(
     private readonly bytes: Uint8Array,
-    /** Where the message ends that is being read. */
+    /** The end offset of the message that is being read. */
     public end = bytes.length,
   ) {}
 
@@ -47,7 +47,7 @@ export class Reader {
     throw new MalformedMessage("a number has more than 64 bits");
   }
 
-  /** A length, and the position behind that many bytes. */
+  /** Reads a length prefix, and returns the end offset of the value that follows it. */
   endOfNext(): number {
     this.varint();
     const end = this.at + this.low;
@@ -55,7 +55,7 @@ export class Reader {
     return end;
   }
 
-  /** Shares memory with the message. */
+  /** Reads a length-delimited value without copying it. */
   next(): Uint8Array {
     const end = this.endOfNext();
     const bytes = this.bytes.subarray(this.at, end);
@@ -75,16 +75,16 @@ export class Reader {
 
 /** Writes back to front, so that the length of a nested message is known when it is written. */
 export class Writer {
-  private bytes = new Uint8Array(FIRST_BYTES);
-  /** Where the first written byte is. */
+  private bytes = new Uint8Array(INITIAL_BYTES);
+  /** The offset of the first written byte. */
   private at = this.bytes.length;
 
-  /** Distance from the end, which stays the same when the memory grows. */
+  /** The number of bytes written. Unlike `at`, it does not change when the buffer grows. */
   get length(): number {
     return this.bytes.length - this.at;
   }
 
-  /** Makes room in front, and moves there. */
+  /** Reserves `count` bytes at the front, and returns their offset. */
   private reserve(count: number): number {
     if (count > this.at) {
       const larger = new Uint8Array(2 * this.bytes.length + count);
@@ -96,7 +96,7 @@ export class Writer {
     return this.at;
   }
 
-  /** **Units**: `value` is a safe integer; a negative one is written in 64 bits. */
+  /** Writes a safe integer as a varint. A negative one takes 64 bits. */
   number(value: number): void {
     this.varint(value >>> 0, Math.floor(value / TWO_POW_32) >>> 0);
   }
@@ -120,22 +120,22 @@ export class Writer {
   }
 
   lengthDelimited(bytes: Uint8Array): void {
-    // Only then are `this.bytes` the ones with room.
+    // Reserve first, because that may replace `this.bytes`.
     const at = this.reserve(bytes.length);
     this.bytes.set(bytes, at);
     this.number(bytes.length);
   }
 
-  /** A copy of what was written, behind `reservedBytes` zeros. */
+  /** Returns a copy of the written bytes, preceded by `reservedBytes` zeros. */
   written(reservedBytes: number): Uint8Array {
     const copy = new Uint8Array(reservedBytes + this.length);
     copy.set(this.bytes.subarray(this.at), reservedBytes);
     return copy;
   }
 
-  /** Begins anew. Memory that a rare large message needed is given back. */
+  /** Resets the writer, and frees the buffer if a large message has grown it. */
   clear(): void {
-    if (this.bytes.length > KEPT_BYTES_MAX) this.bytes = new Uint8Array(FIRST_BYTES);
+    if (this.bytes.length > RETAINED_BYTES_MAX) this.bytes = new Uint8Array(INITIAL_BYTES);
     this.at = this.bytes.length;
   }
 }

@@ -1,9 +1,10 @@
 /**
  * Runs requests on behalf of one account, under the rules of `model/request-kinds.ts`.
  *
- * This node's accounts may be outdated, so a right is checked twice: here, and then where a write
- * is applied, by the leader for changes of members and leadership, or with the response of a read.
- * A right that was revoked before the request therefore allows nothing.
+ * This node's accounts may be outdated, so each right is checked twice. The first check is here.
+ * The second happens when a write is applied, on the leader for membership and leadership changes,
+ * or after a read has completed. A right that was revoked before the request therefore allows
+ * nothing.
  */
 import type { Clock } from "../actors/clock";
 import type { NodeHandle } from "../actors/node-handle";
@@ -35,7 +36,7 @@ export interface AuditRecord extends AuditLine {
 export type Audit = (record: AuditRecord) => void;
 
 export interface CallOptions {
-  /** For a request that waits for a lock, this bounds each step rather than the whole. */
+  /** For a request that waits for a lock, this limits each step rather than the total time. */
   readonly timeoutMs: number;
   /** The size of a write's body. A large write waits for memory first. */
   readonly bodyBytes?: number;
@@ -55,7 +56,7 @@ export type Handlers<Kinds extends ServiceKind = ServiceKind> = {
   readonly [Kind in Kinds]: Handler<Kind>;
 };
 
-/** What all callers of one service share. */
+/** The dependencies that all callers of one service share. */
 export interface Environment {
   readonly node: NodeHandle;
   readonly clock: Clock;
@@ -135,12 +136,12 @@ export class Caller {
       (error: unknown) => {
         const refused = this.refusal(request) === null ? undefined : rules.auditRefusal;
         const line = refused?.(request) ?? rules.audit(request);
-        if (line !== null) audit({ account, ...line, ...failureOf(error) });
+        if (line !== null) audit({ account, ...line, ...auditFailure(error) });
       },
     );
   }
 
-  /** Passes a request to the node without checking it. Only for the handler of a checked one. */
+  /** Passes a request to the node. Only handlers may call this, because it checks no rights. */
   execute<Kind extends RequestKind>(
     request: RequestOf<Kind>,
     timeoutMs: number,
@@ -153,19 +154,19 @@ export class Caller {
     );
   }
 
-  /** The account for a request that would pass as a node's own if it had none. */
+  /** The account ID, or `ANONYMOUS`, so that the request is not mistaken for an internal one. */
   get operatorId(): AccountId {
     return this.accountId || ANONYMOUS;
   }
 
-  /** Why the request is not allowed according to this node's present state, or null if it is. */
+  /** Authorizes the request against the local state. Returns the error, or null if allowed. */
   refusal<Kind extends ServiceKind>(request: ServiceRequestOf<Kind>): RequestError | null {
     if (!this.environment.node.access.isEnabled) return null;
     const { right } = rulesOf<Kind>(request.kind);
     return right && this.refusalUnless((account) => right(account, request));
   }
 
-  /** The same for a right that depends on the state, such as the keys of a lease. */
+  /** Like `refusal`, for a right that depends on the state, such as the keys of a lease. */
   refusalUnless(isAllowed: (account: Account) => boolean): RequestError | null {
     const { clock, node } = this.environment;
     if (!node.access.isEnabled) return null;
@@ -174,7 +175,7 @@ export class Caller {
     return isAllowed(account) ? null : forbidden(`account ${account.name}`);
   }
 
-  /** Catches up, because a right may be newer than this node's state, and then throws a refusal. */
+  /** Catches up, because the right may have been granted recently, and throws if it is denied. */
   async confirm<Kind extends ServiceKind>(
     request: ServiceRequestOf<Kind>,
     timeoutMs: number,
@@ -186,7 +187,7 @@ export class Caller {
     if (error !== null) throw error;
   }
 
-  /** Calls `end` once, as soon as the request is no longer allowed. Returns how to cancel that. */
+  /** Calls `end` once, as soon as the request is no longer allowed. Returns a cleanup function. */
   whileAllowed<Kind extends ServiceKind>(
     request: ServiceRequestOf<Kind>,
     end: () => void,
@@ -212,7 +213,7 @@ export class Caller {
   }
 }
 
-const failureOf = (error: unknown): Pick<AuditRecord, "outcome" | "code"> =>
+const auditFailure = (error: unknown): Pick<AuditRecord, "outcome" | "code"> =>
   error instanceof RequestError
     ? { outcome: error.facts.outcome, code: error.code }
     : { outcome: "unknown" };

@@ -1,4 +1,4 @@
-/** Turns the result of a command that the log did not carry out into an error. */
+/** Converts the results of rejected commands to errors. */
 import { AssertionError } from "../base/assert";
 import type { CommandResult, Rejection } from "../model/command";
 import {
@@ -19,24 +19,24 @@ export function decidedAs<Kind extends CommandResult["kind"]>(
   kind: Kind,
   result: CommandResult,
 ): ResultOf<Kind> {
-  if (isOf(kind, result)) return result;
+  if (hasKind(kind, result)) return result;
   if (result.kind === "refused" || result.kind === "idempotencyMismatch") throw errorOf(result);
   throw new AssertionError(`a command has the unexpected result ${result.kind}`);
 }
 
-/** The error for a command that the log did not carry out. */
+/** Returns the error for a command that the state machine rejected. */
 export function errorOf(rejection: Rejection): RequestError {
-  if (rejection.kind === "refused") return refusalOf(rejection.reason);
-  const detail = "this Idempotency-Key was used before, for a request that said something else";
+  if (rejection.kind === "refused") return errorForReason(rejection.reason);
+  const detail = "this Idempotency-Key was already used for a different request";
   return refused("idempotency_mismatch", detail);
 }
 
-const isOf = <Kind extends CommandResult["kind"]>(
+const hasKind = <Kind extends CommandResult["kind"]>(
   kind: Kind,
   result: CommandResult,
 ): result is ResultOf<Kind> => result.kind === kind;
 
-/** `modRevision` is 0 for an absent key, and absent where it is not known any more. */
+/** `modRevision` is 0 for an absent key, and undefined if it is no longer known. */
 export function preconditionFailed(modRevision?: Revision): RequestError {
   const state = modRevision === 0 ? "the key is absent" : `the key is at revision ${modRevision}`;
   return modRevision === undefined
@@ -46,29 +46,29 @@ export function preconditionFailed(modRevision?: Revision): RequestError {
       });
 }
 
-function refusalOf(reason: TxnRefusal): RequestError {
+function errorForReason(reason: TxnRefusal): RequestError {
   switch (reason) {
     case "tooManyKeys":
       return refused(
         "too_large",
-        "its deletes or its conditions on prefixes cover too many keys: name longer prefixes",
+        "the transaction's deletes or conditions cover too many keys; use longer prefixes",
       );
     case "compacted":
       return compacted("the revision is compacted");
     case "futureRevision":
       return invalidRequest("there is no such revision yet");
     case "leaseNotFound":
-      return refused("lease_not_found", "there is no such lease; it may have ended");
+      return refused("lease_not_found", "there is no such lease; it may have expired");
     case "leaseExists":
-      return refused("precondition_failed", "there is a lease with this number already");
+      return refused("precondition_failed", "a lease with this ID already exists");
     case "leaseIsFull":
-      return refused("too_large", "the lease has as many keys as one may have");
+      return refused("too_large", "the lease has the maximum number of keys");
     case "tooManyLeases":
-      return overloaded("the cluster has as many leases as it takes");
+      return overloaded("the cluster has the maximum number of leases");
     case "forbidden":
       return forbidden();
     case "accessChanged":
-      return refused("access_conflict", "another change of the accounts came between");
+      return refused("access_conflict", "the accounts were changed concurrently; try again");
     case "keyNotFound":
       return refused("key_not_found", "an operation keeps the value or lease of an absent key");
   }

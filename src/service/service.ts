@@ -1,4 +1,4 @@
-/** The one entrance for all front ends. They only translate requests and responses. */
+/** The single entry point for all front ends, which only translate requests and responses. */
 import type { Clock } from "../actors/clock";
 import type { NodeHandle } from "../actors/node-handle";
 import { endIfAssertionFailed } from "../base/assert";
@@ -40,7 +40,7 @@ export interface ServiceOptions extends AuthenticatorOptions {
   readonly onInternalError: (error: unknown) => void;
 }
 
-/** What a front end may know about the node without any right. */
+/** The node state that a front end may read without authorization. */
 export type NodeFacts = Pick<NodeHandle, "access" | "status">;
 
 export class Service {
@@ -89,13 +89,13 @@ export class Service {
       isRead = rules.isRead(request);
       const timeoutMs = isTxn ? this.#timeLeftMs(options, startMs) : options.timeoutMs;
       try {
-        return await this.#callerOf(account, options).run<Kind>(request, timeoutMs);
+        return await this.#createCaller(account, options).run<Kind>(request, timeoutMs);
       } catch (error) {
         if (isOpen || account !== NOBODY || !isDenial(error)) throw error;
-        // This node had not yet learned that authentication is on, as happens after a start.
+        // Authentication is on, but this node had not applied that yet, as can happen at startup.
         const known = await authenticator.authenticateAfterCatchUp(credentials);
         const leftMs = isTxn ? this.#timeLeftMs(options, startMs) : timeoutMs;
-        return await this.#callerOf(known, options).run<Kind>(request, leftMs);
+        return await this.#createCaller(known, options).run<Kind>(request, leftMs);
       }
     } catch (error) {
       const failure = this.hide(error);
@@ -135,18 +135,21 @@ export class Service {
     options: CallOptions,
   ): Promise<void> {
     const { account = NOBODY } = await this.authenticate(credentials);
-    const caller = this.#callerOf(account, options);
+    const caller = this.#createCaller(account, options);
     if (caller.refusal(request) !== null) await caller.confirm(request, options.timeoutMs);
   }
 
-  /** Calls `end` once, as soon as the request is no longer allowed. Returns how to cancel that. */
+  /** Calls `end` once, as soon as the request is no longer allowed. Returns a cleanup function. */
   whileAllowed<Kind extends ServiceKind>(
     credentials: Credentials,
     request: ServiceRequestOf<Kind>,
     end: () => void,
   ): () => void {
     const account = this.#environment.authenticator.identify(credentials) ?? NOBODY;
-    return this.#callerOf(account, { timeoutMs: TIMEOUT_MS_DEFAULT }).whileAllowed(request, end);
+    return this.#createCaller(account, { timeoutMs: TIMEOUT_MS_DEFAULT }).whileAllowed(
+      request,
+      end,
+    );
   }
 
   /** Returns the error for the client. An unexpected one may contain secrets, so it is logged. */
@@ -155,7 +158,7 @@ export class Service {
     endIfAssertionFailed(error);
     this.#onInternalError(error);
     return new RequestError("internal", {
-      detail: "this node met an error of its own; its log says more",
+      detail: "internal error; see this node's log for details",
       outcome: "unknown",
       retryable: false,
     });
@@ -166,7 +169,7 @@ export class Service {
     return uniqueId(this.#environment.cryptography);
   }
 
-  #callerOf(account: AccountId, options: CallOptions): Caller {
+  #createCaller(account: AccountId, options: CallOptions): Caller {
     return new Caller(this.#environment, account, options);
   }
 
@@ -174,7 +177,7 @@ export class Service {
     return bodyBytes > SMALL_BODY_BYTES_MAX || !this.#environment.node.admitsWrites;
   }
 
-  /** Waits until the node has capacity for the write. Returns how to give it back. */
+  /** Waits until the node has capacity for the write. Returns a function that releases it. */
   #admit(options: CallOptions, startMs: number): Promise<() => void> {
     const { bodyBytes = 0, connection } = options;
     const leftMs = this.#timeLeftMs(options, startMs);
@@ -185,7 +188,7 @@ export class Service {
         if (end instanceof RequestError) reject(end);
         else if (connection?.signal.aborted) {
           end();
-          reject(invalidRequest("the connection broke while the write waited"));
+          reject(invalidRequest("the connection closed while the write was waiting"));
         } else resolve(end);
       }),
     );
@@ -195,7 +198,7 @@ export class Service {
   #timeLeftMs({ timeoutMs }: CallOptions, startMs: number): number {
     const leftMs = startMs + timeoutMs - this.clock.nowMs();
     if (leftMs > 0) return leftMs;
-    throw timedOut("the write was not there within the timeout", "not_applied");
+    throw timedOut("the write was not received within the timeout", "not_applied");
   }
 }
 

@@ -57,7 +57,9 @@ export function validate(request: ServiceRequest, valueBytesMax?: number): void 
   }
 }
 
-/** The condition of a single key may expand to more operations than a transaction allows. */
+/**
+ * A single-key write skips the transaction limits, because its condition may expand beyond them.
+ */
 function assertWrite(txn: Txn, valueBytesMax?: number): void {
   const write = singleWriteOf(txn);
   if (write === null) assertTxn(txn, valueBytesMax);
@@ -77,20 +79,22 @@ function assertTxn(txn: Txn, valueBytesMax?: number): void {
   if (actual > TXN_BYTES_MAX) {
     const detail = `the transaction has ${actual} bytes of keys and values; at most`;
     const facts = { actual, limit: TXN_BYTES_MAX };
-    throw refused("too_large", `${detail} ${TXN_BYTES_MAX} are taken`, facts);
+    throw refused("too_large", `${detail} ${TXN_BYTES_MAX} are allowed`, facts);
   }
   assertWrittenOnce(txn);
 }
 
 /** No branch may write a key twice, because a revision has one version of each key. */
 export function assertWrittenOnce(txn: Txn): void {
-  for (const branch of [txn.success, txn.failure]) writesOf(branch);
+  for (const branch of [txn.success, txn.failure]) collectWrites(branch);
 }
 
 function assertCount(count: number, max: number, what: string): void {
   if (count <= max) return;
-  const within = "those of transactions within it included";
-  throw invalidRequest(`the transaction has ${count} ${what}, ${within}; at most ${max} are taken`);
+  const scope = "including nested transactions";
+  throw invalidRequest(
+    `the transaction has ${count} ${what}, ${scope}; at most ${max} are allowed`,
+  );
 }
 
 interface Writes {
@@ -99,11 +103,11 @@ interface Writes {
 }
 
 /** Returns what a branch may write. Throws if it could write a key twice. */
-function writesOf(operations: readonly Operation[]): Writes {
+function collectWrites(operations: readonly Operation[]): Writes {
   const puts = new Set<Key>();
   const deletes: KeySpan[] = [];
   for (const operation of operations) {
-    const next = writesOfOne(operation);
+    const next = collectOperationWrites(operation);
     const twice =
       [...next.puts].find((key) => puts.has(key) || deletes.some((span) => isWithin(key, span))) ??
       [...puts].find((key) => next.deletes.some((span) => isWithin(key, span)));
@@ -118,7 +122,7 @@ function writesOf(operations: readonly Operation[]): Writes {
   return { puts, deletes };
 }
 
-function writesOfOne(operation: Operation): Writes {
+function collectOperationWrites(operation: Operation): Writes {
   switch (operation.op) {
     case "range":
       return { puts: new Set(), deletes: [] };
@@ -127,8 +131,11 @@ function writesOfOne(operation: Operation): Writes {
     case "delete":
       return { puts: new Set(), deletes: [operation] };
     case "txn": {
-      // Only one of the two happens, so both may write the same key.
-      const [success, failure] = [writesOf(operation.success), writesOf(operation.failure)];
+      // Only one branch runs, so both may write the same key.
+      const [success, failure] = [
+        collectWrites(operation.success),
+        collectWrites(operation.failure),
+      ];
       return {
         puts: new Set([...success.puts, ...failure.puts]),
         deletes: [...success.deletes, ...failure.deletes],
@@ -144,7 +151,7 @@ function assertTtl(ttlMs: number): void {
 
 function assertWatchable(spans: readonly KeySpan[]): void {
   if (spans.length === 0 || spans.length > WATCH_SPANS_MAX) {
-    throw invalidRequest(`a watch is of 1 to ${WATCH_SPANS_MAX} keys and prefixes`);
+    throw invalidRequest(`a watch needs 1 to ${WATCH_SPANS_MAX} keys and prefixes`);
   }
   for (const span of spans) assertSpanSize(span);
 }
@@ -154,7 +161,7 @@ const LOCK_NAME_BYTES_MAX = KEY_BYTES_MAX - 15;
 
 function assertLockName({ length }: Key): void {
   if (length > 0 && length <= LOCK_NAME_BYTES_MAX) return;
-  throw invalidRequest(`the name has ${length} bytes; it has 1 to ${LOCK_NAME_BYTES_MAX}`);
+  throw invalidRequest(`the name has ${length} bytes; it must have 1 to ${LOCK_NAME_BYTES_MAX}`);
 }
 
 /** Printable ASCII, which an HTTP header carries unchanged. */
@@ -176,7 +183,7 @@ function assertSpanSize({ end, key }: KeySpan): void {
 export function assertKeySize(bytes: number): void {
   if (bytes === 0) throw invalidRequest("the key is empty; a key has at least one byte");
   if (bytes > KEY_BYTES_MAX) {
-    throw invalidRequest(`the key has ${bytes} bytes; at most ${KEY_BYTES_MAX} are taken`);
+    throw invalidRequest(`the key has ${bytes} bytes; at most ${KEY_BYTES_MAX} are allowed`);
   }
 }
 
@@ -192,7 +199,7 @@ function assertValueSize(value: Value, limit = VALUE_BYTES_MAX): void {
 
 function assertValueBytes(actual: number, limit = VALUE_BYTES_MAX): void {
   if (actual <= limit) return;
-  const detail = `the value has ${actual} bytes; at most ${limit} are taken`;
+  const detail = `the value has ${actual} bytes; at most ${limit} are allowed`;
   throw refused("too_large", detail, { actual, limit });
 }
 

@@ -1,8 +1,8 @@
-/** Every route with every kind of right: a route that is not in the table fails here. */
+/** Tests every route with every kind of right. A route that is missing from the table fails. */
 import { beforeAll, expect, test } from "bun:test";
 import { testApi } from "./asking";
 
-/** What an account has, by a name for it. */
+/** The rights of each test account, by name. */
 const CALLERS = {
   known: {},
   reader: { read: ["a/"] },
@@ -15,7 +15,7 @@ const CALLERS = {
 type Caller = keyof typeof CALLERS | "nobody";
 const everyone = ["nobody", ...Object.keys(CALLERS)] as readonly Caller[];
 
-/** Who has what a route needs. */
+/** The accounts that satisfy each requirement. */
 const RIGHTS: Readonly<Record<string, readonly Caller[]>> = {
   none: everyone,
   account: everyone.filter((caller) => caller !== "nobody"),
@@ -30,7 +30,7 @@ const RIGHTS: Readonly<Record<string, readonly Caller[]>> = {
 
 interface Sample {
   readonly needs: string;
-  /** Where it differs from the route's. */
+  /** The path to request, if it differs from the route's pattern. */
   readonly path?: string;
   readonly body?: object | string;
   readonly headers?: Readonly<Record<string, string>>;
@@ -111,7 +111,7 @@ const TABLE: Readonly<Record<string, Sample>> = {
   "DELETE /v1/auth/accounts/:account": { needs: "administer", path: "/v1/auth/accounts/none" },
   "POST /v1/auth/enable": { needs: "administer" },
 };
-/** Last, because it opens everything. */
+/** This route comes last, because it turns authentication off. */
 const DISABLE = "POST /v1/auth/disable";
 
 const { api, ask, node } = testApi({ nodes: 5 });
@@ -130,7 +130,7 @@ beforeAll(async () => {
   expect((await ask("POST", "/v1/auth/enable")).status).toBe(200);
 });
 
-/** The status of an answer, whose body may have no end. */
+/** Returns the status of a response whose body may be an endless stream. */
 async function statusOf(route: string, { body, headers, path }: Sample, caller: Caller) {
   const [method = "", pattern = ""] = route.split(" ");
   const token = tokens.get(caller);
@@ -146,7 +146,7 @@ async function statusOf(route: string, { body, headers, path }: Sample, caller: 
   return response.status;
 }
 
-test("has a rule for every route", () => {
+test("every route has an authorization rule", () => {
   const routes = api.routes.map(({ method, path }) => `${method} ${path}`);
   expect(routes.toSorted()).toEqual([...Object.keys(TABLE), DISABLE].toSorted());
 });

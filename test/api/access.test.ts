@@ -1,11 +1,11 @@
-/** Accounts over HTTP. */
+/** Authentication and authorization in the REST API. */
 import { expect, test } from "bun:test";
 import { noLeader } from "../../src/model/errors";
 import type { AuditRecord } from "../../src/service/service";
 import { bearer, guardedApi, unawareApi } from "./accounts";
-import { type Answer, testApi } from "./asking";
+import { type TestResponse, testApi } from "./asking";
 
-test("lets an account set what it may write, and get what it may read", async () => {
+test("an account can read and write only under its prefixes", async () => {
   const { add, ask } = await guardedApi();
   const reader = await add({ name: "reader", read: ["app/"] });
   const writer = await add({ name: "writer", read: ["app/"], write: ["app/"] });
@@ -22,12 +22,13 @@ test("lets an account set what it may write, and get what it may read", async ()
   expect((await ask("GET", "/v1/kv/app/a")).status).toBe(401);
 });
 
-/** Numbers tell how much was written since, and names which key was asked for. */
-const withoutNumbers = ({ status, text }: Answer) => `${status} ${text.replaceAll(/\d+/g, "#")}`;
+/** Masks revisions and key names, which legitimately differ between responses. */
+const withoutNumbers = ({ status, text }: TestResponse) =>
+  `${status} ${text.replaceAll(/\d+/g, "#")}`;
 
-test("answers alike whether a key is there or not to those who may not read it", async () => {
+test("does not reveal whether a key exists to an account that may not read it", async () => {
   const { add, admin, ask } = await guardedApi();
-  const stranger = await add({ name: "stranger" });
+  const noRights = await add({ name: "stranger" });
   const blind = await add({ name: "blind", write: ["a/"] });
   const neighbour = await add({ name: "neighbour", read: ["a/b/"], write: ["a/b/"] });
   const lease = (await ask("POST", "/v1/leases", { ...admin, body: '{"ttl":"1m"}' })).json() as {
@@ -61,7 +62,7 @@ test("answers alike whether a key is there or not to those who may not read it",
       txn({ then: [{ set: key, value: 1 }] }),
       txn({ then: [{ list: "a/" }] }),
     ] as const;
-  for (const caller of [stranger, blind, neighbour]) {
+  for (const caller of [noRights, blind, neighbour]) {
     const there = requests("a/1");
     for (const [at, [method, path, headers, body]] of there.entries()) {
       const [, absentPath = "", , absentBody] = requests("a/2")[at] ?? [];
@@ -75,16 +76,16 @@ test("answers alike whether a key is there or not to those who may not read it",
       expect(present.status).toBe(403);
     }
   }
-  // Setting a key without a condition tells nothing, so the right to write is enough.
+  // An unconditional set reveals nothing, so the right to write is enough.
   for (const key of ["a/1", "a/3"]) {
     expect((await ask("PUT", `/v1/kv/${key}`, { ...blind, body: "2" })).status).toBe(200);
     const withLease = `/v1/kv/${key}?lease=${lease.lease}`;
     expect((await ask("PUT", withLease, { ...blind, body: "2" })).status).toBe(200);
-    expect((await ask("PUT", withLease, { ...stranger, body: "2" })).status).toBe(403);
+    expect((await ask("PUT", withLease, { ...noRights, body: "2" })).status).toBe(403);
   }
 });
 
-test("tells and counts only the keys of a lease that an account may read", async () => {
+test("lists and counts only the keys of a lease that the account may read", async () => {
   const { add, admin, ask } = await guardedApi();
   const reader = await add({ name: "reader", read: ["a/"] });
   const granted = await ask("POST", "/v1/leases", { ...admin, body: '{"ttl":"1m"}' });
@@ -98,7 +99,7 @@ test("tells and counts only the keys of a lease that an account may read", async
 
 const streams = ["/v1/watch?prefix=a/", "/v1/inspect/live", "/v1/inspect/transitions"];
 for (const path of streams) {
-  test(`ends ${path} when its account is removed`, async () => {
+  test(`closes the stream ${path} when its account is removed`, async () => {
     const { add, admin, api, ask } = await guardedApi();
     const reader = await add({ name: "reader", read: ["a/"] });
     const headers = { ...reader.headers, Accept: "text/event-stream" };
@@ -109,7 +110,7 @@ for (const path of streams) {
   });
 }
 
-test("ends a stream when its token expires", async () => {
+test("closes a stream when its token expires", async () => {
   const { add, api } = await guardedApi();
   const expires_at = new Date(Date.now() + 300).toISOString();
   const { headers } = await add({ name: "brief", read: ["a/"], expires_at });
@@ -119,7 +120,7 @@ test("ends a stream when its token expires", async () => {
   expect(await response.text()).toContain('"code":"forbidden"');
 });
 
-test("answers 503 for an unknown token while the node cannot catch up", async () => {
+test("responds with 503 to an unknown token while the node cannot catch up", async () => {
   const { admin, ask, node } = await guardedApi(undefined, { nodes: 3 });
   node.isolate();
   const path = "/v1/kv?consistency=stale";
@@ -128,7 +129,7 @@ test("answers 503 for an unknown token while the node cannot catch up", async ()
   expect((await ask("GET", path, admin)).status).toBe(200);
 });
 
-test("says that a token came in another form than a header can have", async () => {
+test("explains that an Authorization header has an unsupported format", async () => {
   const { admin, ask } = await guardedApi();
   const token = admin.headers.Authorization.replace("Bearer ", "");
   for (const Authorization of [token, `Token ${token}`]) {
@@ -137,7 +138,7 @@ test("says that a token came in another form than a header can have", async () =
   }
 });
 
-test("refuses an expired token, and never takes the last administrator away", async () => {
+test("rejects an expired token, and the removal of the last administrator", async () => {
   const { add, admin, ask } = await guardedApi();
   const expires_at = new Date(Date.now() + 200).toISOString();
   const late = await add({ name: "late", expires_at, read: [""] });
@@ -148,7 +149,7 @@ test("refuses an expired token, and never takes the last administrator away", as
   expect((await ask("PUT", "/v1/auth/accounts/admin", { ...admin, ...rights })).status).toBe(409);
 });
 
-test("makes many accounts at once", async () => {
+test("creates many accounts concurrently", async () => {
   const { add, admin, ask } = await guardedApi();
   const names = Array.from({ length: 12 }, (_, at) => `worker-${at}`);
   await Promise.all(names.map((name) => add({ name })));
@@ -156,7 +157,7 @@ test("makes many accounts at once", async () => {
   expect(items).toHaveLength(13);
 });
 
-test("takes no more accounts than fit into an entry of the log", async () => {
+test("rejects accounts that would not fit in one log entry", async () => {
   const { admin, ask } = await guardedApi();
   const prefixes = Array.from({ length: 100 }, (_, at) => `${at}`.padEnd(1_000, "x"));
   const add = async (name: string) => {
@@ -169,7 +170,7 @@ test("takes no more accounts than fit into an entry of the log", async () => {
   expect(await add("b")).toBe(200);
 });
 
-test("leaves no lease behind for who may not have the lock", async () => {
+test("a forbidden lock request leaks no lease", async () => {
   const { add, admin, ask } = await guardedApi();
   const { headers } = await add({ name: "stranger" });
   const retryable = { headers: { ...headers, "Idempotency-Key": "1" } };
@@ -177,7 +178,7 @@ test("leaves no lease behind for who may not have the lock", async () => {
   expect((await ask("GET", "/v1/leases", admin)).json()).toMatchObject({ items: [] });
 });
 
-test("says what is wrong with an account that it does not make", async () => {
+test("rejects an invalid account and names the reason", async () => {
   const { admin, ask } = await guardedApi();
   const detailOf = async (account: object) => {
     const body = JSON.stringify(account);
@@ -189,11 +190,11 @@ test("says what is wrong with an account that it does not make", async () => {
   expect(await detailOf({ name: "a", expires_at: "tomorrow" })).toStartWith("expires_at must be");
   const expires_at = "2020-01-01T00:00:00Z";
   expect(await detailOf({ name: "a", expires_at })).toContain(
-    "expired already: compare the clocks",
+    "expiry is in the past; check the clocks",
   );
 });
 
-test("knows users by their passwords, until those change", async () => {
+test("authenticates a user by password until the password changes", async () => {
   const { admin, ask } = await guardedApi();
   const user = { name: "ann", password: "secret", read: [""] };
   const add = () => ask("POST", "/v1/auth/accounts", { ...admin, body: JSON.stringify(user) });
@@ -209,7 +210,7 @@ test("knows users by their passwords, until those change", async () => {
   expect((await ask("GET", "/v1/kv", as("ann:other"))).status).toBe(200);
 });
 
-test("keeps secrets out of its answers and of the log", async () => {
+test("keeps secrets out of responses and the log", async () => {
   const { admin, ask, node } = await guardedApi();
   await node.put([["k", "v"]]);
   const told = await Promise.all(
@@ -226,7 +227,7 @@ test("keeps secrets out of its answers and of the log", async () => {
   }
 });
 
-test("a node that does not know of accounts yet refuses no valid token for good", async () => {
+test("a node with outdated accounts does not reject a valid token permanently", async () => {
   const writing = await unawareApi();
   const set = () => writing.ask("PUT", "/v1/kv/a", { ...writing.admin, body: "1" });
   expect((await set()).json()).toMatchObject({ key: "a", revision: 1 });
@@ -244,7 +245,7 @@ test("a node that does not know of accounts yet refuses no valid token for good"
   expect(refused.json()).toMatchObject({ code: "no_leader" });
 });
 
-test("knows a user before accounts are needed, and lets a wrong password pass", async () => {
+test("identifies a user while authentication is off, and ignores a wrong password", async () => {
   const records: AuditRecord[] = [];
   const { ask, node } = testApi({ audit: (record) => records.push(record) });
   await ask("POST", "/v1/auth/accounts", { body: '{"name":"ann","password":"right"}' });
@@ -256,7 +257,7 @@ test("knows a user before accounts are needed, and lets a wrong password pass", 
   expect(records.slice(1).map(({ account }) => account)).toEqual(["ann", null, null]);
 });
 
-test("tells a waiter for a lock whose account is removed that its place may remain", async () => {
+test("reports an unknown outcome to a lock waiter whose account is removed", async () => {
   const { add, admin, ask } = await guardedApi();
   const waiter = await add({ name: "waiter", read: [""], write: [""] });
   await ask("POST", "/v1/locks/job", admin);
@@ -266,7 +267,7 @@ test("tells a waiter for a lock whose account is removed that its place may rema
   expect((await waited).json()).toMatchObject({ code: "unauthenticated", outcome: "unknown" });
 });
 
-test("adds no account that no URL can name", async () => {
+test("rejects an account name that cannot appear in a URL", async () => {
   const { ask } = testApi();
   for (const name of [".", ".."]) {
     const body = JSON.stringify({ name });

@@ -6,7 +6,7 @@ import { testNode } from "./test-node";
 
 export const bearer = (token: string) => ({ headers: { Authorization: `Bearer ${token}` } });
 
-/** An API that needs accounts, and the administrator's token. */
+/** Starts an API with authentication on, and returns it with the administrator's token. */
 export async function guardedApi(audit?: Audit, options: TestApiOptions = {}) {
   const api = testApi({ ...options, ...(audit && { audit }) });
   const enabled = await api.ask("POST", "/v1/auth/enable");
@@ -22,7 +22,7 @@ export async function guardedApi(audit?: Audit, options: TestApiOptions = {}) {
   return { ...api, add, admin };
 }
 
-/** The API of a follower that has not heard yet that authentication was turned on. */
+/** Starts the API of a follower that has not yet applied that authentication is on. */
 export async function unawareApi() {
   const node = testNode({ nodes: 3 });
   node.fallBehind();

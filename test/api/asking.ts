@@ -1,4 +1,4 @@
-/** Asks an API in this process, and looks at what every answer must have. */
+/** Sends requests to an in-process API, and checks the properties that every response must have. */
 
 import { expect } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
@@ -14,11 +14,11 @@ import { type Audit, Service } from "../../src/service/service";
 import { stillObservatory } from "../observe/still-situation";
 import { type TestNode, type TestNodeOptions, testNode } from "./test-node";
 
-export interface Asked {
+export interface TestRequest {
   readonly body?: string | Uint8Array<ArrayBuffer>;
   readonly headers?: Readonly<Record<string, string>>;
 }
-export interface Answer {
+export interface TestResponse {
   readonly status: number;
   readonly headers: Headers;
   readonly bytes: Uint8Array;
@@ -26,29 +26,29 @@ export interface Answer {
   /** The body, parsed. */
   readonly json: () => unknown;
 }
-export type Ask = (method: string, path: string, asked?: Asked) => Promise<Answer>;
+export type Ask = (method: string, path: string, init?: TestRequest) => Promise<TestResponse>;
 
 export interface TestApiOptions extends TestNodeOptions {
   /** A node that is already running. By default a new cluster is started. */
   readonly node?: TestNode;
   readonly apiAddresses?: readonly string[];
-  readonly msPerLook?: number;
+  readonly msPerReading?: number;
   readonly allowed?: AllowedOrigins;
   readonly audit?: Audit;
   readonly certificateName?: CertificateName;
 }
 
 /**
- * The service of a simulated node. Its clock advances only by `msPerLook` for each reading, by
+ * The service of a simulated node. Its clock advances only by `msPerReading` for each reading, by
  * `elapse`, and to the deadline of a timer that fires.
  */
-export function startService({ audit, msPerLook = 0, ...options }: TestApiOptions = {}) {
+export function startService({ audit, msPerReading = 0, ...options }: TestApiOptions = {}) {
   const node = options.node ?? testNode(options);
   const internalErrors: unknown[] = [];
   const { clock, observatory } = stillObservatory();
   let nowMs = 0;
   const readClock = () => {
-    nowMs += msPerLook;
+    nowMs += msPerReading;
     return nowMs;
   };
   const setTimer = (callback: () => void, delayMs: number) => {
@@ -75,7 +75,7 @@ export function startService({ audit, msPerLook = 0, ...options }: TestApiOption
 export function testApi(options: TestApiOptions = {}) {
   const made = startService(options);
   const { node, observatory, service } = made;
-  /** Codes of the operating errors that were answered, as a log is told of them. */
+  /** The error codes that the API has reported to its log. */
   const refused: string[] = [];
   const api = createApi(service, {
     apiAddresses: ["own.example:8080"],
@@ -84,8 +84,8 @@ export function testApi(options: TestApiOptions = {}) {
     onRefused: ({ code }) => refused.push(code),
     observatory,
   });
-  const ask: Ask = async (method, path, asked = {}) => {
-    const request = new Request(`http://localhost${path}`, { method, ...asked });
+  const ask: Ask = async (method, path, init = {}) => {
+    const request = new Request(`http://localhost${path}`, { method, ...init });
     const response = await api.handle(request);
     const { status, headers } = response;
     const bytes = await response.bytes();
@@ -97,8 +97,8 @@ export function testApi(options: TestApiOptions = {}) {
   return { ...made, api, ask, refused };
 }
 
-/** Of each answer: who gave it; of each refusal: a problem that is one. */
-function expectWhole(answer: Answer, method: string, nodeId: number): void {
+/** Checks that a response names its node, and that an error is a valid problem document. */
+function expectWhole(answer: TestResponse, method: string, nodeId: number): void {
   expect(answer.headers.get("x-balsa-node")).toBe(`${nodeId}`);
   expect(answer.headers.get("x-balsa-revision")).toMatch(/^[0-9]+$/);
   if (answer.status < 400 || method === "HEAD") return;
@@ -110,10 +110,10 @@ function expectWhole(answer: Answer, method: string, nodeId: number): void {
   expect(problem).toMatchObject({ status: answer.status });
 }
 
-/** What an `invalid_request` looks like, whole. */
+/** Returns the complete problem body of an `invalid_request`. */
 export const invalidRequest = (detail: unknown, outcome: string | null = "not_applied") => ({
   type: "urn:balsa:problem:invalid_request",
-  title: "The request is not understood",
+  title: "Invalid request",
   status: 400,
   detail,
   code: "invalid_request",
@@ -121,7 +121,7 @@ export const invalidRequest = (detail: unknown, outcome: string | null = "not_ap
   outcome,
 });
 
-/** Asks for a transaction; its answer must be as described. */
+/** Sends a transaction, and checks the response against its schema. */
 export async function transact(ask: Ask, body: object, headers: Record<string, string> = {}) {
   const answer = await ask("POST", "/v1/txn", { body: JSON.stringify(body), headers });
   if (answer.status === 200) {

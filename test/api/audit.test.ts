@@ -1,10 +1,10 @@
-/** What the audit log is told. */
+/** The records of the audit log. */
 import { expect, test } from "bun:test";
 import type { AuditRecord } from "../../src/service/service";
 import { guardedApi } from "./accounts";
 import { testNode } from "./test-node";
 
-test("tells an audit who changes what, without values", async () => {
+test("audits who changed what, without values", async () => {
   const leader = testNode({ nodes: 2 }).peer(2);
   const records: AuditRecord[] = [];
   const { add, admin, ask } = await guardedApi((record) => records.push(record), { node: leader });
@@ -37,7 +37,7 @@ test("tells an audit who changes what, without values", async () => {
   expect(JSON.stringify(records)).not.toContain("secret");
 });
 
-test("tells an audit of refused changes of accounts, and which lease was granted", async () => {
+test("audits rejected account changes and the ID of a granted lease", async () => {
   const records: AuditRecord[] = [];
   const { add, ask } = await guardedApi((record) => records.push(record));
   const worker = await add({ name: "worker" });

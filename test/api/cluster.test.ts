@@ -4,8 +4,8 @@ import { Value } from "@sinclair/typebox/value";
 import { LogAnswer, StatusAnswer } from "../../src/api/schemas";
 import { invalidRequest, testApi } from "./asking";
 
-describe("the log", () => {
-  test("names each command as the seed does", async () => {
+describe("GET /v1/log", () => {
+  test("names the command of each entry", async () => {
     const { node } = testApi({ isOld: true });
     // The first leader records the configuration. Later ones begin with an empty entry.
     const { ask } = testApi({ node: node.restart() });
@@ -30,31 +30,31 @@ describe("the log", () => {
     expect(Value.Check(LogAnswer, answer.json())).toBe(true);
   });
 
-  test("says which entries changed nothing, why, and where that is unknown", async () => {
+  test("reports whether each entry took effect, and why not", async () => {
     const { ask, node } = testApi({ nodes: 3 });
     const set = (headers: Record<string, string>) =>
       ask("PUT", "/v1/kv/a", { body: "x", headers: { "Content-Type": "text/plain", ...headers } });
     await set({});
     await set({ "If-None-Match": "*" });
     await ask("DELETE", "/v1/kv/b");
-    const told = async (api = ask) => {
+    const effects = async (api = ask) => {
       node.run(300);
       const path = `/v1/log?from=${node.position(1).index}`;
       const { items } = Value.Decode(LogAnswer, (await api("GET", path)).json());
       return items.map(({ reason, took_effect }) => ({ reason, took_effect }));
     };
-    expect(await told()).toEqual([
+    expect(await effects()).toEqual([
       { took_effect: true, reason: null },
       { took_effect: false, reason: "precondition_failed" },
       { took_effect: false, reason: "key_not_found" },
     ]);
     await ask("POST", "/v1/snapshot");
-    expect(await told(testApi({ node: node.restart() }).ask)).toEqual(
+    expect(await effects(testApi({ node: node.restart() }).ask)).toEqual(
       Array(3).fill({ took_effect: null, reason: null }),
     );
   });
 
-  test("comes in pages of 100, or of up to 1,000", async () => {
+  test("returns 100 entries per page by default, and at most 1,000", async () => {
     const { ask, node } = testApi();
     await Promise.all(Array.from({ length: 1_001 - node.startIndex }, () => node.grant()));
     const page = async (query: string) => {
@@ -70,7 +70,7 @@ describe("the log", () => {
     expect(await page("from=1002")).toEqual([undefined, 0, 1_002, 1_001]);
     expect(await page("from=9007199254740991")).toEqual([undefined, 0, 9007199254740991, 1_001]);
   });
-  test("has about 4 MiB a page, and always an entry", async () => {
+  test("limits a page to about 4 MiB, but returns at least one entry", async () => {
     const { ask, node } = testApi({ limits: { readPageBytes: 2 ** 30 } });
     const body = new Uint8Array(1024 * 1024);
     for (let count = 0; count < 5; count++) await ask("PUT", "/v1/kv/k", { body });
@@ -80,12 +80,12 @@ describe("the log", () => {
       commit_index: node.startIndex + 5,
     });
   });
-  test("is gone where it was compacted", async () => {
+  test("responds with 410 for compacted entries", async () => {
     const { ask, node } = testApi();
     await node.truncateLog();
     expect((await ask("GET", "/v1/log?from=1")).json()).toEqual({
       type: "urn:balsa:problem:compacted",
-      title: "Compacted away",
+      title: "Compacted",
       status: 410,
       detail: expect.stringMatching(/^the log of this node begins at index \d+$/),
       code: "compacted",
@@ -114,8 +114,8 @@ describe("the log", () => {
   }
 });
 
-describe("the status", () => {
-  test("says what this node knows of every node; null was never heard", async () => {
+describe("GET /cluster/status", () => {
+  test("reports every node, with nulls for one that never responded", async () => {
     const { node } = testApi({ nodes: 2 });
     node.cluster.node(2).kill();
     const answer = await testApi({ node: node.restart() }).ask("GET", "/cluster/status");
@@ -162,7 +162,7 @@ describe("the status", () => {
       ],
     });
   });
-  test("names the leader while one is known", async () => {
+  test("names the leader if there is one", async () => {
     const { ask, node } = testApi({ nodes: 3 });
     const leader = { id: 2, address: "node-2:8080" };
     expect((await ask("GET", "/cluster/status")).json()).toMatchObject({ leader });

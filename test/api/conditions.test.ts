@@ -1,29 +1,29 @@
 import { describe, expect, test } from "bun:test";
 import { invalidRequest, testApi } from "./asking";
 
-describe("conditions", () => {
+describe("conditional headers", () => {
   const writes = [
     ["PUT", "/v1/kv/k", { body: "new" }],
     ["DELETE", "/v1/kv/k", {}],
     ["POST", "/set", { body: '{"key":"k","value":"new"}' }],
   ] as const;
-  for (const [method, path, asked] of writes) {
-    test(`on ${method}: If-Match, which the first release can apply`, async () => {
+  for (const [method, path, requestInit] of writes) {
+    test(`${method} with If-Match uses a command that the first release supports`, async () => {
       const { ask } = testApi({ isOld: true });
       await ask("PUT", "/v1/kv/other", { body: "" });
       await ask("PUT", "/v1/kv/k", { body: "old" });
-      const miss = await ask(method, path, { ...asked, headers: { "If-Match": '"1"' } });
+      const miss = await ask(method, path, { ...requestInit, headers: { "If-Match": '"1"' } });
       expect(miss.json()).toEqual(preconditionFailed(2));
-      const hit = await ask(method, path, { ...asked, headers: { "If-Match": '"2"' } });
+      const hit = await ask(method, path, { ...requestInit, headers: { "If-Match": '"2"' } });
       expect(hit.status).toBe(200);
     });
-    test(`on ${method}: If-None-Match, which the first release can apply`, async () => {
+    test(`${method} with If-None-Match uses a command of the first release`, async () => {
       const { ask, node } = testApi({ isOld: true });
       const headers = { "If-None-Match": "*" };
-      expect((await ask(method, path, { ...asked, headers })).status).toBe(200);
+      expect((await ask(method, path, { ...requestInit, headers })).status).toBe(200);
       await ask("PUT", "/v1/kv/k", { body: "there" });
       const { modRevision = 0 } = node.items.get("k") ?? {};
-      const miss = await ask(method, path, { ...asked, headers });
+      const miss = await ask(method, path, { ...requestInit, headers });
       expect(miss.json()).toEqual(preconditionFailed(modRevision));
     });
   }
@@ -40,7 +40,7 @@ describe("conditions", () => {
     current_revision: current,
   });
 
-  test("an absent key has the revision 0", async () => {
+  test("an absent key is reported as revision 0", async () => {
     const { ask } = testApi();
     const answer = await ask("DELETE", "/v1/kv/k", { headers: { "If-Match": '"7"' } });
     expect(answer.json()).toEqual(preconditionFailed(0));
@@ -57,14 +57,14 @@ describe("conditions", () => {
     ["If-None-Match", '"1", "3"', true],
   ];
   for (const [header, tags, isHeld] of held) {
-    for (const [method, path, asked] of writes) {
+    for (const [method, path, requestInit] of writes) {
       const title = `${method} with ${header}: ${tags} ${isHeld ? "changes" : "leaves"} revision 2`;
       test(title, async () => {
         const { ask, node } = testApi();
         await ask("PUT", "/v1/kv/other", { body: "" });
         await ask("PUT", "/v1/kv/k", { body: "old" });
         const headers = { [header]: tags, "Idempotency-Key": "once" };
-        const answer = await ask(method, path, { ...asked, headers });
+        const answer = await ask(method, path, { ...requestInit, headers });
         if (isHeld) {
           const deleted = method === "DELETE" ? { deleted: true } : {};
           expect(answer.json()).toEqual({ key: "k", ...deleted, revision: 3, ...node.position(3) });
@@ -73,17 +73,17 @@ describe("conditions", () => {
           expect(answer.json()).toEqual(preconditionFailed(2));
           expect(node.items.get("k")?.modRevision).toBe(2);
         }
-        expect((await ask(method, path, { ...asked, headers })).text).toBe(answer.text);
+        expect((await ask(method, path, { ...requestInit, headers })).text).toBe(answer.text);
       });
     }
   }
-  test("a revision that If-Match lists twice makes one version", async () => {
+  test("a revision listed twice in If-Match creates only one version", async () => {
     const { ask, node } = testApi();
     await ask("PUT", "/v1/kv/k", { body: "old" });
     await ask("PUT", "/v1/kv/k", { body: "new", headers: { "If-Match": '"1", "7", "1"' } });
     expect(node.items.get("k")).toMatchObject({ modRevision: 2, version: 2 });
   });
-  test("If-Match: * does not hold for an absent key, tags in If-None-Match do", async () => {
+  test("for an absent key, If-Match: * fails and tags in If-None-Match succeed", async () => {
     const { ask } = testApi();
     const any = await ask("PUT", "/v1/kv/k", { body: "x", headers: { "If-Match": "*" } });
     expect(any.json()).toEqual(preconditionFailed(0));
@@ -91,7 +91,7 @@ describe("conditions", () => {
     expect((await ask("DELETE", "/v1/kv/k", none)).json()).toMatchObject({ deleted: false });
     expect((await ask("PUT", "/v1/kv/k", { body: "x", ...none })).status).toBe(200);
   });
-  test("several tags need a version of Balsa that knows them on every member", async () => {
+  test("a list of tags requires that all members support it", async () => {
     const { ask } = testApi({ nodes: 3, isOld: true });
     const answer = await ask("DELETE", "/v1/kv/k", { headers: { "If-Match": "*" } });
     expect(answer.json()).toMatchObject({
@@ -102,7 +102,7 @@ describe("conditions", () => {
     });
   });
 
-  const FORM = ": a key's mod_revision in double quotes, as the ETag of GET /v1/kv/{key} has it";
+  const FORM = ": a key's mod_revision in double quotes, as in the ETag of GET /v1/kv/{key}";
   const MATCH = `If-Match must be * or 1 to 128 tags such as "42", none of them weak${FORM}`;
   const NONE = `If-None-Match must be * or 1 to 128 tags such as "42"${FORM}`;
   const refused: readonly (readonly [headers: Record<string, string>, detail: string])[] = [
@@ -121,7 +121,10 @@ describe("conditions", () => {
     [{ "If-Match": Array(129).fill('"7"').join() }, MATCH],
     [{ "If-None-Match": "7" }, NONE],
     [{ "If-None-Match": "" }, NONE],
-    [{ "If-Match": '"7"', "If-None-Match": "*" }, "If-Match and If-None-Match exclude each other"],
+    [
+      { "If-Match": '"7"', "If-None-Match": "*" },
+      "send either If-Match or If-None-Match, not both",
+    ],
   ];
   for (const [headers, detail] of refused) {
     test(`${JSON.stringify(headers)} is refused`, async () => {

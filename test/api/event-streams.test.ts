@@ -1,4 +1,4 @@
-/** Streams of server-sent events: resumed, bounded, ended, and never in anybody's way. */
+/** Resuming, limiting and closing streams of server-sent events. */
 import { describe, expect, test } from "bun:test";
 import { FRAME_MS, FRAMES_MISSED_MAX } from "../../src/observe/live";
 import { WATCHERS_MAX } from "../../src/observe/watchers";
@@ -6,16 +6,16 @@ import { testApi } from "./asking";
 
 const EVENT_STREAM = "text/event-stream";
 
-/** An API whose streams are read piece by piece. */
+/** Starts an API whose streams can be read chunk by chunk. */
 function streaming() {
   const made = testApi();
   const open = async (path: string, headers: Record<string, string> = {}) => {
-    const asked = { headers: { accept: EVENT_STREAM, ...headers } };
-    const response = await made.api.handle(new Request(`http://localhost${path}`, asked));
+    const requestInit = { headers: { accept: EVENT_STREAM, ...headers } };
+    const response = await made.api.handle(new Request(`http://localhost${path}`, requestInit));
     const reader = (response.body as ReadableStream<Uint8Array>).getReader();
     return {
       response,
-      /** The next piece of text; null at the end. */
+      /** Returns the next chunk, or null at the end. */
       read: async () => {
         const { done, value } = await reader.read();
         return done ? null : new TextDecoder().decode(value);
@@ -31,7 +31,7 @@ const idsIn = (text: string | null) =>
   [...(text ?? "").matchAll(/^id: (\d+)$/gm)].map(([, id]) => id);
 
 describe("a stream of transitions", () => {
-  test("begins with what is kept, and goes on with what comes", async () => {
+  test("replays the retained transitions and then streams new ones", async () => {
     const { clock, observatory, open } = streaming();
     const { read, response } = await open(TRANSITIONS);
     expect(response.status).toBe(200);
@@ -51,7 +51,7 @@ describe("a stream of transitions", () => {
     expect(await read()).toBeNull();
   });
 
-  test("resumes behind the last event heard, whatever the query says", async () => {
+  test("resumes after Last-Event-ID, which overrides the query", async () => {
     const { clock, open } = streaming();
     const resumed = await open(`${TRANSITIONS}?from=1`, { "last-event-id": "1" });
     expect(await resumed.read()).toBe(": beat\n\n");
@@ -60,34 +60,34 @@ describe("a stream of transitions", () => {
     expect(await next).toBe(": beat\n\n");
   });
 
-  test("answers at once, though there is nothing to tell yet", async () => {
+  test("responds immediately even if there are no events", async () => {
     const { api } = streaming();
     const server = Bun.serve({ port: 0, hostname: "127.0.0.1", fetch: api.fetch });
-    const asked = { headers: { accept: EVENT_STREAM, "last-event-id": "1" } };
-    // Without a first byte the server keeps the head of the answer to itself.
-    const response = await fetch(new URL(TRANSITIONS, server.url), asked);
+    const requestInit = { headers: { accept: EVENT_STREAM, "last-event-id": "1" } };
+    // The server does not send the headers until the body has a first byte.
+    const response = await fetch(new URL(TRANSITIONS, server.url), requestInit);
     expect(response.status).toBe(200);
     await response.body?.cancel();
     await server.stop(true);
   });
 
-  test("tells one that comes from another life what it has missed, and begins anew", async () => {
+  test("reports a gap and starts over for an ID from before a restart", async () => {
     const { open } = streaming();
     const piece = await (await open(TRANSITIONS, { "last-event-id": "99" })).read();
     expect(piece).toStartWith('event: gap\ndata: {"from":100,"first_seq":1}\n\nid: 1\n');
   });
 
-  test("refuses a Last-Event-ID that is none", async () => {
+  test("rejects an invalid Last-Event-ID", async () => {
     const { ask } = streaming();
     const headers = { accept: EVENT_STREAM, "last-event-id": "x" };
     const answer = await ask("GET", TRANSITIONS, { headers });
     expect(answer.json()).toMatchObject({
       status: 400,
-      detail: "Last-Event-ID must be the number of a transition",
+      detail: "Last-Event-ID must be the sequence number of a transition",
     });
   });
 
-  test("is one of so many, and leaves its place to another", async () => {
+  test("counts toward the stream limit, and frees its slot when closed", async () => {
     const { ask, open } = streaming();
     const streams = await Promise.all(
       Array.from({ length: WATCHERS_MAX }, (_, at) =>
@@ -110,20 +110,20 @@ describe("a stream of transitions", () => {
 
 describe("HEAD of a stream", () => {
   for (const path of [TRANSITIONS, "/v1/inspect/live"]) {
-    test(`${path} is answered at once, and takes nobody's place`, async () => {
+    test(`${path} responds immediately and uses no stream slot`, async () => {
       const { api, clock } = streaming();
-      const asked = { method: "HEAD", headers: { accept: EVENT_STREAM } };
-      const response = await api.handle(new Request(`http://localhost${path}`, asked));
+      const requestInit = { method: "HEAD", headers: { accept: EVENT_STREAM } };
+      const response = await api.handle(new Request(`http://localhost${path}`, requestInit));
       expect(response.status).toBe(200);
       expect(response.headers.get("content-type")).toBe(EVENT_STREAM);
-      // Nobody is to be told anything.
+      // No subscription was created.
       expect(clock.pending).toBe(0);
     });
   }
 });
 
 describe("a live stream", () => {
-  test("has a frame at once, and one every half a second", async () => {
+  test("sends a frame immediately and then every 500 ms", async () => {
     const { clock, open } = streaming();
     const { cancel, read } = await open("/v1/inspect/live");
     expect(await read()).toStartWith('event: live\ndata: {"node":1,');
@@ -131,11 +131,11 @@ describe("a live stream", () => {
     clock.advance(500);
     expect(await next).toContain('"interval_ms":500');
     await cancel();
-    // Nobody follows: nothing is looked at any more.
+    // Sampling stops when there are no subscribers.
     expect(clock.pending).toBe(0);
   });
 
-  test("skips the frames that its reader has no time for", async () => {
+  test("skips frames for a slow client", async () => {
     const { clock, open } = streaming();
     const { read } = await open("/v1/inspect/live");
     clock.advance(10_000);
@@ -144,19 +144,19 @@ describe("a live stream", () => {
     expect(times).toEqual(["0", "10000"]);
   });
 
-  test("lets one go that reads nothing any more, and says so", async () => {
+  test("closes with a reason when the client stops reading", async () => {
     const { clock, open, observatory } = streaming();
     const { read } = await open("/v1/inspect/live");
     clock.advance(FRAME_MS * (FRAMES_MISSED_MAX + 1));
     expect(await read()).toStartWith("event: live\n");
     expect(await read()).toStartWith('event: end\ndata: {"code":"too_slow","says":"60 frames in a');
     expect(await read()).toBeNull();
-    // Its place is free.
+    // The stream's slot is free again.
     expect(clock.pending).toBe(0);
     observatory.end("stopped", "good night");
   });
 
-  test("ends with the node", async () => {
+  test("closes when the node is shutting down", async () => {
     const { observatory, open } = streaming();
     const { read } = await open("/v1/inspect/live");
     await read();

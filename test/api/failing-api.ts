@@ -1,4 +1,4 @@
-/** A process that ends as a node does. An assertion in its API fails at the place it is told. */
+/** A process with a node's exit handling, whose API fails an assertion at a chosen point. */
 
 import { assert } from "../../src/base/assert";
 import { listenApi } from "../../src/program/client-ports";

@@ -1,13 +1,13 @@
 import { describe, expect, test } from "bun:test";
 import { testApi } from "./asking";
 
-describe("health", () => {
-  test("of a node that serves", async () => {
+describe("health probes", () => {
+  test("a healthy node is alive and ready", async () => {
     const { ask } = testApi();
     expect((await ask("GET", "/livez")).text).toBe('{"alive":true}\n');
     expect((await ask("GET", "/readyz")).text).toBe('{"ready":true}\n');
   });
-  test("of a node without a leader: alive, not ready", async () => {
+  test("a node without a leader is alive but not ready", async () => {
     const { ask, node } = testApi({ nodes: 3 });
     node.isolate();
     expect((await ask("GET", "/livez")).status).toBe(200);
@@ -21,7 +21,7 @@ describe("health", () => {
       outcome: null,
     });
   });
-  test("of a node that stops: alive, and nothing else", async () => {
+  test("a stopping node serves only /livez", async () => {
     const { ask, node } = testApi();
     node.stop();
     expect((await ask("GET", "/livez")).status).toBe(200);
@@ -43,8 +43,8 @@ describe("health", () => {
 });
 
 describe("metrics", () => {
-  test("are Prometheus text: the node's samples, and the requests", async () => {
-    const { ask, node } = testApi({ msPerLook: 1 });
+  test("include node and request metrics in the Prometheus text format", async () => {
+    const { ask, node } = testApi({ msPerReading: 1 });
     node.overrides.metrics = () => [
       {
         name: "balsa_term",

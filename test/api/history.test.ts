@@ -24,7 +24,7 @@ const compactedAt = (compacted_revision: number) => ({
 });
 
 describe("a read at a revision", () => {
-  test("answers the key as it was, or that there was none", async () => {
+  test("returns the old version of a key, or 404 if it did not exist", async () => {
     const { ask } = await filled();
     const second = await ask("GET", "/v1/kv/k?revision=2");
     expect(second.json()).toMatchObject({ value: "two", mod_revision: 2, version: 2 });
@@ -37,12 +37,12 @@ describe("a read at a revision", () => {
       code: "key_not_found",
     });
   });
-  test("lists the keys that there were", async () => {
+  test("lists the keys that existed then", async () => {
     const { ask } = await filled();
     const { items } = (await ask("GET", "/v1/kv?revision=4")).json() as { items: object[] };
     expect(items).toEqual([expect.objectContaining({ key: "other" })]);
   });
-  test("is refused for what is compacted, and for what has not been yet", async () => {
+  test("is rejected for a compacted or future revision", async () => {
     const { ask } = await filled();
     await ask("POST", "/v1/compact", { body: '{"revision":4}' });
     for (const path of ["/v1/kv/k", "/v1/kv"]) {
@@ -72,7 +72,7 @@ describe("the pages of a list", () => {
     return { ask, list };
   }
 
-  test("show one revision, whatever is written meanwhile", async () => {
+  test("use one revision despite concurrent writes", async () => {
     const { ask, list } = await begun();
     const first = await list("");
     await ask("DELETE", "/v1/kv/b");
@@ -86,7 +86,7 @@ describe("the pages of a list", () => {
     ]);
     expect(third.next_cursor).toBeNull();
   });
-  test("go on with the present once that revision is compacted", async () => {
+  test("continue at the current revision after a compaction", async () => {
     const { ask, list } = await begun();
     const { next_cursor: cursor } = await list("");
     await ask("DELETE", "/v1/kv/b");
@@ -95,7 +95,7 @@ describe("the pages of a list", () => {
     const strict = await ask("GET", `/v1/kv?cursor=${cursor}&revision=3`);
     expect(strict.json()).toMatchObject(compactedAt(4));
   });
-  test("take cursors of older versions, and make them while a member needs them", async () => {
+  test("accept old-format cursors, and use that format while a member needs it", async () => {
     const { ask, list } = await begun();
     const old = Buffer.from("1a").toString("base64url");
     expect((await (await begun({ isOld: true })).list("")).next_cursor).toBe(old);
@@ -105,7 +105,7 @@ describe("the pages of a list", () => {
 });
 
 describe("the history of a key", () => {
-  test("has its changes, newest first, page by page", async () => {
+  test("lists the changes newest first, with pagination", async () => {
     const { ask } = await filled();
     const page = async (query: string) => {
       const answer = (await ask("GET", `/v1/history?key=k&limit=2${query}`)).json();
@@ -128,11 +128,11 @@ describe("the history of a key", () => {
       next_before: null,
     });
   });
-  test("is empty for a key that never was", async () => {
+  test("is empty for a key that never existed", async () => {
     const { ask } = await filled();
     expect((await ask("GET", "/v1/history?key=none")).json()).toMatchObject({ items: [] });
   });
-  test("begins with what was there at the compacted revision", async () => {
+  test("starts with the version that was current at the compacted revision", async () => {
     const { ask } = await filled();
     await ask("POST", "/v1/compact", { body: '{"revision":2}' });
     const { items } = (await ask("GET", "/v1/history?key=k")).json() as { items: object[] };
@@ -141,13 +141,13 @@ describe("the history of a key", () => {
 });
 
 describe("compaction", () => {
-  test("answers the oldest revision that is left", async () => {
+  test("returns the oldest remaining revision", async () => {
     const { ask, node } = await filled();
     const answer = (await ask("POST", "/v1/compact", { body: '{"revision":4}' })).json();
     expect([...Value.Errors(CompactAnswer, answer)]).toEqual([]);
     expect(answer).toEqual({ compacted_revision: 4, revision: 5, ...node.position(6) });
   });
-  test("is refused for a revision that is gone, has not been, or is none", async () => {
+  test("is rejected for a compacted, future or invalid revision", async () => {
     const { ask } = await filled();
     const compact = async (body: string) => (await ask("POST", "/v1/compact", { body })).json();
     await compact('{"revision":4}');

@@ -1,4 +1,4 @@
-/** What the node's machines do, how fast it goes, and why it is as it is. */
+/** The inspection routes: state machines, load and diagnostics. */
 import { describe, expect, test } from "bun:test";
 import type { TSchema } from "@sinclair/typebox";
 import { Value } from "@sinclair/typebox/value";
@@ -36,7 +36,7 @@ const started = {
 };
 
 describe("/v1/inspect", () => {
-  test("shows every machine that is there", async () => {
+  test("lists every running state machine", async () => {
     const { ask } = testApi();
     const json = (await ask("GET", "/v1/inspect")).json();
     expect(faultsIn(InspectAnswer, json)).toEqual([]);
@@ -61,14 +61,14 @@ describe("/v1/inspect", () => {
 });
 
 describe("/v1/inspect/transitions", () => {
-  test("is a page of what happened", async () => {
+  test("returns a page of transitions", async () => {
     const { ask } = testApi();
     const json = (await ask("GET", "/v1/inspect/transitions")).json();
     expect(faultsIn(TransitionsAnswer, json)).toEqual([]);
     expect(json).toEqual({ items: [started], next_from: 2, first_seq: 1, last_seq: 1 });
   });
 
-  test("goes on from a number, and has one machine or all of a kind", async () => {
+  test("starts at a sequence number, and filters by machine or kind", async () => {
     const { ask, observatory } = testApi();
     observatory.end("stopped", "that is all");
     const seqs = async (query: string) => {
@@ -85,7 +85,7 @@ describe("/v1/inspect/transitions", () => {
     expect(await seqs("machine=rec")).toEqual([[], 3]);
   });
 
-  test("is gone where newer ones have taken its place, for a page and a stream alike", async () => {
+  test("responds with 410 for dropped transitions, in pages and streams", async () => {
     const { ask, observatory } = testApi();
     const link = createActor(acceptanceMachine, { input: defaultAcceptanceTimings }).getSnapshot();
     for (let peer = 1; peer <= TRANSITIONS_MAX; peer++) {
@@ -108,8 +108,8 @@ describe("/v1/inspect/transitions", () => {
   });
 
   const refused = {
-    "from=0": "from must be a number of a transition, 1 or more",
-    "from=x": "from must be a number of a transition, 1 or more",
+    "from=0": "from must be a sequence number, 1 or more",
+    "from=x": "from must be a sequence number, 1 or more",
     "limit=0": "limit must be an integer from 1 to 1000",
     "limit=1001": "limit must be an integer from 1 to 1000",
     "machine=": "machine must be a name of 1 to 64 characters",
@@ -125,8 +125,8 @@ describe("/v1/inspect/transitions", () => {
 });
 
 describe("/v1/inspect/live", () => {
-  test("says where the node stands; rates from the second look on", async () => {
-    const { ask, clock } = testApi({ msPerLook: 1 });
+  test("reports the node's progress, with rates from the second sample on", async () => {
+    const { ask, clock } = testApi({ msPerReading: 1 });
     const first = (await ask("GET", "/v1/inspect/live")).json();
     expect(faultsIn(LiveAnswer, first)).toEqual([]);
     expect(first).toMatchObject({ leader_id: 2, interval_ms: null, entries_per_second: null });
@@ -139,7 +139,7 @@ describe("/v1/inspect/live", () => {
     expect(second).toMatchObject({
       interval_ms: 1000,
       entries_per_second: 0,
-      // A write looks at the clock once more than a read: for what is left of its time.
+      // A write reads the clock once more than a read, to compute its remaining time.
       writes: { total: 1, failed: 0, per_second: 1, p50_ms: 1.92, p99_ms: 1.92 },
       reads: { total: 2, failed: 0, per_second: 2 },
       trouble: null,
@@ -148,7 +148,7 @@ describe("/v1/inspect/live", () => {
 });
 
 describe("/v1/inspect/chart", () => {
-  test("is the definition of a machine, and a drawing", async () => {
+  test("returns a machine's definition and its Mermaid diagram", async () => {
     const { ask } = testApi();
     const json = (await ask("GET", "/v1/inspect/chart")).json();
     expect(faultsIn(ChartAnswer, json)).toEqual([]);
@@ -165,7 +165,7 @@ describe("/v1/inspect/chart", () => {
     expect(mermaid).toStartWith("stateDiagram-v2\n");
   });
 
-  test("is found by the name of a machine, its kind, or its chart", async () => {
+  test("finds a chart by the name of a machine, a kind or the chart", async () => {
     const { ask } = testApi();
     const chartOf = async (name: string) =>
       Value.Decode(ChartAnswer, (await ask("GET", `/v1/inspect/chart?machine=${name}`)).json())
@@ -179,7 +179,7 @@ describe("/v1/inspect/chart", () => {
 });
 
 describe("/v1/why", () => {
-  test("is one sentence with its facts", async () => {
+  test("returns a one-sentence summary with supporting facts", async () => {
     const { ask } = testApi();
     const json = (await ask("GET", "/v1/why")).json();
     expect(faultsIn(WhyAnswer, json)).toEqual([]);

@@ -23,7 +23,7 @@ const KEYS: Readonly<Record<string, string>> = {
 
 describe("a key", () => {
   for (const [name, key] of Object.entries(KEYS)) {
-    test(`${name} is the same in a path, in a body and in an answer`, async () => {
+    test(`${name} is the same in a path, a body and a response`, async () => {
       const { ask, node } = testApi();
       const path = `/v1/kv/${encodeURIComponent(key)}`;
       expect(await ask("PUT", path, { body: "1", headers: json }).then(jsonOf)).toMatchObject({
@@ -43,7 +43,7 @@ describe("a key", () => {
   const json = { "Content-Type": "application/json" };
   const jsonOf = (answer: { json(): unknown }) => answer.json();
 
-  const TOO_LONG = `the key has 1025 bytes; at most 1024 are taken`;
+  const TOO_LONG = `the key has 1025 bytes; at most 1024 are allowed`;
   const refusedPaths: readonly (readonly [segment: string, detail: string])[] = [
     ["", "the path's key is empty; a key has at least one byte"],
     ["%ff", "the path's key has an escape that is not UTF-8"],
@@ -85,12 +85,12 @@ describe("a key", () => {
     });
   }
 
-  test("is not confused with a dot segment, which URLs do away with", async () => {
+  test("is not confused with a dot segment, which URL normalization removes", async () => {
     const { ask, node } = testApi();
     await ask("POST", "/set", { body: '{"key":"..","value":1}' });
     expect([...node.items.keys()]).toEqual([".."]);
     expect((await ask("GET", "/v1/kv/%2e%2e")).json()).toMatchObject({ code: "not_found" });
-    // What is left is the page's own path, and an answer that nobody takes for a value.
+    // The URL normalizes to the dashboard's path, whose response cannot be mistaken for a value.
     expect((await ask("GET", "/get/%2e%2e")).headers.get("content-type")).toStartWith("text/html");
   });
 });

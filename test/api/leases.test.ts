@@ -14,7 +14,7 @@ import { testApi, transact } from "./asking";
 /** Requests take a few milliseconds of virtual time. */
 const about = (ms) => expect.closeTo(ms, -2);
 
-/** Asks for JSON of a schema. */
+/** Sends a request, and checks the JSON response against a schema. */
 function asking() {
   const { ask, node, api } = testApi();
   const json = async (schema, method, path, body?, headers = {}) => {
@@ -22,15 +22,15 @@ function asking() {
       headers,
       ...(body && { body: JSON.stringify(body) }),
     });
-    const said = answer.json();
-    if (answer.status === 200) expect([...Value.Errors(schema, said)]).toEqual([]);
-    return said;
+    const parsed = answer.json();
+    if (answer.status === 200) expect([...Value.Errors(schema, parsed)]).toEqual([]);
+    return parsed;
   };
   return { api, ask, json, node };
 }
 
 describe("a lease", () => {
-  test("ends with its keys, however they were set", async () => {
+  test("deletes its keys when revoked, regardless of how they were set", async () => {
     const { ask, json, node } = asking();
     const { lease, ttl_ms } = await json(LeaseAnswer, "POST", "/v1/leases", { ttl: "30s" });
     expect(ttl_ms).toBe(30_000);
@@ -57,7 +57,7 @@ describe("a lease", () => {
     expect([...node.items.keys()]).toEqual(["a"]);
   });
 
-  test("may have a number that no double holds", async () => {
+  test("may have an ID above 2^53", async () => {
     const { ask, json, node } = asking();
     const [lease, next] = ["4611686018427387905", "4611686018427387906"];
     for (const id of [lease, next]) {
@@ -72,7 +72,7 @@ describe("a lease", () => {
     expect([...node.items.keys()]).toEqual([next]);
   });
 
-  test("that is not there is said to be so", async () => {
+  test("that does not exist is reported as not found", async () => {
     const { ask } = asking();
     const gone = { status: 404, code: "lease_not_found" };
     for (const method of ["GET", "PUT", "DELETE"]) {
@@ -83,7 +83,7 @@ describe("a lease", () => {
       ["/v1/leases", { ttl: "soon" }],
       ["/v1/leases", {}],
       ["/v1/txn", { then: [{ set: "a", value: 1, lease: 7 }] }],
-      // A number has 64 bits at most.
+      // A lease ID has at most 64 bits.
       ["/v1/locks/a", { lease: "18446744073709551616" }],
       ["/v1/leases/renew", { leases: ["7", "18446744073709551616"] }],
     ]) {
@@ -92,7 +92,7 @@ describe("a lease", () => {
     }
   });
 
-  test("of a time that is none is refused with an example of one", async () => {
+  test("with an invalid TTL is rejected with an example of a valid one", async () => {
     const { ask } = asking();
     for (const path of ["/v1/leases", "/v1/locks/a", "/v1/elections/a"]) {
       const answer = await ask("POST", path, { body: '{"ttl":"1y"}' });
@@ -100,7 +100,7 @@ describe("a lease", () => {
     }
   });
 
-  test("is renewed together with others, as long as it is there", async () => {
+  test("can be renewed in a batch while it exists", async () => {
     const { json, node } = asking();
     const grant = () => json(LeaseAnswer, "POST", "/v1/leases", { ttl: "5s" });
     const [one, other] = [await grant(), await grant()];
@@ -112,7 +112,7 @@ describe("a lease", () => {
     expect(all.items.map((lease) => lease.expires_in_ms)).toEqual([about(5_000), about(5_000)]);
   });
 
-  test("is one of many, page by page", async () => {
+  test("is listed with pagination", async () => {
     const { json } = asking();
     for (const _ of "abc") await json(LeaseAnswer, "POST", "/v1/leases", { ttl: "5s" });
     const first = await json(LeasesAnswer, "GET", "/v1/leases?limit=2");
@@ -123,7 +123,7 @@ describe("a lease", () => {
 });
 
 describe("a lock", () => {
-  test("is held by one, waited for by others, and released by its token", async () => {
+  test("has one holder, queues waiters, and is released by its token", async () => {
     const { ask, json } = asking();
     const held = await json(LockAnswer, "POST", "/v1/locks/jobs/nightly", LockBody.examples[0]);
     expect(held).toMatchObject({ name: "jobs/nightly", ttl_ms: 10_000 });
@@ -144,10 +144,10 @@ describe("a lock", () => {
     const twice = await ask("DELETE", `/v1/locks/jobs/nightly?token=${token}`);
     expect(twice.json()).toMatchObject({ status: 404 });
     const both = await ask("POST", "/v1/locks/a", { body: '{"ttl":"5s","lease":"1"}' });
-    expect(both.json()).toMatchObject({ detail: "body: ttl and lease exclude each other" });
+    expect(both.json()).toMatchObject({ detail: "body: set either ttl or lease, not both" });
   });
 
-  test("whose holder was elected has a value, which others follow", async () => {
+  test("used as an election publishes a value that others can observe", async () => {
     const { api, ask, json } = asking();
     const headers = { accept: "text/event-stream" };
     const stream = await api.handle(new Request("http://localhost/v1/elections/e", { headers }));

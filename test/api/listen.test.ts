@@ -1,4 +1,4 @@
-/** What only a real socket shows. */
+/** Behavior of the API that requires a real socket. */
 import { describe, expect, test } from "bun:test";
 import { connect, createServer } from "node:net";
 import { networkInterfaces } from "node:os";
@@ -12,7 +12,7 @@ const post = (headers: string, body: string) =>
 const BODY = '{"key":"k","value":"whole"}';
 
 describe("a stream of events", () => {
-  test("reaches its client, is let go with it, and never holds up the end", async () => {
+  test("is delivered, is freed on disconnect, and does not delay shutdown", async () => {
     const { clock, observatory, server, url } = serve();
     const headers = { accept: "text/event-stream" };
     const going = new AbortController();
@@ -29,11 +29,11 @@ describe("a stream of events", () => {
   });
 });
 
-/** A client goes away at one moment or another: what is kept for its backup goes, too. */
-describe("a backup's copy of the state is let go", () => {
+/** A backup's memory is freed whenever its client disconnects. */
+describe("a backup releases its copy of the state", () => {
   const goAway = new DOMException("gone", "AbortError");
 
-  test("when its client goes in the middle of it", async () => {
+  test("when the client disconnects during the download", async () => {
     const { node, url } = serve();
     replacePieces(node, endless());
     const going = new AbortController();
@@ -45,29 +45,29 @@ describe("a backup's copy of the state is let go", () => {
     expect(node.pinnedCopies).toBe(0);
   });
 
-  test("when its client went before it began", async () => {
+  test("when the client disconnects before the download", async () => {
     const { node, url } = serve();
-    const asked = Promise.withResolvers<void>();
+    const requested = Promise.withResolvers<void>();
     const begun = Promise.withResolvers<void>();
     node.on("backup", async (_, proceed) => {
       const backup = await proceed();
-      asked.resolve();
+      requested.resolve();
       await begun.promise;
       return { ...backup, pieces: endless() };
     });
     const going = new AbortController();
     const answer = fetch(`${url}/v1/backup`, { signal: going.signal }).catch((error) => error);
-    await asked.promise;
+    await requested.promise;
     going.abort(goAway);
     expect(await answer).toBe(goAway);
-    // Another request on a connection of its own: by its answer the server has seen the first go.
+    // Once a second connection gets its response, the server has seen the first one close.
     expect((await fetch(`${url}/livez`, { keepalive: false })).status).toBe(200);
     begun.resolve();
     while (node.pinnedCopies > 0) await Bun.sleep(1);
     expect(node.pinnedCopies).toBe(0);
   });
 
-  test("when it cannot be encoded any further", async () => {
+  test("when encoding fails", async () => {
     const { node, url } = serve();
     function* failing() {
       yield new Uint8Array(8);
@@ -85,11 +85,11 @@ describe("a backup's copy of the state is let go", () => {
   }
 });
 
-describe("a served API", () => {
+describe("the HTTP server", () => {
   const addresses = Object.values(networkInterfaces()).flatMap((them) => them ?? []);
   const hasIpv6 = addresses.some(({ address }) => address === "::1");
 
-  test("answers as in process, on IPv4 and, where the machine has it, IPv6", async () => {
+  test("serves the API on IPv4 and, if available, IPv6", async () => {
     for (const host of hasIpv6 ? ["127.0.0.1", "::1"] : ["127.0.0.1"]) {
       const { node, url } = serve(host);
       const set = await fetch(`${url}/set`, { method: "POST", body: BODY });
@@ -103,7 +103,7 @@ describe("a served API", () => {
     }
   });
 
-  test("changes nothing for a body that is cut short", async () => {
+  test("writes nothing for a truncated body", async () => {
     const { server, node, ask, internalErrors } = serve();
     const whole = post(`Content-Length: ${BODY.length}`, BODY);
     for (let length = whole.indexOf("{"); length < whole.length; length++) {
@@ -120,7 +120,7 @@ describe("a served API", () => {
     expect((await ask("GET", "/livez")).status).toBe(200);
   });
 
-  test("forgets a write whose client hangs up while it waits for room", async () => {
+  test("drops a write whose client disconnects while it waits for admission", async () => {
     const { node, server, url } = serve("127.0.0.1", null, { limits: { proposalsMax: 1 } });
     node.startSlowWrite(100);
     const resume = node.freeze();
@@ -133,7 +133,7 @@ describe("a served API", () => {
     const gone = new Promise((resolve) => client.on("close", resolve));
     client.destroy();
     await gone;
-    // Whatever was on its way to the server has arrived before the second of these.
+    // Two round trips ensure that the server has received everything sent before them.
     for (let round = 0; round < 2; round += 1) await (await fetch(`${url}/livez`)).text();
     resume();
     node.run(200);
@@ -143,7 +143,7 @@ describe("a served API", () => {
     await server.stop(0);
   });
 
-  test("refuses a body beyond 8 MiB, bare, with or without its length", async () => {
+  test("rejects a body above 8 MiB, with or without Content-Length", async () => {
     const { url, node } = serve();
     const big = new Uint8Array(8 * 1024 * 1024 + 1);
     const put = (body: Uint8Array<ArrayBuffer> | ReadableStream) =>
@@ -157,7 +157,7 @@ describe("a served API", () => {
     expect(node.entries).toEqual([]);
   });
 
-  test("survives broken HTTP", async () => {
+  test("survives malformed HTTP", async () => {
     const { server, url, internalErrors } = serve();
     const broken = [
       "\r\n\r\n",
@@ -174,7 +174,7 @@ describe("a served API", () => {
     expect(internalErrors).toEqual([]);
   });
 
-  test("takes the Host from the header", async () => {
+  test("checks the Host header", async () => {
     const { server } = serve();
     const get = (target: string, host: string) =>
       sendAndClose(server.address, `GET ${target} HTTP/1.1\r\nHost: ${host}\r\n\r\n`);
@@ -183,7 +183,7 @@ describe("a served API", () => {
     expect(await get("/v1/kv", "node-1:1")).toStartWith("HTTP/1.1 200");
   });
 
-  test("finds the path behind a short host name, and without any", async () => {
+  test("routes requests with a short host name or none", async () => {
     const { server } = serve("127.0.0.1", null, { apiAddresses: ["kv:80"] });
     for (const path of ["/cluster/status", "/v1/cluster/members", "/v1/kv", "/get/a/b"]) {
       const answers = ["HTTP/1.1\r\nHost: localhost", "HTTP/1.1\r\nHost: kv", "HTTP/1.0"].map(
@@ -194,7 +194,7 @@ describe("a served API", () => {
     }
   });
 
-  test("keeps the connection of a request that waits for a lock, whatever its name", async () => {
+  test("keeps the connection open while a request waits for a lock with any name", async () => {
     const { server, url } = serve();
     const kept: (string | undefined)[] = [];
     server.server.timeout = (request, seconds) => {
@@ -206,9 +206,9 @@ describe("a served API", () => {
     expect(kept).toEqual(Array(3).fill("0 s 127.0.0.1"));
   });
 
-  test("lets a request under way finish when it stops", async () => {
+  test("lets an in-flight request finish during shutdown", async () => {
     const { url, server, node } = serve();
-    const { promise: asked, resolve: onAsked } = Promise.withResolvers<void>();
+    const { promise: requested, resolve: onAsked } = Promise.withResolvers<void>();
     const { promise: released, resolve: release } = Promise.withResolvers<void>();
     node.on("txn", async (_, proceed) => {
       onAsked();
@@ -216,7 +216,7 @@ describe("a served API", () => {
       return proceed();
     });
     const answer = fetch(`${url}/set`, { method: "POST", body: BODY });
-    await asked;
+    await requested;
     const stopped = server.stop(60_000);
     release();
     expect((await answer).status).toBe(200);
@@ -225,7 +225,7 @@ describe("a served API", () => {
   });
 });
 
-describe("an address that cannot be had", () => {
+describe("listening fails with a clear error", () => {
   function refusal(run: () => unknown): StartupError {
     try {
       run();
@@ -235,15 +235,15 @@ describe("an address that cannot be had", () => {
     }
     throw new Error("it was had after all");
   }
-  test("because a node listens there", () => {
+  test("if another node uses the address", () => {
     const { server, api } = serve();
     const port = Number(server.address.split(":")[1]);
     const { code, message } = refusal(() => listenApi(api, { host: "127.0.0.1", port }));
     expect(code).toBe("port_in_use");
-    const mend = "stop what listens there or choose another --api";
-    expect(message).toBe(`the API address 127.0.0.1:${port} is in use; ${mend}`);
+    const hint = "stop what listens there or choose another --api";
+    expect(message).toBe(`the API address 127.0.0.1:${port} is in use; ${hint}`);
   });
-  test("because another program does", async () => {
+  test("if another program uses the address", async () => {
     const other = createServer();
     await new Promise<void>((resolve) => other.listen(0, "127.0.0.1", resolve));
     const address = other.address();
@@ -252,7 +252,7 @@ describe("an address that cannot be had", () => {
     expect(refusal(() => listenApi(api, { host: "127.0.0.1", port })).code).toBe("port_in_use");
     other.close();
   });
-  test("because it is not of this machine", () => {
+  test("if the address is not local", () => {
     const { api } = testApi();
     const { code, message } = refusal(() => listenApi(api, { host: "192.0.2.1", port: 8080 }));
     expect(code).toBe("bad_flag");

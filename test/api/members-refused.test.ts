@@ -1,4 +1,4 @@
-/** Who takes part: every way in which a request about it fails. */
+/** The errors of the membership routes. */
 import { describe, expect, test } from "bun:test";
 import {
   membershipConflict,
@@ -13,7 +13,7 @@ import { invalidRequest, testApi } from "./asking";
 const MEMBERS = "/v1/cluster/members";
 const TRANSFER = "/v1/cluster/transfer-leadership";
 
-describe("a failure of the node", () => {
+describe("a node error during a membership change", () => {
   const failures = [
     [noLeader("2 voters needed, 1 reachable"), 503],
     [timedOut("the change is not committed yet; it may still be", "unknown"), 504],
@@ -23,7 +23,7 @@ describe("a failure of the node", () => {
     [outOfSpace("2 of 3 disks are full"), 507],
   ] as const;
   for (const [fault, status] of failures) {
-    test(`${fault.code} is ${status} to every change`, async () => {
+    test(`${fault.code} results in ${status} on every route`, async () => {
       const { ask, node } = testApi({ nodes: 3 });
       node.intercept = ({ kind }, proceed) =>
         ["changeMembers", "transferLeadership"].includes(kind) ? Promise.reject(fault) : proceed();
@@ -41,7 +41,7 @@ describe("a failure of the node", () => {
   }
 });
 
-describe("a bad request", () => {
+describe("an invalid membership request is rejected", () => {
   const ID = "the id must be an integer from 1 to 9007199254740991";
   const nowhere = (address: string, what: string) =>
     `peer_address ${JSON.stringify(address)} ${what}`;
@@ -130,7 +130,7 @@ describe("a bad request", () => {
     });
   }
 
-  test("another method is told what to use", async () => {
+  test("a wrong method gets the list of allowed methods", async () => {
     const { ask } = testApi();
     const allowed = async (method: string, path: string) => {
       const answer = await ask(method, path);

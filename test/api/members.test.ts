@@ -1,4 +1,4 @@
-/** Who takes part, and who leads: what is asked and done. What is refused has its own file. */
+/** The membership and leadership routes. Their errors are tested in a separate file. */
 import { describe, expect, test } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
 import { MembersAnswer } from "../../src/api/schemas";
@@ -38,8 +38,8 @@ function clusterApi(isWhole = false) {
   return { ...made, startNewcomer: () => cluster.addNode().boot() };
 }
 
-describe("who takes part", () => {
-  test("is told with the founders, those who left, and the entry that says so", async () => {
+describe("reading the membership", () => {
+  test("returns the members, founders, removed IDs and log index", async () => {
     const { ask, node } = clusterApi();
     await ask("DELETE", `${MEMBERS}/3`);
     node.run(200);
@@ -57,13 +57,13 @@ describe("who takes part", () => {
     });
   });
 
-  test("is told where no leader is known", async () => {
+  test("works without a leader", async () => {
     const { ask, node } = clusterApi();
     node.isolate();
     expect((await ask("GET", MEMBERS)).json()).toMatchObject({ leader_id: null });
   });
 
-  test("is asked of one, who may be none or gone", async () => {
+  test("returns one member, or 404 if it is unknown or removed", async () => {
     const { ask } = clusterApi();
     expect((await ask("GET", `${MEMBERS}/2`)).json()).toEqual(second);
     await ask("DELETE", `${MEMBERS}/3`);
@@ -79,7 +79,7 @@ describe("who takes part", () => {
 });
 
 describe("adding a node", () => {
-  test("is 202 with the member as it stands, and where to ask again", async () => {
+  test("responds with 202, the member's state and a Location", async () => {
     const { ask, node } = clusterApi();
     const answer = await addNewcomer(ask);
     expect(answer.status).toBe(202);
@@ -89,7 +89,7 @@ describe("adding a node", () => {
     expect(node.seen("awaitMember")).toEqual([]);
   });
 
-  test("as one who stays a learner, its address in its one spelling", async () => {
+  test("can keep it a learner, and normalizes its address", async () => {
     const { ask, node } = clusterApi();
     const body = '{"id":4,"peer_address":"KV4.example:9084"}';
     const answer = await ask("POST", `${MEMBERS}?learner=true&timeout=2s`, { body });
@@ -98,7 +98,7 @@ describe("adding a node", () => {
     expect(node.seen("changeMembers")[0]?.timeoutMs).toBeLessThanOrEqual(2_000);
   });
 
-  test("answers 200 once the new member is a voter, else 202 with its state", async () => {
+  test("responds with 200 once the new member is a voter, else 202 with its state", async () => {
     const { ask, startNewcomer } = clusterApi(true);
     startNewcomer();
     const settled = await addNewcomer(ask, "?wait=true");
@@ -113,7 +113,7 @@ describe("adding a node", () => {
     expect(late.node.seen("awaitMember").map(({ timeoutMs }) => timeoutMs)).toEqual([100]);
   });
 
-  test("is told truly by a node that has not heard of it yet", async () => {
+  test("returns the new member even if this node has not applied the change", async () => {
     const { ask, node } = clusterApi();
     const stale = await node.execute({ kind: "members" });
     node.on("members", async () => stale);
@@ -137,7 +137,7 @@ describe("changing a member", () => {
     });
   });
 
-  test("promotes a learner now, and refuses one that lags", async () => {
+  test("promotes a learner immediately, and rejects one that lags", async () => {
     const { ask, node, startNewcomer } = clusterApi(true);
     startNewcomer();
     await addNewcomer(ask, "?learner=true&wait=true");
@@ -152,7 +152,7 @@ describe("changing a member", () => {
     ]);
   });
 
-  test("is told truly by a node that has not heard of it yet", async () => {
+  test("returns the new state even if this node has not applied the change", async () => {
     const { ask, node, startNewcomer } = clusterApi(true);
     startNewcomer();
     await addNewcomer(ask, "?learner=true&wait=true");
@@ -168,7 +168,7 @@ describe("changing a member", () => {
     });
   });
 
-  test("never demotes", async () => {
+  test("never demotes a voter", async () => {
     const { ask, node } = clusterApi();
     const demoted = await put(ask, 2, { learner: true });
     expect([demoted.status, demoted.json()]).toMatchObject([
@@ -192,7 +192,7 @@ describe("changing a member", () => {
     expect(node.seen("changeMembers")).toHaveLength(2);
   });
 
-  test("takes one change at a time, of a member", async () => {
+  test("accepts only one change at a time, and only for a member", async () => {
     const { ask } = clusterApi();
     const detail = "one change at a time: the body has either peer_address or learner";
     for (const body of [{}, { peer_address: "127.0.0.1:7", learner: false }]) {
@@ -207,7 +207,7 @@ describe("changing a member", () => {
 });
 
 describe("removing a member", () => {
-  test("is 200 with the entry that did it", async () => {
+  test("responds with 200 and the index of the log entry", async () => {
     const { ask, node } = clusterApi();
     const answer = await ask("DELETE", `${MEMBERS}/3`);
     expect([answer.status, answer.json()]).toEqual([
@@ -218,7 +218,7 @@ describe("removing a member", () => {
     expect([again.status, again.json()]).toMatchObject([404, { outcome: "not_applied" }]);
   });
 
-  test("that would lose the quorum is 409 with the arithmetic, and forced 202", async () => {
+  test("responds with 409 if the quorum would be lost, and 202 if forced", async () => {
     const { ask, node } = clusterApi();
     const refused = await ask("DELETE", `${MEMBERS}/1`);
     expect([refused.status, refused.json()]).toMatchObject([
@@ -233,7 +233,7 @@ describe("removing a member", () => {
   });
 });
 
-describe("handing the leadership over", () => {
+describe("leadership transfer", () => {
   for (const [body, leader] of [
     [undefined, 1],
     ["", 1],
@@ -246,7 +246,7 @@ describe("handing the leadership over", () => {
       expect([answer.status, answer.json()]).toEqual([200, { leader_id: leader }]);
     });
   }
-  test("to a stranger is 404, to a learner 409", async () => {
+  test("responds with 404 for a non-member and 409 for a learner", async () => {
     const { ask } = clusterApi();
     expect((await ask("POST", TRANSFER, { body: '{"to":9}' })).status).toBe(404);
     await addNewcomer(ask);

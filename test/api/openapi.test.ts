@@ -29,7 +29,7 @@ const KEYWORDS = [
   ...["properties", "additionalProperties", "patternProperties", "anyOf", "allOf", "oneOf", "not"],
 ];
 
-/** Every schema of the document, those inside others included. */
+/** Returns every schema in the document, including nested ones. */
 function schemasIn(part: unknown, role = ""): readonly Schema[] {
   if (typeof part !== "object" || part === null || role === "examples") return [];
   const own = ["schema", "items"].includes(role) ? [part as Schema] : [];
@@ -49,7 +49,7 @@ const operations = Object.entries(document.paths).flatMap(([path, methods]) =>
 const operation = (path: string, method: string) => document.paths[path]?.[method];
 
 describe("the OpenAPI document", () => {
-  test("lists every route of the interface", () => {
+  test("lists every route of the API", () => {
     expect(operations.map(({ path, method }) => `${method} ${path}`).toSorted()).toEqual([
       "delete /v1/auth/accounts/{account}",
       "delete /v1/cluster/members/{id}",
@@ -111,7 +111,7 @@ describe("the OpenAPI document", () => {
     expect(missing).toEqual([]);
   });
 
-  test("is well-formed: 3.1, unique ids, described answers, path parameters named", () => {
+  test("is valid 3.1 with unique IDs, described responses and named path parameters", () => {
     expect(document.openapi).toBe("3.1.0");
     const ids = operations.map((found) => found.operation.operationId);
     expect(new Set(ids).size).toBe(ids.length);
@@ -126,7 +126,7 @@ describe("the OpenAPI document", () => {
     }
   });
 
-  test("has only references that lead somewhere", () => {
+  test("has no dangling references", () => {
     const references = [...JSON.stringify(document).matchAll(/"\$ref":"([^"]+)"/g)];
     expect(references.length).toBeGreaterThan(0);
     const known = ["#/components/schemas/Problem", "#/components/schemas/Txn"];
@@ -135,7 +135,7 @@ describe("the OpenAPI document", () => {
     expect(Object.keys(document.components.schemas.Problem?.properties ?? {})).toContain("outcome");
   });
 
-  test("has schemas in the words of JSON Schema alone, with defaults of their own type", () => {
+  test("uses only JSON Schema keywords, and defaults of the right type", () => {
     const schemas = schemasIn(document);
     expect(schemas.length).toBeGreaterThan(500);
     for (const schema of schemas) {
@@ -144,7 +144,7 @@ describe("the OpenAPI document", () => {
     }
   });
 
-  test("has examples that the schemas take, and routes answer as their example", async () => {
+  test("has examples that match the schemas and the actual responses", async () => {
     const schemas = [
       ...[TxnDescription, TxnAnswer, HistoryAnswer, CompactBody, CompactAnswer, WatchedRevision],
     ];
@@ -163,7 +163,7 @@ describe("the OpenAPI document", () => {
     expect({ ...answered, index, term }).toEqual(TxnAnswer.examples?.[0]);
   });
 
-  test("puts every operation under one tag, which it describes once", () => {
+  test("gives every operation one tag, and describes each tag once", () => {
     const names = document.tags.map(({ name }) => name);
     expect(new Set(names).size).toBe(names.length);
     for (const { operation } of operations) {
@@ -172,12 +172,12 @@ describe("the OpenAPI document", () => {
     }
   });
 
-  test("gives numbers in paths and queries as numbers", () => {
+  test("declares numeric path and query parameters as numbers", () => {
     const limit = operation("/v1/kv", "get")?.parameters.find(({ name }) => name === "limit");
     expect(limit).toMatchObject({ schema: { type: "integer", minimum: 1, maximum: 1_000 } });
   });
 
-  test("tells conditions and retries of every write, and If-None-Match of the tagged read", () => {
+  test("documents the conditional and idempotency headers", () => {
     const RETRIED = ["txn", "leases", "locks/{name}", "elections/{name}"].map(
       (path) => `post /v1/${path}`,
     );
@@ -193,7 +193,7 @@ describe("the OpenAPI document", () => {
     }
   });
 
-  test("tells bodies, queries and problems by the schemas that validate", () => {
+  test("uses the validating schemas for bodies, queries and errors", () => {
     expect(operation("/set", "post")?.requestBody?.content).toMatchObject({
       "application/json": {
         schema: { required: ["key", "value"], additionalProperties: false },
@@ -244,12 +244,14 @@ describe("the OpenAPI document", () => {
 describe("the OpenAPI page", () => {
   const outside = /(?:https?:)?\/\/[a-z]/i;
 
-  test("asks nobody but this node, and forbids the browser to", async () => {
+  test("contacts only this node, and enforces that with its policy", async () => {
     const page = await ask("GET", "/openapi");
     expect(page.headers.get("content-type")).toBe("text/html; charset=utf-8");
-    const asked = [...page.text.matchAll(/(?:src|href)="([^"]*)"/g)].map(([, url = ""]) => url);
-    expect(asked.length).toBeGreaterThan(3);
-    for (const url of asked) expect(url).toMatch(/^(\/openapi\/|data:,$)/);
+    const referenced = [...page.text.matchAll(/(?:src|href)="([^"]*)"/g)].map(
+      ([, url = ""]) => url,
+    );
+    expect(referenced.length).toBeGreaterThan(3);
+    for (const url of referenced) expect(url).toMatch(/^(\/openapi\/|data:,$)/);
     expect(page.text).not.toMatch(outside);
     expect((await ask("GET", "/openapi/page.js")).text).not.toMatch(outside);
     const policy = page.headers.get("content-security-policy") ?? "";
@@ -259,7 +261,7 @@ describe("the OpenAPI page", () => {
       .filter((word) => !/^[a-z-]+-(src|uri|action|ancestors)$/.test(word));
     expect(new Set(sources)).toEqual(new Set(["'none'", "'self'", "'unsafe-inline'", "data:"]));
   });
-  test("finds everything that it asks for", async () => {
+  test("refers only to files that exist", async () => {
     const page = await ask("GET", "/openapi");
     const paths = [...page.text.matchAll(/"(\/openapi\/[^"]*)"/g)].map(([, path = ""]) => path);
     expect(paths).toEqual(["/openapi/page.css", "/openapi/bundle.js", "/openapi/page.js"]);
@@ -271,7 +273,7 @@ describe("the OpenAPI page", () => {
     }
     expect((await ask("GET", "/openapi/bundle.js")).text).toContain("SwaggerUIBundle");
   });
-  test("of the style sheet loads nothing", async () => {
+  test("has a style sheet that loads no external resources", async () => {
     const { text } = await ask("GET", "/openapi/page.css");
     for (const [, url = ""] of text.matchAll(/url\(\s*["']?([^"')]*)/g))
       expect(url).toStartWith("data:");

@@ -42,19 +42,19 @@ describe("Host", () => {
       const detail =
         `the Host ${host} is not an IP address, localhost or the name of a member, ` +
         "nor in --allowed-hosts";
-      // Also after a good one, which is remembered.
+      // It is also rejected after a valid host has been cached.
       await ask("GET", "/v1/kv", { headers: { Host: "127.0.0.1:8081" } });
       expect((await ask("GET", "/get/k", { headers })).json()).toEqual(forbidden(detail, null));
       const write = await ask("PUT", "/v1/kv/k", { body: "x", headers });
       expect(write.json()).toEqual(forbidden(detail, "not_applied"));
       expect(node.entries).toEqual([]);
-      // What watches over a node may use any name.
+      // Probes and scrapers may use any host name.
       for (const path of ["/livez", "/readyz", "/metrics?"]) {
         expect((await ask("GET", path, { headers })).status).toBe(200);
       }
     });
   }
-  test("becomes foreign with the member whose name it was", async () => {
+  test("is rejected once the member with that name is removed", async () => {
     const { ask, node } = testApi({ nodes: 3 });
     const headers = { Host: "node-3:8080" };
     expect((await ask("GET", "/v1/kv", { headers })).status).toBe(200);
@@ -87,14 +87,14 @@ describe("Origin", () => {
     ["http://node-1:8080", "127.0.0.1:8081"],
     ["https://node-1:8080", "127.0.0.1:8081"],
     ["http://own.example:8080", "127.0.0.1:8081"],
-    // The page came from here, under a name that was not announced.
+    // This node served the page, under a name that it does not announce.
     ["http://localhost:9999", "localhost:9999"],
     ["http://[::1]:9999", "[::1]:9999"],
     ["http://10.0.0.1", "10.0.0.1:80"],
     ["https://10.0.0.1", "10.0.0.1:443"],
   ];
   for (const [origin, host] of own) {
-    test(`${origin} may read what ${host} says`, async () => {
+    test(`${origin} may read responses from ${host}`, async () => {
       const { ask } = testApi();
       const headers = { Origin: origin, Host: host };
       for (const path of ["/livez", "/get/none", "/get/%ff"]) {
@@ -114,8 +114,8 @@ describe("Origin", () => {
     test(`${origin || "an empty one"} is refused`, async () => {
       const { ask, node } = testApi();
       const headers = { Origin: origin, Host: "127.0.0.1:8081" };
-      const mend = "--allow-origin lets others in";
-      const detail = `the Origin ${origin} is no member of this cluster; ${mend}`;
+      const hint = "allow it with --allow-origin";
+      const detail = `the Origin ${origin} is not a member of this cluster; ${hint}`;
       const read = await ask("GET", "/get/k", { headers });
       expect(read.json()).toEqual(forbidden(detail, null));
       expect(read.headers.get("access-control-allow-origin")).toBeNull();
@@ -153,15 +153,15 @@ describe("Origin", () => {
       },
     });
     expect(answer.status).toBe(204);
-    const said = (name: string) => answer.headers.get(`access-control-${name}`);
-    expect(said("allow-origin")).toBe("http://node-1:8080");
-    expect(said("allow-methods")).toBe("GET, HEAD, PUT, DELETE, OPTIONS");
-    expect(said("allow-headers")).toContain(
+    const corsHeader = (name: string) => answer.headers.get(`access-control-${name}`);
+    expect(corsHeader("allow-origin")).toBe("http://node-1:8080");
+    expect(corsHeader("allow-methods")).toBe("GET, HEAD, PUT, DELETE, OPTIONS");
+    expect(corsHeader("allow-headers")).toContain(
       "If-Match, If-None-Match, Idempotency-Key, Last-Event-ID",
     );
-    expect(said("max-age")).toBe("600");
+    expect(corsHeader("max-age")).toBe("600");
   });
-  test("is added to what else an answer varies with", async () => {
+  test("is appended to an existing Vary header", async () => {
     const { ask } = testApi();
     await ask("PUT", "/v1/kv/k", { body: "x" });
     const answer = await ask("GET", "/v1/kv/k", { headers: { Origin: "http://node-1:8080" } });

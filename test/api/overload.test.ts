@@ -1,4 +1,4 @@
-/** A node that has no room for writes: what its API does with them. */
+/** How the API handles writes while the node is at capacity. */
 import { describe, expect, test } from "bun:test";
 import { testApi } from "./asking";
 
@@ -12,7 +12,7 @@ const problem = {
   outcome: "not_applied",
 };
 
-/** An API whose node takes one write at a time, and is busy with one for `busyMs`. */
+/** Starts an API whose node accepts one write at a time, and is busy with one for `busyMs`. */
 function fullApi(busyMs = 60_000) {
   const made = testApi({ limits: { proposalsMax: 1 } });
   made.node.startSlowWrite(busyMs);
@@ -28,11 +28,11 @@ const writes = [
   ["DELETE", "/v1/kv/k", {}],
 ] as const;
 
-describe("a node without room for writes", () => {
-  for (const [method, path, asked] of writes) {
-    test(`refuses ${method} ${path} once it has waited in vain`, async () => {
+describe("a node without capacity for writes", () => {
+  for (const [method, path, requestInit] of writes) {
+    test(`rejects ${method} ${path} when the wait times out`, async () => {
       const { ask, internalErrors, node, waitedMs } = fullApi();
-      const answer = await ask(method, path, asked);
+      const answer = await ask(method, path, requestInit);
       expect(waitedMs()).toBeGreaterThanOrEqual(500);
       expect(answer.json()).toEqual(problem);
       expect(answer.headers.get("retry-after")).toBe("1");
@@ -40,15 +40,15 @@ describe("a node without room for writes", () => {
       expect([node.requests, internalErrors]).toEqual([[], []]);
     });
 
-    test(`takes ${method} ${path} once there is room`, async () => {
+    test(`accepts ${method} ${path} once there is capacity`, async () => {
       const { ask, node, waitedMs } = fullApi(100);
-      expect((await ask(method, path, asked)).status).toBe(200);
+      expect((await ask(method, path, requestInit)).status).toBe(200);
       expect(waitedMs()).toBeGreaterThanOrEqual(100);
       expect(node.seen("txn")).toHaveLength(1);
     });
   }
 
-  test("does not read what it has no room for", async () => {
+  test("does not read the body before admission", async () => {
     const { api } = fullApi();
     for (const [method, path] of [
       ["POST", "/set"],
@@ -62,7 +62,7 @@ describe("a node without room for writes", () => {
     }
   });
 
-  test("takes what a write waited off its time", async () => {
+  test("subtracts the admission wait from the write's timeout", async () => {
     const { ask, elapse, node } = fullApi(100);
     const answer = ask("POST", "/set?timeout=400ms", { body: '{"key":"k","value":1}' });
     elapse(300);
@@ -76,7 +76,7 @@ describe("a node without room for writes", () => {
     expect(waitedMs()).toBeLessThan(300);
   });
 
-  test("has a large write wait for memory before it reads the body", async () => {
+  test("makes a large write wait for memory before reading its body", async () => {
     const { api, ask, node } = testApi({ limits: { largeBytesMax: 1 } });
     const body = "x".repeat(100_000);
     const headers = { "content-length": `${body.length}`, "content-type": "text/plain" };
@@ -98,7 +98,7 @@ describe("a node without room for writes", () => {
     expect((await api.handle(put(body))).status).toBe(200);
   });
 
-  test("proposes nothing whose time was up before it was there", async () => {
+  test("does not propose a write whose timeout expired while it was being received", async () => {
     const { api, elapse, node } = testApi();
     const arriving = new ReadableStream<Uint8Array>(
       {
@@ -117,7 +117,7 @@ describe("a node without room for writes", () => {
     expect(node.entries).toEqual([]);
   });
 
-  test("forgets a write whose client has hung up", async () => {
+  test("drops a write whose client has disconnected", async () => {
     const { api, node } = fullApi(100);
     const client = new AbortController();
     const { signal } = client;
@@ -140,7 +140,7 @@ describe("a node without room for writes", () => {
     expect([waitedMs(), node.requests]).toEqual([0, []]);
   });
 
-  test("answers everything else", async () => {
+  test("still serves all other requests", async () => {
     const { ask, waitedMs } = fullApi();
     for (const path of ["/get/k", "/v1/kv/k", "/set"]) {
       expect((await ask("GET", path)).status).toBe(path === "/set" ? 405 : 404);
@@ -151,14 +151,14 @@ describe("a node without room for writes", () => {
     expect((await ask("POST", "/v1/snapshot")).status).toBe(200);
   });
 
-  test("turns a foreign page away for being foreign", async () => {
+  test("rejects a foreign origin as forbidden rather than overloaded", async () => {
     const { ask, waitedMs } = fullApi();
     const headers = { origin: "http://foreign.example" };
     expect((await ask("POST", "/set", { body: "{}", headers })).status).toBe(403);
     expect(waitedMs()).toBeLessThan(100);
   });
 
-  test("lets its own pages read the refusal", async () => {
+  test("adds CORS headers to the rejection for its own pages", async () => {
     const { ask } = fullApi();
     const headers = { origin: "http://localhost" };
     const answer = await ask("POST", "/set", { body: "{}", headers });
@@ -166,7 +166,7 @@ describe("a node without room for writes", () => {
     expect(answer.headers.get("access-control-allow-origin")).toBe("http://localhost");
   });
 
-  test("counts what it refuses by route, and takes writes again once there is room", async () => {
+  test("counts rejections by route, and accepts writes again once there is capacity", async () => {
     const { ask, node } = fullApi(3000);
     await ask("POST", "/set", { body: "{}" });
     await ask("DELETE", "/v1/kv/k");
@@ -180,9 +180,9 @@ describe("a node without room for writes", () => {
   });
 });
 
-test("hooks on the way of every request make nobody wait", () => {
+test("the hooks that run for every request are synchronous", () => {
   const { api } = testApi();
-  // Elysia looks at a hook's text for calls whose results it would have to wait for.
+  // Elysia scans a hook's source for returned calls, which it would have to await.
   expect(String(api.fetch)).toContain("onRequest[0](c)");
   expect(String(api.fetch)).not.toContain("await onRequest");
 });

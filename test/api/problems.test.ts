@@ -1,4 +1,4 @@
-/** Every status and code that the interface names, as its whole problem body. */
+/** The complete problem body for every status and error code of the API. */
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import {
@@ -19,14 +19,14 @@ const problem = (status: number, code: string, title: string) => ({
   code,
 });
 
-test("the log is told of a request that is refused, and not of one that is answered", async () => {
+test("logs a rejected request, but not a successful one", async () => {
   const { ask, refused } = testApi();
   await ask("GET", "/get/missing");
   await ask("POST", "/set", { body: "{" });
   expect(refused).toEqual(["invalid_request"]);
 });
 
-describe("a failure of the node", () => {
+describe("a node error", () => {
   const failures: readonly (readonly [error: RequestError, body: Record<string, unknown>])[] = [
     [
       overloaded("1000 writes are waiting"),
@@ -108,13 +108,13 @@ describe("a failure of the node", () => {
     });
   }
 
-  test("that nobody expected is told to the log, not to the client", async () => {
+  test("that is unexpected is logged and hidden from the client", async () => {
     const { ask, node, internalErrors } = testApi();
     const fault = new TypeError("secret: /srv/data");
     node.failWith(fault);
     const body = {
       ...problem(500, "internal", "Internal error"),
-      detail: "this node met an error of its own; its log says more",
+      detail: "internal error; see this node's log for details",
       retryable: false,
       outcome: "unknown",
     };
@@ -124,19 +124,19 @@ describe("a failure of the node", () => {
   });
 });
 
-describe("an assertion that fails in a request ends the process and names the place", () => {
+describe("a failed assertion in a request exits the process and logs its location", () => {
   for (const place of ["read", "write", "metrics", "backup"]) {
     test(place, async () => {
       const program = join(import.meta.dir, "failing-api.ts");
       const child = Bun.spawn([process.execPath, program, place], { stderr: "pipe" });
-      const told = await new Response(child.stderr).text();
-      expect(told).toStartWith(`balsa: assertion_failed: reached ${place}, at `);
+      const stderrText = await new Response(child.stderr).text();
+      expect(stderrText).toStartWith(`balsa: assertion_failed: reached ${place}, at `);
       expect(await child.exited).toBe(1);
     });
   }
 });
 
-describe("a path that is not there", () => {
+describe("an unknown path gets 404", () => {
   const paths = [
     "/dashboard/",
     "/nope",
@@ -152,8 +152,8 @@ describe("a path that is not there", () => {
     test(path, async () => {
       const { ask } = testApi();
       const body = {
-        ...problem(404, "not_found", "Nothing there"),
-        detail: `there is nothing at ${path}; GET /openapi lists what there is`,
+        ...problem(404, "not_found", "Not found"),
+        detail: `there is nothing at ${path}; GET /openapi lists all routes`,
         retryable: false,
         outcome: null,
       };
@@ -164,7 +164,7 @@ describe("a path that is not there", () => {
   }
 });
 
-describe("a method that a path does not take", () => {
+describe("an unsupported method", () => {
   const cases: readonly (readonly [method: string, path: string, allow: string])[] = [
     ["POST", "/get/k", "GET, HEAD, OPTIONS"],
     ["GET", "/set", "POST, OPTIONS"],
@@ -191,7 +191,7 @@ describe("a method that a path does not take", () => {
       });
     });
   }
-  test("is answered by OPTIONS with the methods that it takes", async () => {
+  test("OPTIONS lists the supported methods", async () => {
     const { ask } = testApi();
     const answer = await ask("OPTIONS", "/set");
     expect([answer.status, answer.headers.get("allow"), answer.text]).toEqual([
@@ -202,7 +202,7 @@ describe("a method that a path does not take", () => {
   });
 });
 
-describe("a query name that nobody knows is refused by every route", () => {
+describe("every route rejects an unknown query parameter", () => {
   const routes = [
     "/get/k",
     "/cluster/status",
@@ -224,7 +224,7 @@ describe("a query name that nobody knows is refused by every route", () => {
   }
 });
 
-test("what a problem quotes is cut short, never within a character", async () => {
+test("truncates a long error detail at a character boundary", async () => {
   const { ask } = testApi();
   const body = `{"key":"k","value":1,"${"🌲".repeat(5_000)}":1}`;
   const { detail } = (await ask("POST", "/set", { body })).json() as { detail: string };
@@ -233,8 +233,8 @@ test("what a problem quotes is cut short, never within a character", async () =>
   expect(detail.isWellFormed()).toBe(true);
 });
 
-describe("headers of every answer", () => {
-  test("name cluster, node, leader, term and revision", async () => {
+describe("response headers", () => {
+  test("name the cluster, node, leader, term and revision", async () => {
     const { ask, node } = testApi({ nodes: 3 });
     await ask("PUT", "/v1/kv/k", { body: "x" });
     node.run(200);
@@ -260,7 +260,7 @@ describe("headers of every answer", () => {
     const own = { "x-balsa-cluster": "c0ffee" };
     expect((await ask("PUT", "/v1/kv/k", { body: "x", headers: own })).status).toBe(200);
   });
-  test("leave out what is not known", async () => {
+  test("omit unknown values", async () => {
     const { ask, node } = testApi({ nodes: 3 });
     await ask("GET", "/livez");
     node.isolate();

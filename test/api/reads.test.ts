@@ -8,7 +8,7 @@ import { type Ask, invalidRequest, testApi } from "./asking";
 import type { TestNode } from "./test-node";
 
 describe("a get", () => {
-  test("answers the key with its facts; /v1 also an ETag", async () => {
+  test("returns the key with its revisions, and an ETag under /v1", async () => {
     const { ask } = testApi();
     await ask("PUT", "/v1/kv/k", { body: "1", headers: { "Content-Type": "text/plain" } });
     const facts = { create_revision: 1, mod_revision: 1, version: 1 };
@@ -21,7 +21,7 @@ describe("a get", () => {
     expect(full.headers.get("etag")).toBe('"1"');
     expect(full.headers.get("cache-control")).toBe("no-store");
   });
-  test("of HEAD is the same without a body", async () => {
+  test("with HEAD returns the same headers without a body", async () => {
     const { ask } = testApi();
     await ask("PUT", "/v1/kv/k", { body: "1" });
     const head = await ask("HEAD", "/v1/kv/k");
@@ -32,7 +32,7 @@ describe("a get", () => {
   const changed = ['"2"', 'W/"2"', '"7", "8"', "1", "", '"11"'];
   for (const tags of [...held, ...changed]) {
     const status = held.includes(tags) ? 304 : 200;
-    test(`with If-None-Match: ${tags} is answered ${status}`, async () => {
+    test(`with If-None-Match: ${tags} responds with ${status}`, async () => {
       const { ask } = testApi();
       await ask("PUT", "/v1/kv/k", { body: "1" });
       const headers = { "If-None-Match": tags };
@@ -44,7 +44,7 @@ describe("a get", () => {
       expect((await ask("GET", "/v1/kv/none", { headers })).status).toBe(404);
     });
   }
-  test("of an absent key", async () => {
+  test("of an absent key responds with 404", async () => {
     const { ask } = testApi();
     for (const path of ["/get/a%22b", "/v1/kv/a%22b"]) {
       expect((await ask("GET", path)).json()).toEqual({
@@ -61,7 +61,7 @@ describe("a get", () => {
 });
 
 describe("consistency", () => {
-  test("is linearizable where nothing is said, and then no age is told", async () => {
+  test("defaults to linearizable, which reports no staleness", async () => {
     const { ask, node } = testApi();
     await ask("PUT", "/v1/kv/k", { body: "1" });
     for (const path of ["/get/k", "/v1/kv/k", "/v1/kv", "/get/k?consistency=linearizable"]) {
@@ -71,7 +71,7 @@ describe("consistency", () => {
       new Set(["linearizable" as const]),
     );
   });
-  test("stale is labelled with its age, of absent keys too", async () => {
+  test("stale reports the staleness, also for absent keys", async () => {
     const { ask, node } = testApi({ nodes: 3 });
     await ask("PUT", "/v1/kv/k", { body: "1" });
     node.run(300);
@@ -93,7 +93,7 @@ describe("consistency", () => {
     expect(await labelsOf(testApi().ask)).toEqual([expect.stringMatching(/^\d+$/)]);
     expect(node.reads.every(({ consistency }) => consistency === "stale")).toBe(true);
   });
-  test("of another name is refused", async () => {
+  test("with an unknown value is rejected", async () => {
     const { ask } = testApi();
     const answer = await ask("GET", "/get/k?consistency=eventual");
     expect(answer.json()).toEqual(
@@ -112,7 +112,7 @@ async function page(ask: Ask, query: string): Promise<Page> {
   expect([...Value.Errors(ListAnswer, listed)]).toEqual([]);
   return Value.Decode(ListAnswer, listed);
 }
-/** Every key, page by page, and how long the pages were. */
+/** Lists all keys page by page, and returns them with the page sizes. */
 async function walk(ask: Ask, query: string) {
   const keys: string[] = [];
   const lengths: number[] = [];
@@ -130,17 +130,17 @@ const fill = (node: TestNode, keys: readonly string[], size = 1) =>
 const numbered = (count: number) => Array.from({ length: count }, (_, at) => `k${1e6 + at}`);
 
 describe("a list", () => {
-  test("is empty where there is nothing", async () => {
+  test("is empty for an empty store", async () => {
     const { ask } = testApi();
     expect(await page(ask, "")).toEqual({ items: [], next_cursor: null, revision: 0 });
   });
-  test("is in the order of UTF-8 bytes, which is not that of UTF-16", async () => {
+  test("is sorted by UTF-8 bytes, not by UTF-16 code units", async () => {
     const { ask, node } = testApi();
     const ordered = ["a", "a/b", "é", "\uffee", "🌲"];
     await fill(node, ordered.toReversed());
     expect((await walk(ask, "limit=2")).keys).toEqual(ordered);
   });
-  test("has only keys of the prefix, on every page", async () => {
+  test("contains only keys with the prefix, on every page", async () => {
     const { ask, node } = testApi();
     await fill(node, ["a", "a%/1", "a%/2", "a%/3", "b"]);
     expect(await walk(ask, "prefix=a%25%2F&limit=2")).toEqual({
@@ -148,24 +148,24 @@ describe("a list", () => {
       lengths: [2, 1],
     });
   });
-  test("has at most 1,000 items a page, and that many unasked", async () => {
+  test("has 1,000 items per page by default and at most", async () => {
     const { ask, node } = testApi();
     await fill(node, numbered(2_001));
     const { keys, lengths } = await walk(ask, "");
     expect(keys).toEqual(numbered(2_001));
     expect(lengths).toEqual([1_000, 1_000, 1]);
   });
-  test("ends with a full page where nothing is left", async () => {
+  test("has no next cursor if the last page is exactly full", async () => {
     const { ask, node } = testApi();
     await fill(node, numbered(4));
     expect((await walk(ask, "limit=2")).lengths).toEqual([2, 2]);
   });
-  test("has at most 4 MiB a page", async () => {
+  test("has at most 4 MiB per page", async () => {
     const { ask, node } = testApi();
     await fill(node, numbered(6), 1024 * 1024 - 100);
     expect((await walk(ask, "")).lengths).toEqual([4, 2]);
   });
-  test("of keys only leaves out the values", async () => {
+  test("with keys_only omits the values", async () => {
     const { ask, node } = testApi();
     await fill(node, ["k"]);
     const facts = { create_revision: 1, mod_revision: 1, version: 1 };
@@ -175,7 +175,7 @@ describe("a list", () => {
     expect(whole).toEqual([{ key: "k", value: "v", ...facts }]);
   });
 
-  const CURSOR = "the cursor is not a next_cursor of a listing of this prefix";
+  const CURSOR = "the cursor is not a next_cursor for this prefix";
   const LIMIT = "limit must be an integer from 1 to 1000";
   const cursorOf = (text: string | number[]) => Buffer.from(text as string).toString("base64url");
   const refused: readonly (readonly [query: string, detail: string])[] = [
@@ -194,8 +194,8 @@ describe("a list", () => {
     [`prefix=${"x".repeat(1025)}`, "the prefix has 1025 bytes; a key has at most 1024"],
     ["order=desc", "query order: unexpected property"],
     ["__proto__=1", "query __proto__: unexpected property"],
-    ["limit=1&limit=1", "the query gives limit twice"],
-    ["limit=1&%6cimit=1", "the query gives limit twice"],
+    ["limit=1&limit=1", "the query has limit twice"],
+    ["limit=1&%6cimit=1", "the query has limit twice"],
     ["=1", "a query parameter has no name"],
   ];
   for (const [query, detail] of refused) {
@@ -208,7 +208,7 @@ describe("a list", () => {
   }
 });
 
-describe("a large answer", () => {
+describe("a large response", () => {
   const text = "text/plain";
   const reads = ["/get/k1", "/v1/kv/k1", "/v1/kv", "/v1/kv?keys_only=true", "/v1/kv?limit=1"]
     .concat("/v1/history?key=k1")
@@ -218,12 +218,12 @@ describe("a large answer", () => {
   /** Every response counts as large, and a single one exhausts the memory budget. */
   const tight = { limits: { smallBytesMax: 0, largeBytesMax: 1 } };
 
-  test("says the same as a small one, and is let go when it is sent", async () => {
+  test("has the same format as a small one, and frees its memory when sent", async () => {
     const roomy = testApi({ limits: { smallBytesMax: 2 ** 30 } });
     const { ask } = testApi(tight);
     for (let at = 0; at < 5; at++) {
-      const asked = { body: `"é${at}`.repeat(50_000), headers: { "Content-Type": text } };
-      for (const api of [ask, roomy.ask]) await api("PUT", `/v1/kv/k${at}`, asked);
+      const requestInit = { body: `"é${at}`.repeat(50_000), headers: { "Content-Type": text } };
+      for (const api of [ask, roomy.ask]) await api("PUT", `/v1/kv/k${at}`, requestInit);
     }
     for (const [method, path, body] of [...reads, txn]) {
       const small = await roomy.ask(method, path, { ...(body && { body }) });
@@ -234,7 +234,7 @@ describe("a large answer", () => {
     }
   });
 
-  test("is let go for a raw value, and when the client hangs up", async () => {
+  test("frees its memory for a raw value, and when the client disconnects", async () => {
     const { api, ask } = testApi(tight);
     await ask("PUT", "/v1/kv/k", { body: "v", headers: { "Content-Type": text } });
     const raw = await ask("GET", "/v1/kv/k", { headers: { accept: "application/octet-stream" } });
@@ -246,7 +246,7 @@ describe("a large answer", () => {
     expect((await ask("GET", "/get/k")).status).toBe(200);
   });
 
-  test("gives other work a turn between any two of its pieces", async () => {
+  test("yields to the event loop between chunks", async () => {
     const { ask } = testApi();
     const body = "x".repeat(PIECE_LENGTH);
     for (let at = 0; at < 10; at++) await ask("PUT", `/v1/kv/k${at}`, { body });
@@ -257,14 +257,14 @@ describe("a large answer", () => {
       if (!isOver) setImmediate(turn);
     };
     setImmediate(turn);
-    // Two at once share the turns.
+    // Two concurrent responses alternate turns.
     await Promise.all([ask("GET", "/v1/kv"), ask("GET", "/v1/kv")]);
     isOver = true;
     expect(turns).toBeGreaterThanOrEqual(2 * 10);
   });
 });
 
-test("queries of a single key need no decoding, which would take longer than the read", () => {
+test("the query schemas of single-key routes avoid Elysia's slow decoding", () => {
   for (const query of [ReadQuery, SetQuery, TimeoutQuery]) {
     expect(HasTransform(query, [])).toBe(false);
   }

@@ -26,7 +26,7 @@ export function serve(
   return { ...made, server, url: `${scheme}://${server.address}` };
 }
 
-/** Sends raw bytes, closes, and waits for all that comes back. */
+/** Sends raw bytes, half-closes the connection, and returns the whole response. */
 export function sendAndClose(address: string, bytes: string | Buffer): Promise<string> {
   const { hostname, port } = new URL(`http://${address}`);
   return new Promise((resolve, reject) => {

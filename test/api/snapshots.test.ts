@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { replacePieces, testApi } from "./asking";
 
 describe("POST /v1/snapshot", () => {
-  test("answers with the newest snapshot", async () => {
+  test("returns the newest snapshot", async () => {
     const { ask, node } = testApi();
     const answer = await ask("POST", "/v1/snapshot");
     expect(answer.status).toBe(200);
@@ -10,12 +10,12 @@ describe("POST /v1/snapshot", () => {
     const sizes = node.simulated.disk.list().map((name) => node.simulated.disk.file(name).size);
     expect(sizes).toContain(answer.json().bytes);
   });
-  test("a full disk is 507", async () => {
+  test("responds with 507 on a full disk", async () => {
     const { ask, node } = testApi();
     node.simulated.disk.capacityBytes = 0;
     expect((await ask("POST", "/v1/snapshot")).status).toBe(507);
   });
-  test("a GET is told what to use", async () => {
+  test("rejects GET and lists the allowed methods", async () => {
     const answer = await testApi().ask("GET", "/v1/snapshot");
     expect(answer.status).toBe(405);
     expect(answer.headers.get("Allow")).toBe("POST, OPTIONS");
@@ -23,7 +23,7 @@ describe("POST /v1/snapshot", () => {
 });
 
 describe("GET /v1/backup", () => {
-  test("streams all pieces, names the revision, and lets the copy go", async () => {
+  test("streams all chunks, names the revision, and releases the copy", async () => {
     const { ask, node } = testApi();
     await ask("PUT", "/v1/kv/k", { body: "v", headers: { "Content-Type": "text/plain" } });
     replacePieces(node, [Uint8Array.of(104, 101), Uint8Array.of(121)]);
@@ -35,7 +35,7 @@ describe("GET /v1/backup", () => {
     expect(answer.headers.get("Content-Disposition")).toBe('attachment; filename="balsa-1.backup"');
     expect(node.pinnedCopies).toBe(0);
   });
-  test("gives other work a turn between any two pieces, however fast the client", async () => {
+  test("yields to the event loop between chunks, even for a fast client", async () => {
     const { ask, node } = testApi();
     replacePieces(node, Array(50).fill(Uint8Array.of(104)));
     let turns = 0;
@@ -50,7 +50,7 @@ describe("GET /v1/backup", () => {
     expect(answer.text).toBe("h".repeat(50));
     expect(turns).toBeGreaterThanOrEqual(50);
   });
-  test("no leader in time is told before anything is sent", async () => {
+  test("reports a missing leader before sending any data", async () => {
     const { ask, node } = testApi({ nodes: 3 });
     node.fallBehind();
     expect((await ask("GET", "/v1/backup?timeout=1ms")).status).toBe(504);

@@ -7,7 +7,7 @@ describe("a number", () => {
   const kept = [
     ...["0", "-0", "0.0", "1.0", "1e2", "1E+2", "0.1", "123.456e-7", "1e308", "5e-324", "1e-7"],
     ...["9007199254740991", "9007199254740992", "-9007199254740991", "1e22"],
-    // More zeros than digits that count.
+    // Zeros do not count as significant digits.
     ...["100000000000000000000", "1.00000000000000000000", "0.000000000000000000001"],
     // A double as C prints it, with 17 digits.
     ...["0.10000000000000001", "3.1415926535897931", "1.7976931348623157e308"],
@@ -26,7 +26,7 @@ describe("a number", () => {
   for (const number of lost) {
     test(`${number} is refused`, () => expect(() => parseStrictJson(number)).toThrow(RequestError));
   }
-  test("in a string is only text", () => {
+  test("inside a string is not checked", () => {
     const text = '["1e400","\\\\","1e400\\"",""]';
     expect(parseStrictJson(text)).toMatchObject({ parsed: ["1e400", "\\", '1e400"', ""], text });
   });
@@ -43,7 +43,7 @@ describe("members", () => {
   });
 });
 
-test("JSON keeps its own text, less the white space between tokens", () => {
+test("JSON keeps its source text, except for whitespace between tokens", () => {
   const { random, below } = seededRandom("strict JSON");
   const text = () =>
     Array.from({ length: below(6) }, () => 'a"\\\n{}[]:,1é🌲 '.charAt(below(13)))

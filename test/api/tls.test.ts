@@ -1,4 +1,4 @@
-/** The API over TLS, and clients with certificates of their own, on Bun and on Node. */
+/** The API over TLS, with and without client certificates, on Bun and on Node. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,7 +18,7 @@ const securityOf = (credentials: Credentials, acceptsPlain = false) => ({
   acceptsPlain,
 });
 
-/** What becomes of a write with these options. */
+/** Attempts a write with these client options, and returns its outcome. */
 const outcomeOf = (endpoint: string, options: Partial<ClientOptions>): Promise<string> =>
   createClient({ endpoints: [endpoint], ...options })
     .set("k", "x".repeat(500_000))
@@ -28,7 +28,7 @@ const outcomeOf = (endpoint: string, options: Partial<ClientOptions>): Promise<s
     );
 
 describe("a node with a certificate", () => {
-  test("answers clients that trust its authority", async () => {
+  test("serves clients that trust its CA", async () => {
     const { server } = serve(HOST, securityOf({ cert, key }));
     expect(await outcomeOf(server.address, { ca })).toBe("revision 1");
   });
@@ -46,7 +46,7 @@ describe("a node with a certificate", () => {
     expect(node.entries).toEqual([]);
   });
 
-  test("shows a renewed one to whoever connects from then on, and answers all", async () => {
+  test("presents a renewed certificate to new connections without interruption", async () => {
     let renew = () => {};
     const onRenewed = (listener: () => void) => {
       renew = listener;
@@ -60,7 +60,7 @@ describe("a node with a certificate", () => {
     const underWay = client.set("k", 2);
     renew();
     await underWay;
-    // The old one may be shown for a moment: both servers take connections.
+    // The old certificate may appear briefly, because both servers accept connections.
     let outcome = "no authority";
     while (outcome.includes("no authority")) {
       outcome = await outcomeOf(server.address, { ca: theirs.certificate });
@@ -69,8 +69,8 @@ describe("a node with a certificate", () => {
   });
 });
 
-describe("a node that moves to TLS", () => {
-  test("answers with TLS and without it on one port", async () => {
+describe("a node that is migrating to TLS", () => {
+  test("serves TLS and plaintext on one port", async () => {
     const { server } = serve(HOST, securityOf({ cert, key }, true));
     expect(await outcomeOf(server.address, {})).toBe("revision 1");
     expect(await outcomeOf(server.address, { ca })).toBe("revision 2");
@@ -79,10 +79,10 @@ describe("a node that moves to TLS", () => {
   });
 });
 
-describe("a node that asks clients for certificates", () => {
+describe("a node that requests client certificates", () => {
   const secured = () => serve(HOST, securityOf({ cert, key, ca }, false));
 
-  test("lets them use the account of that name, also for keys with slashes", async () => {
+  test("authenticates clients by common name, also for keys with slashes", async () => {
     const { ask, url } = secured();
     const account = { name: "app", certificate: true, read: ["app/"], write: ["app/"] };
     await ask("POST", "/v1/auth/accounts", { body: JSON.stringify(account) });
@@ -93,7 +93,7 @@ describe("a node that asks clients for certificates", () => {
     expect([await set("app%2Fa"), await set("app/a"), await set("b/a")]).toEqual([200, 200, 403]);
   });
 
-  test("tells others at once what is wrong", async () => {
+  test("immediately explains why it rejects other clients", async () => {
     const { node, server, url } = secured();
     expect(await outcomeOf(url, { ca })).toContain("it shows no certificate");
     const expired = credentialsOf({ name: "app", notAfter: PAST });
@@ -136,8 +136,8 @@ describe("on Node", () => {
       ...{ cwd: folder, stdout: "pipe", stderr: "pipe" },
     });
     expect(await new Response(child.stderr).text()).toBe("");
-    const said = await new Response(child.stdout).text();
-    expect(said).toStartWith("7 opened\n");
-    expect(said).toContain("it shows no certificate");
+    const stdoutText = await new Response(child.stdout).text();
+    expect(stdoutText).toStartWith("7 opened\n");
+    expect(stdoutText).toContain("it shows no certificate");
   });
 });

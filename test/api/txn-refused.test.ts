@@ -1,9 +1,9 @@
-/** What a transaction may not say or exceed. */
+/** The validation and limits of transactions. */
 import { describe, expect, test } from "bun:test";
 import { logIndex, revision, term } from "../../src/model/types";
 import { invalidRequest, testApi, transact } from "./asking";
 
-/** No number of JavaScript is exact there. */
+/** An integer too large for a JavaScript number to represent exactly. */
 const TOO_GREAT = "18446744073709551616";
 
 describe("a transaction is refused before it reaches the node", () => {
@@ -35,12 +35,12 @@ describe("a transaction is refused before it reaches the node", () => {
     [
       "for a key that is no base64",
       { then: [{ get: "?", key_encoding: "base64" }] },
-      "then 0: the key is not base64 with its padding",
+      "then 0: the key is not base64 with padding",
     ],
     [
       "for a value that is no base64",
       { then: [{ ...set("a"), encoding: "base64" }] },
-      "then 0 value is not base64, which is a string",
+      "then 0 value is not base64: it must be a string",
     ],
     [
       "for a condition without a key",
@@ -56,7 +56,7 @@ describe("a transaction is refused before it reaches the node", () => {
     [
       "for a prefix that is to exist",
       { if: [{ prefix: "a", exists: true }] },
-      "if 0: exists of a prefix can only be false",
+      "if 0: with a prefix, exists can only be false",
     ],
     [
       "for a revision that is no integer",
@@ -66,12 +66,12 @@ describe("a transaction is refused before it reaches the node", () => {
     [
       "for a lease with a number that no log entry can hold",
       { then: [{ ...set("a"), lease: TOO_GREAT }] },
-      "then 0: lease must be the number of a lease",
+      "then 0: lease must be a lease ID",
     ],
     [
       "for a condition with such a lease",
       { if: [{ key: "a", lease: TOO_GREAT }], then: [set("a")] },
-      "if 0: lease must be the number of a lease",
+      "if 0: lease must be a lease ID",
     ],
     ["for two sets of a key", { then: [set("a"), set("a")] }, twice("a")],
     ["for a set and a delete of a key", { else: [{ delete_prefix: "a" }, set("ab")] }, twice("ab")],
@@ -113,11 +113,11 @@ describe("a transaction is refused before it reaches the node", () => {
   test("for a condition in a header", async () => {
     const { ask } = testApi();
     const answer = await transact(ask, {}, { "If-Match": '"7"' });
-    const detail = "a transaction has its conditions in the body, not in a header";
+    const detail = "put the conditions of a transaction in the body, not in a header";
     expect(answer.json()).toEqual(invalidRequest(detail));
   });
 
-  test("for a value above 1 MiB, and for more than 1.5 MiB of all", async () => {
+  test("for a value above 1 MiB, or more than 1.5 MiB in total", async () => {
     const { ask, node } = testApi();
     const value = (bytes: number) => "x".repeat(bytes);
     const large = await transact(ask, { then: [{ set: "a", value: value(2 ** 20 + 1) }] });
@@ -141,7 +141,7 @@ test("a transaction that covers too many keys is refused as too large", async ()
   expect(answer.json()).toMatchObject(refused);
 });
 
-test("an answer above 4 MiB refuses a read, and is left out after a write", async () => {
+test("results above 4 MiB fail a read, and are omitted after a write", async () => {
   const { ask } = testApi();
   const body = "x".repeat(2 ** 20);
   for (const key of ["a", "b", "c", "d"]) await ask("PUT", `/v1/kv/${key}`, { body });

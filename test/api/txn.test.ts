@@ -49,7 +49,7 @@ describe("a transaction", () => {
     expect(answer.headers.get("x-balsa-revision")).toBe("6");
   });
 
-  test("does what else says where a condition fails, which is no error", async () => {
+  test("runs the else branch without an error if a condition fails", async () => {
     const { ask, node } = await filled();
     const answer = await transact(ask, {
       if: [
@@ -64,7 +64,7 @@ describe("a transaction", () => {
     expect(node.items.get("failed")?.value).toEqual({ kind: "json", json: '{"in":["order",1]}' });
   });
 
-  test("without writes is no entry of the log", async () => {
+  test("without writes creates no log entry", async () => {
     const { ask, node } = await filled();
     const answer = await transact(ask, { then: [{ get: "a" }, { list: "tmp/" }] });
     expect(answer.json()).toMatchObject({ succeeded: true, revision: 5 });
@@ -72,7 +72,7 @@ describe("a transaction", () => {
     expect(node.entries).toHaveLength(5);
   });
 
-  test("may hold others, of which each decides for itself", async () => {
+  test("may nest transactions that evaluate their own conditions", async () => {
     const { ask } = await filled();
     const claim = (key: string) => ({
       if: [{ key, exists: false }],
@@ -89,7 +89,7 @@ describe("a transaction", () => {
     });
   });
 
-  test("is applied once for each idempotency key, and answers the same again", async () => {
+  test("is applied once per idempotency key, and a retry gets the same result", async () => {
     const { ask, node } = await filled();
     const body = { then: [{ get: "a" }, { set: "a", value: 2 }] };
     const once = { "Idempotency-Key": "once" };
@@ -104,7 +104,7 @@ describe("a transaction", () => {
     expect(late).toMatchObject({ succeeded: true, results: null, revision: 6 });
   });
 
-  test("takes and shows keys and values that are no text as base64", async () => {
+  test("accepts and returns binary keys and values as base64", async () => {
     const { ask, node } = testApi();
     const key = Buffer.from([0xff, 0]).toString("base64");
     const binary = { key_encoding: "base64" };
@@ -160,7 +160,7 @@ describe("a condition", () => {
   }
 });
 
-test("the description of a transaction takes what the route takes", () => {
+test("the OpenAPI schema of a transaction accepts the same bodies as the route", () => {
   const then = [
     { set: "a", value: 1 },
     { delete_prefix: "b" },

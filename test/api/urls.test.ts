@@ -1,11 +1,11 @@
-/** What a served API makes of the characters in a URL. */
+/** How the HTTP server decodes the characters in a URL. */
 import { describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
 import { textOfKey } from "../../src/model/key";
 import { sendAndClose, serve } from "./serving";
 
 describe("a URL", () => {
-  test("keeps keys apart that a lenient decoder would mix up", async () => {
+  test("distinguishes keys that a lenient decoder would confuse", async () => {
     const { server, node } = serve();
     const get = (path: string) =>
       sendAndClose(server.address, `GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
@@ -34,7 +34,7 @@ describe("a URL", () => {
     expect(node.requests).toEqual([]);
   });
 
-  test("takes the slashes of a key as people type them", async () => {
+  test("accepts unescaped slashes in a key", async () => {
     const { server, url, node } = serve();
     const value = new Uint8Array(100_000).fill(7);
     for (const key of ["config/prod/auth", "/leading", "trailing/", "a//b", "a%2Fb/c", "é/%ff"]) {
@@ -57,7 +57,7 @@ describe("a URL", () => {
     );
   });
 
-  test("takes keys in plain UTF-8, and U+FFFD in small letters", async () => {
+  test("accepts keys in raw UTF-8, and U+FFFD escaped in lower case", async () => {
     const { server, url, node } = serve();
     const put = Buffer.from(
       "PUT /v1/kv/café HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n",

@@ -6,7 +6,7 @@ const MIB = 1024 * 1024;
 const json = { "Content-Type": "application/json" };
 const text = { "Content-Type": "text/plain" };
 
-/** PUTs a body and says what the node was given. */
+/** Sends a body with PUT, and returns the value that reached the node. */
 async function stored(
   body: string | Uint8Array<ArrayBuffer>,
   headers: Record<string, string>,
@@ -22,7 +22,7 @@ describe("a value", () => {
     ...['{"a":[1,{"b":null}]}', '{"2":1,"10":[-0],"1":0}', '["\\u00e9\\/"]'],
   ];
   for (const value of jsonValues) {
-    test(`${value} is stored and answered as its own text`, async () => {
+    test(`${value} is stored and returned verbatim`, async () => {
       const { ask, node } = testApi();
       for (const body of [
         `{"value": ${value}, "key": "k"}`,
@@ -42,7 +42,7 @@ describe("a value", () => {
     const value = '{"z":1,"__proto__":{"x":1},"constructor":2,"a":"é\\u0001"}';
     expect(await stored(value, json)).toEqual({ kind: "json", json: value });
   });
-  test("that is a JSON string is text", async () => {
+  test("that is a JSON string is stored as text", async () => {
     expect(await stored('"caf\\u00e9 \\ud83c\\udf32"', json)).toEqual({
       kind: "text",
       text: "café 🌲",
@@ -51,7 +51,7 @@ describe("a value", () => {
     await ask("POST", "/set", { body: '{"key":"k","value":""}' });
     expect(node.items.get("k")?.value).toEqual({ kind: "text", text: "" });
   });
-  test("by content type is text, JSON or bytes", async () => {
+  test("is stored as text, JSON or bytes according to its content type", async () => {
     const plain = { kind: "text" as const, text: "a=1&b" };
     const form = "application/x-www-form-urlencoded";
     for (const type of ["text/plain", "Text/CSV; charset=UTF-8", form]) {
@@ -87,16 +87,16 @@ describe("a value", () => {
     expect(await stored(`\ufeff${value}`, json)).toEqual({ kind: "json", json: value });
   });
 
-  test("is never replaced by a part of one", async () => {
+  test("cannot be partially replaced with Content-Range", async () => {
     const { ask, node } = testApi();
     const headers = { "Content-Range": "bytes 0-0/9" };
-    const detail = "a value is set as a whole: send all of it, without Content-Range";
+    const detail = "partial writes are not supported; send the whole value without Content-Range";
     const answer = await ask("PUT", "/v1/kv/k", { body: "x", headers });
     expect(answer.json()).toEqual(invalidRequest(detail));
     expect(node.entries).toEqual([]);
   });
 
-  test("of bytes is answered in base64, or raw", async () => {
+  test("of bytes is returned as base64 or raw", async () => {
     const { ask } = testApi();
     const bytes = new Uint8Array([0, 255, 16]);
     await ask("PUT", "/v1/kv/k", { body: bytes });
@@ -109,7 +109,7 @@ describe("a value", () => {
     expect(raw.headers.get("content-type")).toBe("application/octet-stream");
     expect(raw.headers.get("etag")).toBe('"1"');
   });
-  test("raw is unquoted text or compact JSON, where bytes are asked for among others", async () => {
+  test("is returned raw as unquoted text or compact JSON if Accept includes bytes", async () => {
     const { ask } = testApi();
     const accept = { Accept: "text/html, Application/Octet-Stream;q=0.9" };
     await ask("PUT", "/v1/kv/t", { body: "é", headers: text });
@@ -121,7 +121,7 @@ describe("a value", () => {
   });
 });
 
-describe("a body with a Content-Encoding is refused, because it would be kept without it", () => {
+describe("a body with a Content-Encoding is rejected", () => {
   const bodies: readonly (readonly [method: string, path: string])[] = [
     ["PUT", "/v1/kv/k"],
     ["POST", "/set"],
@@ -146,14 +146,14 @@ describe("a body with a Content-Encoding is refused, because it would be kept wi
       expect(node.entries).toEqual([]);
     });
   }
-  test("except identity, which is none", async () => {
+  test("unless the encoding is identity", async () => {
     const { ask } = testApi();
     const headers = { "Content-Encoding": "Identity" };
     expect((await ask("PUT", "/v1/kv/k", { body: "x", headers })).status).toBe(200);
   });
 });
 
-describe("a value is answered raw where bytes are wanted no less than JSON", () => {
+describe("a value is returned raw unless the client prefers JSON", () => {
   const bytes = "application/octet-stream";
   const raw = [
     bytes,
@@ -180,7 +180,7 @@ describe("a value's size", () => {
     type: "urn:balsa:problem:too_large",
     title: "Too large",
     status: 413,
-    detail: `the value has ${actual} bytes; at most ${MIB} are taken`,
+    detail: `the value has ${actual} bytes; at most ${MIB} are allowed`,
     code: "too_large",
     retryable: false,
     outcome: "not_applied",
@@ -214,12 +214,12 @@ describe("a value's size", () => {
   });
 });
 
-describe("a body that cannot be kept as it is", () => {
+describe("a body that cannot be stored verbatim", () => {
   const refused: readonly (readonly [what: string, body: string | number[], detail: string])[] = [
     ["nothing", "", "the body is not JSON: line 1, column 1: expected a value"],
     ["half an object", '{"a"', "the body is not JSON: line 1, column 5"],
     ["two values", "1 2", "the body is not JSON: line 1, column 3"],
-    ["not UTF-8", [0x22, 0xff, 0x22], "the JSON is not well-formed UTF-8; bytes go as"],
+    ["not UTF-8", [0x22, 0xff, 0x22], "the JSON is not well-formed UTF-8; send bytes as"],
     ["a byte order mark too many", "\ufeff\ufeff1", "but found U+FEFF"],
     ["a zero-width space", "[1,\u200b2]", "but found U+200B"],
     ["a Hangul filler", "[\u3164]", "but found U+3164"],
@@ -248,9 +248,9 @@ describe("a body that cannot be kept as it is", () => {
     const { ask } = testApi();
     const put = (headers: Record<string, string>) =>
       ask("PUT", "/v1/kv/k", { body: new Uint8Array([0x61, 0xff]), headers });
-    const detail = "the text is not well-formed UTF-8; bytes go as application/octet-stream";
+    const detail = "the text is not well-formed UTF-8; send bytes as application/octet-stream";
     expect((await put(text)).json()).toEqual(invalidRequest(detail));
-    const latin = "text is taken as UTF-8 or UTF-16, not iso-8859-1; send other encodings as bytes";
+    const latin = "text must be UTF-8 or UTF-16, not iso-8859-1; send other encodings as bytes";
     const answer = await put({ "Content-Type": "text/plain; charset=iso-8859-1" });
     expect(answer.json()).toEqual(invalidRequest(latin));
   });

@@ -1,4 +1,4 @@
-/** Watches as streams: what is asked of the node, and how its messages are worded. */
+/** The watch route: the request that reaches the node, and the format of the events. */
 import { expect, test } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
 import { WatchedRevision } from "../../src/api/keys/history-schemas";
@@ -15,7 +15,7 @@ const item = (key, text, modRevision) => ({
   version: modRevision,
 });
 
-/** An API whose node notes what is watched, and lets a test tell it. */
+/** Starts an API whose node records watch requests and lets the test send their messages. */
 function watched() {
   const made = testApi();
   const watches = [];
@@ -37,7 +37,7 @@ function watched() {
   return { ...made, open, watches };
 }
 
-test("asks for all keys and prefixes that are named, from behind the last event on", async () => {
+test("watches all given keys and prefixes, resuming after Last-Event-ID", async () => {
   const { ask, open } = watched();
   for (let count = 0; count < 7; count++) await ask("PUT", "/v1/kv/k", { body: "" });
   const many = await open("key=a,b&key=[c]&prefix=d%2F&prefix=&from=3&previous=true");
@@ -64,7 +64,7 @@ test("asks for all keys and prefixes that are named, from behind the last event 
   }
 });
 
-test("words a revision as one event, whose id is there once it is whole", async () => {
+test("sends a revision as one event, with an ID only once it is complete", async () => {
   const { open } = watched();
   const { read, watch } = await open("prefix=&previous=true");
   const [a, b] = ["a", "b"].map(keyOfText);
@@ -85,7 +85,7 @@ test("words a revision as one event, whose id is there once it is whole", async 
   for (const data of datas) expect([...Value.Errors(WatchedRevision, data)]).toEqual([]);
 });
 
-test("takes no more than fits while its client reads nothing, then goes on", async () => {
+test("pauses the watch while the client does not read, and then resumes", async () => {
   const { open } = watched();
   const { read, watch } = await open("key=a");
   const long = item(keyOfText("a"), "x".repeat(40_000), 1);
@@ -102,7 +102,7 @@ test("takes no more than fits while its client reads nothing, then goes on", asy
   expect(watch.resumed).toBeGreaterThan(before);
 });
 
-test("says why it ends, and frees its place however it ends", async () => {
+test("sends the reason for closing, and always frees its stream slot", async () => {
   const { api, ask, node, open, watches } = watched();
   const { read, watch } = await open("key=a");
   watch.tell({ kind: "end", reason: "compacted", compactedRevision: 9 });

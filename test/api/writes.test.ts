@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { invalidRequest, testApi } from "./asking";
 
-describe("a write answers where it was decided", () => {
+describe("a write returns its revision, term and index", () => {
   const line = (body: object) => `${JSON.stringify(body)}\n`;
   test("a set", async () => {
     const { ask, node } = testApi();
@@ -11,7 +11,7 @@ describe("a write answers where it was decided", () => {
     const second = await ask("PUT", "/v1/kv/k", { body: "w" });
     expect(second.text).toBe(line({ key: "k", revision: 2, ...node.position(2) }));
   });
-  test("a delete, of what was there and of what was not", async () => {
+  test("a delete of an existing or absent key", async () => {
     const { ask, node } = testApi();
     await ask("PUT", "/v1/kv/k", { body: "v" });
     expect((await ask("DELETE", "/v1/kv/k")).text).toBe(
@@ -23,8 +23,8 @@ describe("a write answers where it was decided", () => {
   });
 });
 
-/** Bun makes a stream of a body that is looked at there: a tenth of what HTTP costs a set. */
-describe("no hot route looks at request.body", () => {
+/** Accessing `request.body` makes Bun create a stream, which adds 10% to the HTTP cost of a set. */
+describe("no hot route accesses request.body", () => {
   const cases = [
     ["POST", "/set", '{"key":"k","value":"v"}'],
     ["PUT", "/v1/kv/k", "v"],
@@ -38,15 +38,15 @@ describe("no hot route looks at request.body", () => {
       const headers = { "Content-Type": "text/plain" };
       const sent = body === undefined ? {} : { body };
       const request = new Request(`http://localhost${path}`, { method, headers, ...sent });
-      let looks = 0;
-      Object.defineProperty(request, "body", { get: () => looks++ });
+      let bodyAccesses = 0;
+      Object.defineProperty(request, "body", { get: () => bodyAccesses++ });
       expect((await api.handle(request)).status).toBe(200);
-      expect(looks).toBe(0);
+      expect(bodyAccesses).toBe(0);
     });
   }
 });
 
-describe("POST /set refuses a body of another shape, and says what is wrong with it", () => {
+describe("POST /set rejects an invalid body and names the error", () => {
   const cases = [
     ['{"key":"k"}', "body value: expected required property"],
     ['{"value":1}', "body key: expected required property"],
@@ -66,7 +66,7 @@ describe("POST /set refuses a body of another shape, and says what is wrong with
   }
 });
 
-describe("POST /set reads JSON whatever the content type", () => {
+describe("POST /set parses JSON regardless of the content type", () => {
   const body = '{"key":"k","value":[1]}';
   const types = [
     "application/x-www-form-urlencoded",
@@ -82,7 +82,7 @@ describe("POST /set reads JSON whatever the content type", () => {
       );
     });
   }
-  test("none", async () => {
+  test("no content type", async () => {
     const { ask } = testApi();
     expect((await ask("POST", "/set", { body: new TextEncoder().encode(body) })).status).toBe(200);
   });
@@ -110,7 +110,7 @@ describe("POST /set reads JSON whatever the content type", () => {
 
 describe("an idempotency key", () => {
   const retry = { headers: { "Idempotency-Key": "a b-1" } };
-  test("is passed on, and the first answer comes again", async () => {
+  test("is passed to the node, and a retry gets the first result", async () => {
     const { ask, node } = testApi();
     const first = await ask("PUT", "/v1/kv/k", { body: "v", ...retry });
     expect(node.seen("txn")[0]?.command.idempotencyKey).toBe("a b-1");
@@ -119,14 +119,14 @@ describe("an idempotency key", () => {
     expect(again.text).toBe(first.text);
     expect(node.items.get("k")?.version).toBe(2);
   });
-  test("of another request is refused", async () => {
+  test("that was used for a different request is rejected", async () => {
     const { ask } = testApi();
     await ask("PUT", "/v1/kv/k", { body: "v", ...retry });
     expect((await ask("DELETE", "/v1/kv/k", retry)).json()).toEqual({
       type: "urn:balsa:problem:idempotency_mismatch",
       title: "Idempotency key used for another request",
       status: 422,
-      detail: "this Idempotency-Key was used before, for a request that said something else",
+      detail: "this Idempotency-Key was already used for a different request",
       code: "idempotency_mismatch",
       retryable: false,
       outcome: "not_applied",
@@ -158,7 +158,7 @@ describe("a timeout", () => {
       expect(node.reads.map((asked) => asked.timeoutMs)).toEqual(Array(2).fill(timeoutMs));
     });
   }
-  test("is 5 s where none is given", async () => {
+  test("defaults to 5 s", async () => {
     const { ask, node } = testApi();
     await ask("DELETE", "/v1/kv/k");
     expect(node.seen("txn")[0]?.timeoutMs).toBe(5_000);

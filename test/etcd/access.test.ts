@@ -1,4 +1,4 @@
-/** Accounts by etcd's API: every call has a rule, and users sign in as etcd's clients do. */
+/** Authentication and authorization in etcd's API. */
 import { expect, test } from "bun:test";
 import { METHODS, type MethodPath } from "../../src/etcd/protocol/methods";
 import { type CallContext, GrpcError, STATUS } from "../../src/grpc/calls";
@@ -13,7 +13,7 @@ const app = { key: bytes("app/a") };
 const lock = { name: bytes("app") };
 const leader = { key: bytes("app/1"), rev: 2 };
 
-/** What an account without rights may call, and how each other call is asked. */
+/** The methods that need no rights, and sample requests for all others. */
 const OPEN: readonly MethodPath[] = [
   "/etcdserverpb.Cluster/MemberList",
   "/etcdserverpb.Lease/LeaseGrant",
@@ -31,7 +31,7 @@ const REQUESTS: Partial<Record<MethodPath, object>> = {
   "/etcdserverpb.KV/DeleteRange": app,
   "/etcdserverpb.KV/Txn": { success: [{ request_put: app }] },
   "/etcdserverpb.KV/Compact": { revision: 1 },
-  // As etcd's own clients ask for it.
+  // This is the request that etcd's own clients send.
   "/etcdserverpb.Cluster/MemberList": { linearizable: true },
   "/etcdserverpb.Cluster/MemberAdd": { peerURLs: ["http://h:1"] },
   "/etcdserverpb.Cluster/MemberRemove": { ID: 1n },
@@ -48,13 +48,13 @@ const REQUESTS: Partial<Record<MethodPath, object>> = {
   "/v3electionpb.Election/Resign": { leader },
 };
 
-interface Answer {
+interface CallResponse {
   readonly cancel_reason?: string;
   readonly created?: boolean;
   readonly watch_id?: number;
 }
 
-/** With `isUnaware`, calls go to a follower that has not heard of the accounts yet. */
+/** With `isUnaware`, calls go to a follower that has not applied the accounts yet. */
 async function guarded(users: Readonly<Record<string, Partial<Rights>>>, isUnaware = false) {
   const node = testNode({ nodes: isUnaware ? 3 : 1 });
   const etcd = testEtcd({ node });
@@ -69,20 +69,20 @@ async function guarded(users: Readonly<Record<string, Partial<Rights>>>, isUnawa
     const { token = "" } = await leader.call(AUTHENTICATE, { name, password: "secret" });
     return { ...contextOf(), metadata: new Map([["token", token]]) };
   };
-  /** What a call says that is refused; `passes` for any other. */
+  /** Returns the error of a rejected call, or `passes`. */
   const ask = async (path: MethodPath, context: CallContext): Promise<string> => {
     const { kind, request } = METHODS[path];
-    const asked = complete(request, REQUESTS[path] ?? {});
+    const sample = complete(request, REQUESTS[path] ?? {});
     async function* stream() {
-      yield asked;
+      yield sample;
     }
-    const begin = etcd.calls[path] as (asked: unknown, context: CallContext) => unknown;
+    const begin = etcd.calls[path] as (sample: unknown, context: CallContext) => unknown;
     try {
-      if (kind === "unary") await begin(asked, context);
+      if (kind === "unary") await begin(sample, context);
       else {
-        const answers = begin(stream(), context) as AsyncIterable<Answer>;
+        const answers = begin(stream(), context) as AsyncIterable<CallResponse>;
         for await (const { cancel_reason: reason, created, watch_id } of answers) {
-          // Go's client tells why a watch is refused only if it is never created.
+          // Go's client reports why a watch is rejected only if it is never created.
           return reason && created && watch_id === -1 ? reason : "passes";
         }
       }
@@ -95,7 +95,7 @@ async function guarded(users: Readonly<Record<string, Partial<Rights>>>, isUnawa
   return { ...etcd, ask, signIn };
 }
 
-test("every call but those on accounts and health needs an account, and has a rule", async () => {
+test("every method except Auth and Health requires an account and has a rule", async () => {
   const { ask, calls, signIn } = await guarded({ known: {} });
   const known = await signIn("known");
   const all = Object.keys(calls) as MethodPath[];
@@ -110,7 +110,7 @@ test("every call but those on accounts and health needs an account, and has a ru
   expect(found).toEqual(due);
 });
 
-test("whether accounts are needed is told, and who manages them", async () => {
+test("reports whether authentication is on, and refers account changes to balsa auth", async () => {
   const AUTH_STATUS = "/etcdserverpb.Auth/AuthStatus";
   expect((await testEtcd().call(AUTH_STATUS, {})).enabled).toBeFalse();
   const { call, refusal } = await guarded({});
@@ -120,7 +120,7 @@ test("whether accounts are needed is told, and who manages them", async () => {
   expect(await refusal("/etcdserverpb.Auth/AuthDisable", {})).toBe(elsewhere);
 });
 
-test("cancels a quiet watch when its account is removed", async () => {
+test("cancels an idle watch when its account is removed", async () => {
   const { calls, node, signIn } = await guarded({ ann: { read: ["app/"] as Key[] } });
   const context = await signIn("ann");
   async function* requests() {
@@ -137,7 +137,7 @@ test("cancels a quiet watch when its account is removed", async () => {
   expect((await next)?.value).toMatchObject({ canceled: true, cancel_reason });
 });
 
-test("a user signs in, reads and writes what the account may, until it is removed", async () => {
+test("a user signs in and has the account's rights until it is removed", async () => {
   const prefixes = ["app/"] as Key[];
   const { call, calls, refusal, signIn } = await guarded({
     ann: { read: prefixes, write: prefixes },
@@ -151,14 +151,14 @@ test("a user signs in, reads and writes what the account may, until it is remove
     context as never,
   );
   const range = calls[RANGE] as (
-    asked: unknown,
+    sample: unknown,
     context: CallContext,
   ) => ReturnType<typeof call<typeof RANGE>>;
   const { kvs } = await range(complete("RangeRequest", app), context);
   expect(kvs?.map(({ value }) => textOf(value))).toEqual(["1"]);
 });
 
-test("a node that does not know of accounts yet signs users in and takes writes", async () => {
+test("a node that has not applied the accounts yet signs users in and accepts writes", async () => {
   const users = { ann: { read: ["app/"], write: ["app/"] } };
   const { call } = await guarded(users, true);
   expect((await call(AUTHENTICATE, { name: "ann", password: "secret" })).token).toBeString();
@@ -169,7 +169,7 @@ test("a node that does not know of accounts yet signs users in and takes writes"
   expect(node.peer(2).items.size).toBe(1);
 });
 
-/** Opens a stream with one request; `aborts` gets the statuses with which the node ends it. */
+/** Opens a stream with one request. `aborts` collects the statuses that the node aborts with. */
 async function opened(calls, path, context) {
   const aborts: number[] = [];
   async function* requests() {
@@ -180,7 +180,7 @@ async function opened(calls, path, context) {
   return aborts;
 }
 
-test("has a client begin a watch again once its node learns of the accounts", async () => {
+test("makes a client restart its watch once the node has applied the accounts", async () => {
   const { calls, node, signIn } = await guarded({ ann: { read: ["app/"] } }, true);
   const ann = await signIn("ann");
   const aborts = await opened(calls, "/etcdserverpb.Watch/Watch", ann);
@@ -188,7 +188,7 @@ test("has a client begin a watch again once its node learns of the accounts", as
   expect(aborts).toEqual([STATUS.UNAVAILABLE]);
 });
 
-test("ends a quiet stream of renewals when its account is removed", async () => {
+test("closes an idle keepalive stream when its account is removed", async () => {
   const { calls, node, signIn } = await guarded({ ann: {} });
   const aborts = await opened(calls, "/etcdserverpb.Lease/LeaseKeepAlive", await signIn("ann"));
   expect(aborts).toEqual([]);
@@ -196,7 +196,7 @@ test("ends a quiet stream of renewals when its account is removed", async () => 
   expect(aborts).toEqual([STATUS.UNAUTHENTICATED]);
 });
 
-test("tells the size of the store to no account that sets keys which it may not read", async () => {
+test("hides the store size from an account that can write keys that it cannot read", async () => {
   const { ask, signIn } = await guarded({ blind: { write: ["app/"] } });
   const denied = "etcdserver: permission denied";
   expect(await ask("/etcdserverpb.Maintenance/Status", await signIn("blind"))).toBe(denied);

@@ -1,4 +1,4 @@
-/** Calls of etcd's API on a simulated node, with requests as far as a test says them. */
+/** Calls etcd's API on a simulated node. Requests may omit fields. */
 import type { Calls } from "../../src/etcd/calls";
 import { decode, encode } from "../../src/etcd/protocol/binary";
 import type { Draft, MessageName } from "../../src/etcd/protocol/messages";
@@ -19,7 +19,7 @@ export const bytes = (text: string): Uint8Array => Buffer.from(text, "latin1");
 export const textOf = (value: Uint8Array | undefined): string =>
   Buffer.from(value ?? []).toString("latin1");
 
-/** A request with all its fields, as the server reads it. */
+/** Fills in the missing fields of a request, as the decoder would. */
 export const complete = <N extends MessageName>(name: N, draft: Draft<N>) =>
   decode(name, encode(name, draft));
 
@@ -42,7 +42,7 @@ export function testEtcd(options: TestApiOptions = {}) {
     const answer = calls[path] as (request: unknown, context: CallContext) => Promise<AnswerOf<M>>;
     return answer(complete(METHODS[path].request, request), contextOf());
   };
-  /** What a call that fails says, such as `3 etcdserver: key is not provided`. */
+  /** Returns the error of a failing call, such as `3 etcdserver: key is not provided`. */
   const refusal = async <M extends UnaryPath>(path: M, request: RequestOf<M>): Promise<string> => {
     try {
       await call(path, request);
@@ -70,7 +70,7 @@ export function testEtcd(options: TestApiOptions = {}) {
   return { enableAuth, service, internalErrors, node, calls, call, put, range, refusal, txn };
 }
 
-/** Such as `a=1 c2 m3 v2`: key, value, created, modified, version. */
+/** Formats a key as `a=1 c2 m3 v2`: key, value, create revision, mod revision and version. */
 export function kvText(kv: Draft<"KeyValue"> | null | undefined): string {
   if (!kv) return "none";
   const { create_revision, mod_revision, version } = kv;

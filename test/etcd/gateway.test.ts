@@ -1,4 +1,4 @@
-/** The JSON gateway on a real port, as the programs that use it spell and read things. */
+/** The JSON gateway on a real port, with requests as real clients send them. */
 import { afterEach, expect, test } from "bun:test";
 import { connect } from "node:net";
 import type { Calls } from "../../src/etcd/calls";
@@ -32,7 +32,7 @@ function serve(options = {}) {
   return { ...world, address: port.address, ask, errors, fetchAt, post };
 }
 
-test("keys and values travel in base64, numbers as texts, and zeros not at all", async () => {
+test("encodes keys and values as base64 and numbers as strings, and omits zeros", async () => {
   const { ask } = serve();
   await ask("/v3/kv/put", `{"key":"${base64("k")}","value":"${base64("\xff")}"}`);
   const header = { cluster_id: "12648430", member_id: "1", revision: "2", raft_term: "1" };
@@ -53,7 +53,7 @@ test("keys and values travel in base64, numbers as texts, and zeros not at all",
   });
 });
 
-test("a key that nobody has encoded is refused where letters of it would be lost", async () => {
+test("rejects an unencoded key if base64 decoding would drop bits", async () => {
   const { ask, post } = serve();
   for (const key of ["name5", "name6", "fop", "a b", "YQ=a"]) {
     expect((await post("/v3/kv/put", `{"key":"${key}","value":"aw=="}`)).status).toBe(400);
@@ -65,7 +65,7 @@ test("a key that nobody has encoded is refused where letters of it would be lost
   }
 });
 
-test("refusals have their code, their text under both names, and an HTTP status", async () => {
+test("errors have a code, an HTTP status, and the text in both error and message", async () => {
   const { fetchAt, post } = serve();
   const refused = async (path: string, body: string) => {
     const response = await post(path, body);
@@ -87,14 +87,14 @@ test("refusals have their code, their text under both names, and an HTTP status"
   expect((await fetchAt("/v3/kv/range", fromPage)).status).toBe(403);
 });
 
-test("version and health are told as etcd tells them", async () => {
+test("/version and /health use etcd's format", async () => {
   const { fetchAt, node } = serve({ nodes: 3 });
   expect(await (await fetchAt("/version")).json()).toMatchObject({ etcdcluster: "3.5.0" });
   expect(await (await fetchAt("/health")).json()).toMatchObject({ health: "true" });
   node.isolate();
   const response = await fetchAt("/health");
   expect([response.status, await response.json()]).toMatchObject([503, { health: "false" }]);
-  // A probe of this node alone, which a restart would not give a leader.
+  // This probe checks only the node itself, because a restart would not restore a leader.
   expect((await fetchAt("/health?exclude=NOSPACE&serializable=true")).status).toBe(200);
   expect((await fetchAt("/livez")).status).toBe(200);
   const unready = await fetchAt("/readyz");
@@ -104,7 +104,7 @@ test("version and health are told as etcd tells them", async () => {
   ]);
 });
 
-test("metrics have the node's names, and those of etcd that alerts look for", async () => {
+test("metrics include Balsa's names and the etcd names that alerts use", async () => {
   const { fetchAt, node } = serve();
   const lines = (await (await fetchAt("/metrics")).text()).split("\n");
   for (const line of [
@@ -117,7 +117,7 @@ test("metrics have the node's names, and those of etcd that alerts look for", as
   }
 });
 
-test("metrics need an account once others do, and health does not", async () => {
+test("metrics require an account when authentication is on, but health does not", async () => {
   const { enableAuth, fetchAt } = serve();
   const token = await enableAuth();
   const statusOf = async (path: string, authorization = "") =>
@@ -128,7 +128,7 @@ test("metrics need an account once others do, and health does not", async () => 
   expect(await statusOf("/health")).toBe(200);
 });
 
-/** The chunks of an answer, as they travel: `fetch` would join those that arrive together. */
+/** Returns the raw chunks of a response. `fetch` would merge those that arrive together. */
 async function* chunksOf(address: string, path: string, body: string): AsyncGenerator<string> {
   const [hostname = "", port] = address.split(":");
   const socket = connect(Number(port), hostname);
@@ -156,7 +156,7 @@ async function* chunksOf(address: string, path: string, body: string): AsyncGene
   }
 }
 
-test("each answer of a watch is one chunk and one line", async () => {
+test("each watch response is one chunk and one line", async () => {
   const { address, node, put } = serve();
   const request = `{"create_request":{"key":"${base64("k")}"}}`;
   const chunks = chunksOf(address, "/v3/watch", request);
@@ -173,7 +173,7 @@ test("each answer of a watch is one chunk and one line", async () => {
   while (node.watchCount > 0) await Bun.sleep(1);
 });
 
-test("a keepalive is answered once, and without a time if the lease is gone", async () => {
+test("a keepalive gets one response, with no TTL if the lease is gone", async () => {
   const { ask } = serve();
   const { ID } = await ask("/v3/lease/grant", '{"TTL":"30"}');
   const kept = await ask("/v3/lease/keepalive", `{"ID":"${ID}"}`);
@@ -182,7 +182,7 @@ test("a keepalive is answered once, and without a time if the lease is gone", as
   expect("TTL" in result).toBeFalse();
 });
 
-test("watches end with their clients, whenever these leave", async () => {
+test("watches are cancelled whenever their clients disconnect", async () => {
   const { fetchAt, node } = serve();
   const body = `{"create_request":{"key":"${base64("k")}"}}`;
   const watchFor = async (ms: number): Promise<void> => {

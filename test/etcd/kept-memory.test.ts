@@ -1,11 +1,11 @@
-/** What a client sends must not pile up in a node. */
+/** Client input must not accumulate in a node's memory. */
 import { expect, test } from "bun:test";
 import { UNREAD_ANSWERS_MAX } from "../../src/etcd/watch-stream";
 import { DEFAULT_WINDOW, FRAME } from "../../src/grpc/h2/frames";
 import { FrameClient, settle } from "../grpc/frame-client";
 import { complete, contextOf, testEtcd } from "./calling";
 
-test("an overlong name or password is refused before the node remembers it", async () => {
+test("an overlong name or password is rejected before the node caches it", async () => {
   const { enableAuth, node, refusal } = testEtcd();
   await enableAuth();
   const before = node.requests.length;
@@ -17,7 +17,7 @@ test("an overlong name or password is refused before the node remembers it", asy
   expect(node.requests).toHaveLength(before);
 });
 
-test("requests of a watch stream wait while its client reads no answers", async () => {
+test("a watch stream stops reading requests while its client reads no responses", async () => {
   const total = UNREAD_ANSWERS_MAX + 100;
   const refused = complete("WatchRequest", { create_request: { start_revision: -1 } });
   let taken = 0;
@@ -44,5 +44,5 @@ test("empty messages that wait to be read use up the window of their stream", as
   for (let part = 0; part < 5; part++) {
     client.send(FRAME.DATA, 0, 1, Buffer.alloc(DEFAULT_WINDOW / 5));
   }
-  expect(await client.told()).not.toContain("WINDOW_UPDATE 1");
+  expect(await client.frameNames()).not.toContain("WINDOW_UPDATE 1");
 });

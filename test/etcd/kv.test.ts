@@ -1,9 +1,9 @@
-/** Keys and values as etcd's clients expect them, by the numbers and texts of etcd itself. */
+/** etcd's KV service. The expected revisions and messages are those of etcd itself. */
 import { describe, expect, test } from "bun:test";
 import { keyOfText } from "../../src/model/key";
 import { bytes, kvText, kvTexts, testEtcd } from "./calling";
 
-/** a at revision 2 and 5, b at 3, c at 4. */
+/** Sets `a` at revisions 2 and 5, `b` at 3, and `c` at 4. */
 async function filled() {
   const world = testEtcd();
   await world.put("a", "1");
@@ -14,14 +14,14 @@ async function filled() {
 }
 
 describe("a range", () => {
-  test("of an empty store is at revision 1, and the first write makes 2", async () => {
+  test("of an empty store is at revision 1, and the first write is at 2", async () => {
     const { put, range } = testEtcd();
     expect((await range("a")).header).toMatchObject({ revision: 1, member_id: 1n, raft_term: 1 });
     expect((await put("a")).header?.revision).toBe(2);
     expect(kvTexts((await range("a")).kvs)).toEqual(["a= c2 m2 v1"]);
   });
 
-  test("reads one key, up to an end, from a key on, or everything", async () => {
+  test("reads one key, a bounded range, an open-ended range or all keys", async () => {
     const { range } = await filled();
     const keys = async (key: string, end: string) =>
       (await range(key, end)).kvs?.map((kv) => kvText(kv)[0]).join("");
@@ -33,7 +33,7 @@ describe("a range", () => {
     expect(await keys("b", "b")).toBe("");
   });
 
-  test("counts all keys, whatever the limit and the filters leave", async () => {
+  test("counts all keys regardless of the limit and filters", async () => {
     const { range } = await filled();
     expect(await range("a", "\0", { limit: 2 })).toMatchObject({ count: 3, more: true });
     expect(await range("a", "\0", { limit: 3 })).toMatchObject({ count: 3, more: false });
@@ -45,7 +45,7 @@ describe("a range", () => {
     expect(kvTexts(early.kvs)).toEqual(["b=3 c3 m3 v1"]);
   });
 
-  test("is sorted by any field, equal ones by their keys, before it is cut", async () => {
+  test("is sorted by any field, with ties in key order, before the limit applies", async () => {
     const { put, range } = await filled();
     await put("d", "2");
     const order = async (
@@ -61,7 +61,7 @@ describe("a range", () => {
     expect(await order("VERSION", "NONE")).toBe("bcd");
   });
 
-  test("of the past has the present revision in its header", async () => {
+  test("at an old revision has the current revision in its header", async () => {
     const { call, range, refusal } = await filled();
     const past = await range("a", "\0", { revision: 3 });
     expect([past.header?.revision, kvTexts(past.kvs)]).toEqual([
@@ -77,7 +77,7 @@ describe("a range", () => {
     expect(await at(4)).toBe("none");
   });
 
-  test("without values keeps everything else", async () => {
+  test("with keys_only omits only the values", async () => {
     const { range } = await filled();
     expect(kvTexts((await range("a", "b", { keys_only: true })).kvs)).toEqual(["a= c2 m5 v2"]);
   });
@@ -95,7 +95,7 @@ describe("a range", () => {
 });
 
 describe("a put", () => {
-  test("keeps bytes as they are, and text readable for others", async () => {
+  test("stores bytes unchanged, and UTF-8 as text", async () => {
     const { node, put, range } = testEtcd();
     for (const value of ["plain", "\xff\0", "\xc3\xa4", "\xef\xbb\xbfmark", ""]) {
       await put("k", value);
@@ -105,7 +105,7 @@ describe("a put", () => {
     expect(node.items.get(keyOfText("k"))?.value).toEqual({ kind: "text", text: "ä" });
   });
 
-  test("answers the previous value, and keeps value or lease where it is told to", async () => {
+  test("supports prev_kv, ignore_value and ignore_lease", async () => {
     const { call, put, range, refusal } = testEtcd();
     const { ID } = await call("/etcdserverpb.Lease/LeaseGrant", { TTL: 60 });
     expect((await put("k", "1", { lease: ID, prev_kv: true })).prev_kv).toBeNull();
@@ -135,7 +135,7 @@ describe("a put", () => {
     expect((await range("k")).count).toBe(0);
   });
 
-  test("takes 1.5 MiB and no more", async () => {
+  test("accepts at most 1.5 MiB", async () => {
     const { put, range, refusal } = testEtcd();
     const large = new Uint8Array(1.5 * 1024 * 1024 - 1).fill(255);
     await put("k", "", { value: large });
@@ -148,7 +148,7 @@ describe("a put", () => {
 });
 
 describe("a delete", () => {
-  test("makes one revision, or none where nothing was there", async () => {
+  test("creates one revision, or none if no key matched", async () => {
     const { call, put, range } = await filled();
     const remove = (key: string, range_end: string) =>
       call("/etcdserverpb.KV/DeleteRange", {

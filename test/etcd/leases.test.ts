@@ -7,7 +7,7 @@ const GRANT = "/etcdserverpb.Lease/LeaseGrant";
 const REVOKE = "/etcdserverpb.Lease/LeaseRevoke";
 const TIME_TO_LIVE = "/etcdserverpb.Lease/LeaseTimeToLive";
 
-test("a lease lasts 2 s at least, and has the number that its client chose", async () => {
+test("a lease has a TTL of at least 2 s and the ID that its client chose", async () => {
   const { call, refusal } = testEtcd();
   expect(await call(GRANT, { TTL: 0, ID: 77n })).toMatchObject({ TTL: 2, ID: 77n });
   expect(await refusal(GRANT, { TTL: 60, ID: 77n })).toBe("9 etcdserver: lease already exists");
@@ -17,7 +17,7 @@ test("a lease lasts 2 s at least, and has the number that its client chose", asy
   expect((await call("/etcdserverpb.Lease/LeaseLeases", {})).leases).toHaveLength(2);
 });
 
-test("a client may choose any number of 64 bits but 0", async () => {
+test("a client may choose any non-zero 64-bit lease ID", async () => {
   const { call, put, range } = testEtcd();
   for (const ID of [2n ** 63n - 1n, 2n ** 53n + 1n, -5n]) {
     expect(await call(GRANT, { TTL: 60, ID })).toMatchObject({ ID });
@@ -29,7 +29,7 @@ test("a client may choose any number of 64 bits but 0", async () => {
   }
 });
 
-test("a lease tells its keys, and ends with all of them at one revision", async () => {
+test("a lease lists its keys, and revoking it deletes them in one revision", async () => {
   const { call, node, put, range, refusal } = testEtcd();
   const { ID } = await call(GRANT, { TTL: 60 });
   const names = Array.from({ length: 150 }, (_, at) => `k${at}`);
@@ -39,7 +39,7 @@ test("a lease tells its keys, and ends with all of them at one revision", async 
   // The writes took a fraction of a second.
   expect(lease.TTL).toBeWithin(59, 61);
   expect(lease.keys?.map(textOf)).toEqual(names);
-  // The node that answers may not have applied the end of the lease yet.
+  // The responding node may not have applied the revocation yet.
   const vitals = node.handle.status.vitals();
   node.overrides.vitals = () => vitals;
   expect(await call(REVOKE, { ID })).toMatchObject({ header: { revision: 152 } });
@@ -49,7 +49,7 @@ test("a lease tells its keys, and ends with all of them at one revision", async 
   expect(await call(TIME_TO_LIVE, { ID })).toMatchObject({ ID, TTL: -1 });
 });
 
-test("a keepalive of a lease that is gone is answered without a time", async () => {
+test("a keepalive for a missing lease returns no TTL", async () => {
   const { call, calls } = testEtcd();
   const { ID = 0n } = await call(GRANT, { TTL: 30 });
   async function* requests() {
@@ -64,7 +64,7 @@ test("a keepalive of a lease that is gone is answered without a time", async () 
   ]);
 });
 
-test("a client that demands a leader is sent on by a node that hears none", async () => {
+test("a node without a leader aborts a stream that requires one", async () => {
   const { calls, node } = testEtcd({ nodes: 3 });
   const metadata = new Map([["hasleader", "true"]]);
   const aborted = Promise.withResolvers<string>();
@@ -92,7 +92,7 @@ test("a client that demands a leader is sent on by a node that hears none", asyn
   });
 });
 
-test("keepalives of one stream do not wait for each other, and are answered in order", async () => {
+test("keepalives on one stream run concurrently and respond in order", async () => {
   const { call, calls, node } = testEtcd();
   const leases = await Promise.all([30, 40, 50].map((TTL) => call(GRANT, { TTL })));
   async function* requests() {

@@ -7,7 +7,7 @@ import { type EtcdPortOptions, listenEtcd } from "../../src/program/client-ports
 import { credentialsOf, ours, theirs } from "../certificates";
 import { framed, put } from "../grpc/frame-client";
 
-/** Tells a client the name in its certificate. */
+/** Responds with the name in the client's certificate. */
 const calls: Calls = {
   "/etcdserverpb.KV/Put": async (_, { certificateName }) => ({
     prev_kv: { key: Buffer.from(certificateName ?? "nobody") },
@@ -17,7 +17,7 @@ const calls: Calls = {
     await new Promise((resolve) => signal.addEventListener("abort", resolve));
   },
 };
-/** Sends back what it got. */
+/** Echoes the request body. */
 const gateway = async (request: Request) => new Response(await request.arrayBuffer());
 
 const ports: Listener[] = [];
@@ -29,7 +29,7 @@ function listen(options: Partial<EtcdPortOptions> = {}): Listener {
   return port;
 }
 
-/** The body of the answer to one call, as text. */
+/** Makes one call, and returns the response body as text. */
 async function call(url: string, options: SecureClientSessionOptions = {}): Promise<string> {
   const session = connect(url, options);
   const request = session.request({
@@ -54,14 +54,14 @@ const answerTo = (name: string) =>
   framed(encode("PutResponse", { prev_kv: { key: Buffer.from(name) } })).toString("latin1");
 
 describe("the port for etcd's clients", () => {
-  test("answers gRPC, and passes HTTP/1.1 on, large bodies too", async () => {
+  test("serves gRPC and proxies HTTP/1.1, including large bodies", async () => {
     const { address } = listen();
     expect(await call(`http://${address}`)).toBe(answerTo("nobody"));
     const body = new Uint8Array(5_000_000).fill(7);
     const echoed = await fetch(`http://${address}/v3/kv/put`, { method: "POST", body });
     expect(Buffer.compare(await echoed.bytes(), body)).toBe(0);
   });
-  test("does both with TLS, and knows the name in a client's certificate", async () => {
+  test("serves both protocols over TLS, and reads the name in a client certificate", async () => {
     const credentials = credentialsOf({ hosts: ["localhost"] });
     const { address } = listen({ certificate: { credentials } });
     const url = `https://localhost:${address.split(":")[1]}`;
@@ -71,7 +71,7 @@ describe("the port for etcd's clients", () => {
     expect(await echoed.text()).toBe("hello");
     expect(call(url, { ca: ours.certificate })).rejects.toThrow();
   });
-  test("shows a renewed certificate to whoever connects from then on", async () => {
+  test("presents a renewed certificate to new connections", async () => {
     const certificateOf = (authority: typeof ours) => {
       const { cert, key } = credentialsOf({ hosts: ["127.0.0.1"], authority });
       return { cert, key };
@@ -85,11 +85,11 @@ describe("the port for etcd's clients", () => {
     await expect(call(url, { ca: ours.certificate })).rejects.toThrow();
   });
 
-  test("says that its address is in use", () => {
+  test("reports that its address is in use", () => {
     const port = Number(listen().address.split(":")[1]);
     expect(() => listen({ at: { host: "127.0.0.1", port } })).toThrow("is in use");
   });
-  test("stops at once where clients only watch or wait", async () => {
+  test("stops immediately if clients are only watching or waiting", async () => {
     const port = listen();
     const session = connect(`http://${port.address}`);
     const watch = session.request({

@@ -12,7 +12,7 @@ const LEADER = "/v3electionpb.Election/Leader";
 const RESIGN = "/v3electionpb.Election/Resign";
 const name = bytes("job");
 
-/** Calls, and leases of 60 s. */
+/** Starts the API and grants leases of 60 s. */
 function world() {
   const etcd = testEtcd();
   const grant = async () =>
@@ -23,7 +23,7 @@ function world() {
   return { ...etcd, grant, until };
 }
 
-test("a lock goes to the next lease in turn when its key is deleted", async () => {
+test("a lock passes to the next waiter when its key is deleted", async () => {
   const { call, grant, node, until } = world();
   const [one, other] = [await grant(), await grant()];
   const held = await call(LOCK, { name, lease: one });
@@ -46,14 +46,14 @@ test("a lock without a lease gets one of 60 s", async () => {
   expect(lease).toMatchObject({ grantedTTL: 60, keys: [key] });
 });
 
-test("a lock with a lease that is gone is refused", async () => {
+test("a lock request with a missing lease is rejected", async () => {
   const { refusal } = world();
   const gone = "5 etcdserver: requested lease not found";
   expect(await refusal(LOCK, { name, lease: 999n })).toBe(gone);
   expect(await refusal(CAMPAIGN, { name, lease: -1n })).toBe(gone);
 });
 
-test("a client that waits for a lock no longer leaves no key behind", async () => {
+test("a cancelled lock request removes its key", async () => {
   const { call, calls, grant, node, until } = world();
   await call(LOCK, { name, lease: await grant() });
   const client = new AbortController();
@@ -65,20 +65,20 @@ test("a client that waits for a lock no longer leaves no key behind", async () =
   expect(node.items.size).toBe(1);
 });
 
-test("who is elected can say something else of itself, and resign", async () => {
+test("an elected leader can proclaim a new value and resign", async () => {
   const { call, grant, refusal } = world();
   expect(await refusal(LEADER, { name })).toBe("2 election: no leader");
   const lease = await grant();
   const { leader } = await call(CAMPAIGN, { name, lease, value: bytes("ada") });
   const key = bytes(`job/${lease.toString(16)}`);
   expect(leader).toEqual({ name, key, rev: 2, lease });
-  const said = async () => textOf((await call(LEADER, { name })).kv?.value);
-  expect(await said()).toBe("ada");
+  const leaderValue = async () => textOf((await call(LEADER, { name })).kv?.value);
+  expect(await leaderValue()).toBe("ada");
   expect((await call(PROCLAIM, { leader, value: bytes("bob") })).header?.revision).toBe(3);
-  expect(await said()).toBe("bob");
-  // The same lease stands for election again, and says something else.
+  expect(await leaderValue()).toBe("bob");
+  // The same lease campaigns again with a different value.
   expect(await call(CAMPAIGN, { name, lease, value: bytes("eve") })).toMatchObject({ leader });
-  expect(await said()).toBe("eve");
+  expect(await leaderValue()).toBe("eve");
   await call(RESIGN, { leader });
   await call(RESIGN, { leader });
   expect(await refusal(LEADER, { name })).toBe("2 election: no leader");
@@ -86,7 +86,7 @@ test("who is elected can say something else of itself, and resign", async () => 
   expect(await refusal(RESIGN, {})).toBe('2 "leader" field must be provided');
 });
 
-test("an observer is told each leader and what it says, until it goes", async () => {
+test("an observer receives each leader and its value until it disconnects", async () => {
   const { call, calls, grant, node, until } = world();
   const client = new AbortController();
   async function* requests() {
@@ -113,7 +113,7 @@ test("an observer is told each leader and what it says, until it goes", async ()
   await until(() => node.watchCount === 0);
 });
 
-test("an observer that is gone before it is heard leaves nothing behind", async () => {
+test("an observer that disconnects before its call starts leaks no watch", async () => {
   const { calls, node } = world();
   async function* requests() {
     yield complete("LeaderRequest", { name });

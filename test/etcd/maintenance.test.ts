@@ -1,8 +1,8 @@
-/** What operators ask of a node by etcd's API. */
+/** etcd's Maintenance and Cluster services, and gRPC health checks. */
 import { expect, test } from "bun:test";
 import { complete, contextOf, testEtcd } from "./calling";
 
-test("a probe by gRPC is told that the node serves, and so is one that goes on", async () => {
+test("gRPC health Check and Watch report SERVING", async () => {
   const { call, calls, refusal } = testEtcd();
   const CHECK = "/grpc.health.v1.Health/Check";
   expect(await call(CHECK, {})).toEqual({ status: "SERVING" });
@@ -19,7 +19,7 @@ test("a probe by gRPC is told that the node serves, and so is one that goes on",
   expect((await end)?.done).toBeTrue();
 });
 
-test("a hash changes with what is written, and not with the log", async () => {
+test("the hash depends on the data, not on the log", async () => {
   const { call, node, put } = testEtcd();
   const hash = async () => (await call("/etcdserverpb.Maintenance/HashKV", {})).hash;
   await put("a", "1");
@@ -31,7 +31,7 @@ test("a hash changes with what is written, and not with the log", async () => {
   expect(await hash()).not.toBe(before);
 });
 
-test("members are known by their names and addresses, a new one by the next number", async () => {
+test("members are listed with names and addresses, and a new one gets the next ID", async () => {
   const { call, refusal } = testEtcd();
   const { header, members } = await call("/etcdserverpb.Cluster/MemberList", {});
   expect(header?.revision).toBe(0);
@@ -46,7 +46,7 @@ test("members are known by their names and addresses, a new one by the next numb
   expect(await refusal(remove, { ID: 2n ** 60n })).toBe("5 etcdserver: member not found");
 });
 
-test("a node names a version that kubeadm takes for an external etcd", async () => {
+test("reports an etcd version that kubeadm accepts", async () => {
   const { version = "" } = await testEtcd().call("/etcdserverpb.Maintenance/Status", {});
   expect(Bun.semver.satisfies(version, ">=3.5.24")).toBeTrue();
 });

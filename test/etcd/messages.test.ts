@@ -11,7 +11,7 @@ const bytes = (text: string) => new Uint8Array(Buffer.from(text));
 const hex = (data: Uint8Array) => Buffer.from(data).toString("hex");
 const names = Object.keys(MESSAGES) as MessageName[];
 
-/** Edges of what fits a varint, and of 64 bits. */
+/** Boundary values of varints and 64-bit integers. */
 const NUMBERS = [0, 1, 127, 128, 16_383, 16_384, 2 ** 28, 2 ** 31, 2 ** 32 - 1];
 const INTEGERS = [...NUMBERS, 2 ** 32, 2 ** 35, Number.MAX_SAFE_INTEGER];
 const BIG = [0n, 1n, 128n, 2n ** 32n, 2n ** 53n + 1n, 2n ** 63n - 1n];
@@ -54,7 +54,7 @@ function randomMessage(name: string, random: SeededRandom, depth = 0): Record<st
 }
 
 describe("protobuf", () => {
-  test("writes the bytes that the format asks for", () => {
+  test("writes the bytes that the specification requires", () => {
     const put = encode("PutRequest", { key: bytes("a"), value: bytes("bc"), lease: 300n });
     expect(hex(put)).toBe("0a0161120262631" + "8ac02");
     const header = encode("PutResponse", { header: { revision: -1 } });
@@ -63,7 +63,7 @@ describe("protobuf", () => {
       "080382040" + "17a",
     );
   });
-  test("gives every message back as it was written", () => {
+  test("round-trips every message", () => {
     const random = seededRandom("messages");
     for (let round = 0; round < 300; round++) {
       const name = random.pick(names);
@@ -85,7 +85,7 @@ describe("protobuf", () => {
       events: [],
     });
   });
-  test("reads repeated numbers packed and one by one", () => {
+  test("reads repeated numbers both packed and unpacked", () => {
     const filters = ["NODELETE", "NOPUT"] as const;
     for (const form of ["2a020100", "28012800"]) {
       expect(decode("WatchCreateRequest", Buffer.from(form, "hex")).filters).toEqual([...filters]);
@@ -94,7 +94,7 @@ describe("protobuf", () => {
   test("reads an enum's unknown number as unrecognized", () => {
     expect(decode("RangeRequest", Buffer.from("2863", "hex")).sort_order).toBe("UNRECOGNIZED");
   });
-  test("refuses what is no message", () => {
+  test("rejects malformed input", () => {
     const malformed = {
       "cut off in a number": "18ff",
       "cut off in a value": "0a05616263",
@@ -121,7 +121,7 @@ describe("protobuf", () => {
 });
 
 describe("the gateway's JSON", () => {
-  test("gives every message back as it was written", () => {
+  test("round-trips every message", () => {
     const random = seededRandom("json");
     for (let round = 0; round < 300; round++) {
       const name = random.pick(names);
@@ -129,7 +129,7 @@ describe("the gateway's JSON", () => {
       expect(fromJson(name, JSON.stringify(toJson(name, message)))).toEqual(message as never);
     }
   });
-  test("leaves out zeros, and writes numbers of 64 bits as texts and bytes in base64", () => {
+  test("omits zeros, and writes 64-bit numbers as strings and bytes as base64", () => {
     const kv = { key: bytes("a"), value: new Uint8Array(0), mod_revision: 2, lease: 0n };
     const events = [
       { type: "PUT", kv },
@@ -140,7 +140,7 @@ describe("the gateway's JSON", () => {
       events: [{ kv: { key: "YQ==", mod_revision: "2" } }, { type: "DELETE", kv: {} }],
     });
   });
-  test("reads both spellings of a name, and of numbers and enums", () => {
+  test("accepts both formats of field names, numbers and enums", () => {
     const expected = { key: bytes("a"), range_end: bytes("b"), limit: 5, sort_order: "DESCEND" };
     for (const text of [
       '{"key": "YQ==", "range_end": "Yg==", "limit": "5", "sort_order": "DESCEND"}',
@@ -149,15 +149,15 @@ describe("the gateway's JSON", () => {
       expect(fromJson("RangeRequest", text)).toMatchObject(expected);
     }
   });
-  test("keeps a lease's id that a double would round", () => {
+  test("preserves a lease ID that a double would round", () => {
     const expected = { ID: 7_587_869_274_423_312_397n };
     expect(fromJson("LeaseKeepAliveRequest", '{"ID": 7587869274423312397}')).toEqual(expected);
     expect(fromJson("LeaseKeepAliveRequest", '{"ID": "7587869274423312397"}')).toEqual(expected);
   });
-  test("reads no text as an empty message", () => {
+  test("parses an empty body as an empty message", () => {
     expect(fromJson("MemberListRequest", " ")).toEqual({ linearizable: false });
   });
-  test("refuses what is no message", () => {
+  test("rejects malformed input", () => {
     const deep = `${'{"success": [{"request_txn": '.repeat(50_000)}{}${"}]}".repeat(50_000)}`;
     for (const text of [
       "{",

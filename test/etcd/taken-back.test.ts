@@ -1,4 +1,4 @@
-/** Whatever a client asks, leaves unread and takes back, a connection forgets its calls. */
+/** A connection frees its calls regardless of what the client leaves unread or cancels. */
 import { expect, test } from "bun:test";
 import { encode } from "../../src/etcd/protocol/binary";
 import { ERROR, FRAME, SETTING } from "../../src/grpc/h2/frames";
@@ -11,7 +11,7 @@ const span = { key: bytes("k"), range_end: bytes("l") };
 const watch = framed(encode("WatchRequest", { create_request: { ...span, prev_kv: true } }));
 const renewal = framed(encode("LeaseKeepAliveRequest", { ID: 7n }));
 
-test("calls that are taken back at any moment leave nothing behind", async () => {
+test("calls that are cancelled at any moment leak no resources", async () => {
   const { below, pick } = seededRandom("calls taken back");
   const { calls, node, put: write } = testEtcd();
   for (const key of ["k1", "k2", "k3"]) await write(key, "v".repeat(5_000));

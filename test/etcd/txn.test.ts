@@ -14,7 +14,7 @@ const remove = (key: string, end = ""): Draft<"RequestOp"> => ({
 });
 
 describe("a transaction", () => {
-  test("makes one revision, and reads what it has written before", async () => {
+  test("creates one revision, and reads its own writes", async () => {
     const { txn } = testEtcd();
     const answer = await txn({ success: [range("q"), put("q", "1"), range("q"), remove("x")] });
     expect([answer.succeeded, answer.header?.revision]).toEqual([true, 2]);
@@ -26,7 +26,7 @@ describe("a transaction", () => {
     expect((await txn({ success: [remove("x")] })).header?.revision).toBe(2);
   });
 
-  test("compares as etcd does, absent keys as zeros and values never", async () => {
+  test("compares like etcd: an absent key has zero revisions and matches no value", async () => {
     const { put: write, txn } = testEtcd();
     await write("k", "b");
     await write("k", "b");
@@ -43,7 +43,7 @@ describe("a transaction", () => {
     expect(
       await of("absent", { target: "VALUE", result: "NOT_EQUAL", value: bytes("c") }),
     ).toBeFalse();
-    // No key is of revision 1 or less: those in between tell absent keys and present ones apart.
+    // No key has revision 1 or less, so these comparisons only distinguish absent from present.
     for (const [key, mod_revision, expected] of [
       ["k", 1, "GREATER NOT_EQUAL"],
       ["absent", 1, "LESS NOT_EQUAL"],
@@ -58,7 +58,7 @@ describe("a transaction", () => {
     }
   });
 
-  test("is refused whole, in etcd's words", async () => {
+  test("is rejected as a whole with etcd's error messages", async () => {
     const { put: write, range: read, refusal } = testEtcd();
     await write("k", "before");
     const refused = (request: Draft<"TxnRequest">) => refusal("/etcdserverpb.KV/Txn", request);
@@ -79,7 +79,7 @@ describe("a transaction", () => {
       future,
     );
     expect(await refused({ success: [range("k", { revision: 99 })] })).toBe(future);
-    // The log holds no number that is not exact.
+    // The log cannot store integers above 2^53.
     const distant = [put("k", "after"), range("k", { revision: 2 ** 62 })];
     expect(await refused({ success: distant })).toBe(future);
     expect(await refused({ success: [put("j"), range("j", { limit: 2 ** 62 })] })).toBe("none");
@@ -90,7 +90,7 @@ describe("a transaction", () => {
     expect(kvTexts((await read("k")).kvs)).toEqual(["k=before c5 m5 v1"]);
   });
 
-  test("answers more than fits onto a page of keys", async () => {
+  test("can return more than the page size limit", async () => {
     const { call, put: write, txn } = testEtcd();
     const value = "v".repeat(1_000_000);
     for (const key of ["k1", "k2", "k3", "k4", "k5"]) await write(key, value);
@@ -104,7 +104,7 @@ describe("a transaction", () => {
     expect([removed.deleted, removed.prev_kvs?.length]).toEqual([6, 6]);
   });
 
-  test("does what the transactions within it decide", async () => {
+  test("runs nested transactions", async () => {
     const { txn } = testEtcd();
     const absent = { key: bytes("a"), target: "VERSION" } as const;
     const within = { compare: [absent], success: [put("a")], failure: [range("a")] };

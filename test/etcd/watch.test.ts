@@ -1,4 +1,4 @@
-/** Watches of etcd's API: what each stream tells, and in which order. */
+/** etcd's Watch service: the content and order of the responses on a stream. */
 import { afterEach, describe, expect, test } from "bun:test";
 import type { Draft } from "../../src/etcd/protocol/messages";
 import { WatchedKeys } from "../../src/etcd/watched-keys";
@@ -6,14 +6,14 @@ import { type Key, revision } from "../../src/model/types";
 import type { WatchSink } from "../../src/model/watch";
 import { bytes, complete, contextOf, kvText, testEtcd, textOf } from "./calling";
 
-type Answer = Draft<"WatchResponse">;
+type WatchResponse = Draft<"WatchResponse">;
 const ends = new Set<() => void>();
 afterEach(() => {
   for (const end of ends) end();
   ends.clear();
 });
 
-/** A stream on a node, whose requests a test sends and whose answers it takes one by one. */
+/** Opens a watch stream on which the test sends requests and reads responses one by one. */
 function streamOn({ calls }: ReturnType<typeof testEtcd>) {
   const requests = new TransformStream<Draft<"WatchRequest">>(undefined, undefined, {
     highWaterMark: 1_000,
@@ -26,14 +26,14 @@ function streamOn({ calls }: ReturnType<typeof testEtcd>) {
   }
   const answers = calls["/etcdserverpb.Watch/Watch"]?.(read(), contextOf(controller.signal));
   const iterator = answers?.[Symbol.asyncIterator]();
-  const next = async (): Promise<Answer> => (await iterator?.next())?.value ?? {};
+  const next = async (): Promise<WatchResponse> => (await iterator?.next())?.value ?? {};
   return {
     next,
     create: (request: Draft<"WatchCreateRequest">) => writer.write({ create_request: request }),
     send: (request: Draft<"WatchRequest">) => writer.write(request),
     end: () => writer.close(),
-    /** Such as `0 at 3: PUT a=1 c3 m3 v1`. */
-    told: async () => {
+    /** Formats a response, such as `0 at 3: PUT a=1 c3 m3 v1`. */
+    nextSummary: async () => {
       const { events, header, watch_id } = await next();
       return `${watch_id} at ${header?.revision}: ${(events ?? []).map(eventText).join(", ")}`;
     },
@@ -45,7 +45,7 @@ const eventText = ({ kv, prev_kv, type }: Draft<"Event">): string =>
   (prev_kv ? ` was ${kvText(prev_kv)}` : "");
 
 describe("a watch", () => {
-  test("is created first, and tells what comes after that", async () => {
+  test("confirms its creation and then sends later changes", async () => {
     const world = testEtcd();
     await world.put("a", "before");
     const stream = streamOn(world);
@@ -58,11 +58,11 @@ describe("a watch", () => {
     await world.put("a", "1");
     await world.put("b", "1");
     await world.call("/etcdserverpb.KV/DeleteRange", { key: bytes("a") });
-    expect(await stream.told()).toBe("0 at 3: PUT a=1 c2 m3 v2 was a=before c2 m2 v1");
-    expect(await stream.told()).toBe("0 at 5: DELETE a m5 was a=1 c2 m3 v2");
+    expect(await stream.nextSummary()).toBe("0 at 3: PUT a=1 c2 m3 v2 was a=before c2 m2 v1");
+    expect(await stream.nextSummary()).toBe("0 at 5: DELETE a m5 was a=1 c2 m3 v2");
   });
 
-  test("goes on from a revision, and tells each revision whole", async () => {
+  test("starts from a revision, and sends each revision in one response", async () => {
     const world = testEtcd();
     await world.txn({
       success: ["a", "b"].map((key) => ({ request_put: { key: bytes(key), value: bytes("1") } })),
@@ -70,16 +70,16 @@ describe("a watch", () => {
     const stream = streamOn(world);
     await stream.create({ key: bytes("a"), range_end: bytes("\0"), start_revision: 1 });
     expect((await stream.next()).created).toBeTrue();
-    expect(await stream.told()).toBe("0 at 2: PUT a=1 c2 m2 v1, PUT b=1 c2 m2 v1");
+    expect(await stream.nextSummary()).toBe("0 at 2: PUT a=1 c2 m2 v1, PUT b=1 c2 m2 v1");
   });
 
-  test("that begins in the past claims to have told nothing of it when it is created", async () => {
+  test("that starts in the past is created with the revision before its start", async () => {
     const world = testEtcd();
     for (const value of ["1", "2", "3"]) await world.put("a", value);
     const stream = streamOn(world);
     for (const start_revision of [1, 3, 9])
       await stream.create({ key: bytes("a"), start_revision });
-    const created: Answer[] = [];
+    const created: WatchResponse[] = [];
     while (created.length < 3) {
       const answer = await stream.next();
       if (answer.created) created.push(answer);
@@ -99,29 +99,29 @@ describe("a watch", () => {
     expect([end.header?.revision, end.cancel_reason]).toEqual([0, undefined]);
     await stream.create({ key: bytes("a"), start_revision: 3 });
     expect(await stream.next()).toMatchObject({ watch_id: 1, created: true });
-    expect(await stream.told()).toBe("1 at 3: PUT a=2 c2 m3 v2");
+    expect(await stream.nextSummary()).toBe("1 at 3: PUT a=2 c2 m3 v2");
   });
 
-  test("hears nothing before the revision that it asked for", async () => {
+  test("receives nothing before its start revision", async () => {
     const world = testEtcd();
     const stream = streamOn(world);
     await stream.create({ key: bytes("a"), start_revision: 4, progress_notify: true });
     await stream.next();
     for (const value of ["1", "2", "3"]) await world.put("a", value);
-    expect(await stream.told()).toBe("0 at 4: PUT a=3 c2 m4 v3");
+    expect(await stream.nextSummary()).toBe("0 at 4: PUT a=3 c2 m4 v3");
   });
 
-  test("leaves out what its filters name, and nothing is sent for it", async () => {
+  test("omits filtered events, and sends no empty responses", async () => {
     const world = testEtcd();
     const stream = streamOn(world);
     await stream.create({ key: bytes("a"), filters: ["NOPUT"] });
     await stream.next();
     await world.put("a", "1");
     await world.call("/etcdserverpb.KV/DeleteRange", { key: bytes("a") });
-    expect(await stream.told()).toBe("0 at 3: DELETE a m3");
+    expect(await stream.nextSummary()).toBe("0 at 3: DELETE a m3");
   });
 
-  test("is cancelled on request, and refused where it makes no sense", async () => {
+  test("is cancelled on request, and rejected if invalid", async () => {
     const world = testEtcd();
     const stream = streamOn(world);
     await stream.create({ key: bytes("a"), watch_id: 7 });
@@ -143,7 +143,7 @@ describe("a watch", () => {
 });
 
 describe("progress", () => {
-  test("is told for all watches at once, behind everything that they tell", async () => {
+  test("is reported once for all watches, after all their events", async () => {
     const world = testEtcd();
     for (let at = 0; at < 100; at++) await world.put("a", `${at}`);
     const stream = streamOn(world);
@@ -153,11 +153,12 @@ describe("progress", () => {
     await stream.send({ progress_request: {} });
     expect([(await stream.next()).created, (await stream.next()).created]).toEqual([true, true]);
     resume();
-    for (let at = 0; at < 100; at++) expect(await stream.told()).toStartWith(`0 at ${at + 2}: PUT`);
-    expect(await stream.told()).toBe("-1 at 101: ");
+    for (let at = 0; at < 100; at++)
+      expect(await stream.nextSummary()).toStartWith(`0 at ${at + 2}: PUT`);
+    expect(await stream.nextSummary()).toBe("-1 at 101: ");
   });
 
-  test("never goes back behind what a watch has told, though another one lags", async () => {
+  test("never falls below a revision that was already sent, even if a watch lags", async () => {
     const world = testEtcd();
     const sinks: WatchSink[] = [];
     const watch = { resume() {}, tellProgress() {}, cancel() {} };
@@ -183,16 +184,16 @@ describe("progress", () => {
     busy?.(change("busy", 5));
     late?.(change("late", 1));
     late?.(progress(6));
-    expect(await stream.told()).toBe("1 at 6: DELETE busy m6");
-    expect(await stream.told()).toBe("2 at 2: DELETE late m2");
+    expect(await stream.nextSummary()).toBe("1 at 6: DELETE busy m6");
+    expect(await stream.nextSummary()).toBe("2 at 2: DELETE late m2");
     await stream.send({ progress_request: {} });
     await Bun.sleep(0);
     for (const sink of sinks) sink(progress(6));
-    expect(await stream.told()).toBe("-1 at 7: ");
+    expect(await stream.nextSummary()).toBe("-1 at 7: ");
   });
 });
 
-test("a stream that nobody reads queues little, and misses nothing", async () => {
+test("an unread stream buffers little and loses no events", async () => {
   const world = testEtcd();
   const stream = streamOn(world);
   await stream.create({ key: bytes("a") });
@@ -200,7 +201,7 @@ test("a stream that nobody reads queues little, and misses nothing", async () =>
   for (let at = 0; at < 500; at++) await world.put("a", `${at}`);
   await Bun.sleep(1);
   for (let at = 0; at < 500; at++)
-    expect(await stream.told()).toStartWith(`0 at ${at + 2}: PUT a=${at} `);
+    expect(await stream.nextSummary()).toStartWith(`0 at ${at + 2}: PUT a=${at} `);
 });
 
 test("a stream ends once its last watch is cancelled and no request can follow", async () => {
@@ -215,21 +216,21 @@ test("a stream ends once its last watch is cancelled and no request can follow",
   expect(await stream.next()).toEqual({});
 });
 
-test("a watch outlives the requests, and ends with its client", async () => {
+test("a watch survives a half-close, and ends when the client disconnects", async () => {
   const world = testEtcd();
   const stream = streamOn(world);
   await stream.create({ key: bytes("a") });
   await stream.end();
   await stream.next();
   await world.put("a", "1");
-  expect(await stream.told()).toBe("0 at 2: PUT a=1 c2 m2 v1");
+  expect(await stream.nextSummary()).toBe("0 at 2: PUT a=1 c2 m2 v1");
   const last = stream.next();
   for (const end of ends) end();
   expect(await last).toEqual({});
   expect(world.node.watchCount).toBe(0);
 });
 
-test("a revision in fragments is told once, also if the watch has to begin anew within it", () => {
+test("a fragmented revision is sent once, even if the watch restarts in the middle", () => {
   const request = complete("WatchCreateRequest", { key: bytes("k"), fragment: true });
   const watched = new WatchedKeys(0, request, revision(5));
   const parts = (["ab", "cd", "e"] as const).map((keys) => ({
@@ -239,13 +240,13 @@ test("a revision in fragments is told once, also if the watch has to begin anew 
     more: keys !== "e",
   }));
   const [first, second, last] = parts;
-  const told: string[] = [];
+  const received: string[] = [];
   for (const part of [first, second, null, first, second, last]) {
     if (part === null) watched.restart();
-    const answer = part ? watched.answerTo(part) : null;
+    const answer = part ? watched.toResponse(part) : null;
     if (answer === null) continue;
     const keys = answer.events?.map(({ kv }) => textOf(kv?.key)).join("");
-    told.push(`${keys}${answer.fragment ? "…" : ""}`);
+    received.push(`${keys}${answer.fragment ? "…" : ""}`);
   }
-  expect(told).toEqual(["ab…", "cd…", "e"]);
+  expect(received).toEqual(["ab…", "cd…", "e"]);
 });

@@ -1,4 +1,4 @@
-/** A client of HTTP/2 in memory: sends any frame, and shows every frame that it is answered. */
+/** An in-memory HTTP/2 client that can send any frame and records the frames it receives. */
 import type { Calls } from "../../src/etcd/calls";
 import { etcdGrpc } from "../../src/etcd/grpc";
 import { decode, encode } from "../../src/etcd/protocol/binary";
@@ -29,16 +29,16 @@ export const setting = (id: number, value: number): Buffer =>
 export const framed = (message: Uint8Array, isCompressed = false): Buffer =>
   Buffer.concat([Buffer.from([isCompressed ? 1 : 0]), uint32(message.length), message]);
 
-/** Lets answers come up, which are promises behind promises. */
+/** Waits until chained promises have produced their responses. */
 export const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-/** Some may have several values. */
+/** Header fields, which may have several values. */
 type MoreFields = Readonly<Record<string, string | readonly string[]>>;
 
 export class FrameClient {
   readonly connection: Http2Connection;
-  /** How many bytes the transport still takes. */
-  room = Number.POSITIVE_INFINITY;
+  /** How many more bytes the transport accepts. */
+  capacity = Number.POSITIVE_INFINITY;
   isEnded = false;
   private received: Uint8Array[] = [];
   private readonly decoder = new HeaderDecoder();
@@ -47,9 +47,9 @@ export class FrameClient {
     const accept = etcdGrpc(calls);
     const transport = {
       write: (bytes: Uint8Array) => {
-        const taken = Math.min(this.room, bytes.length);
+        const taken = Math.min(this.capacity, bytes.length);
         this.received.push(Uint8Array.from(bytes.subarray(0, taken)));
-        this.room -= taken;
+        this.capacity -= taken;
         return taken;
       },
       end: () => {
@@ -67,9 +67,9 @@ export class FrameClient {
     this.connection.receive(Buffer.concat([header, uint32(stream), payload]));
   }
 
-  /** The transport takes `bytes` more. */
+  /** Lets the transport accept `bytes` more. */
   drain(bytes = Number.POSITIVE_INFINITY): void {
-    this.room = bytes;
+    this.capacity = bytes;
     this.connection.drained();
   }
 
@@ -91,13 +91,13 @@ export class FrameClient {
     if (rest.length > 0) this.send(FRAME.CONTINUATION, FLAG.END_HEADERS, stream, rest);
   }
 
-  /** A whole call with one request. */
+  /** Sends a complete call with one request. */
   call(stream: number, path: string, request: Uint8Array, more: MoreFields = {}): void {
     this.open(stream, path, more);
     this.send(FRAME.DATA, FLAG.END_STREAM, stream, framed(request));
   }
 
-  /** The frames since the last look. */
+  /** Returns the frames received since the last read. */
   async frames(): Promise<readonly Frame[]> {
     await settle();
     const frames: Frame[] = [];
@@ -117,12 +117,12 @@ export class FrameClient {
     return frames;
   }
 
-  /** Like `frames`, in short: `HEADERS 1`. */
-  async told(): Promise<readonly string[]> {
+  /** Like `frames`, but summarized as `HEADERS 1`. */
+  async frameNames(): Promise<readonly string[]> {
     return (await this.frames()).map(({ type, stream }) => `${type} ${stream}`);
   }
 
-  /** What came since the last look, by stream. */
+  /** Returns what was received since the last read, by stream. */
   async streams() {
     const streams = new Map<number, { fields: Record<string, string>; body: Buffer[] }>();
     for (const { type, stream, payload } of await this.frames()) {
@@ -137,7 +137,7 @@ export class FrameClient {
     return streams;
   }
 
-  /** The header fields and messages of one stream in what came since the last look. */
+  /** Returns the headers and messages that one stream received since the last read. */
   async answers<N extends MessageName>(stream: number, name: N) {
     const { fields, body } = (await this.streams()).get(stream) ?? { fields: {}, body: [] };
     let rest = Buffer.concat(body);

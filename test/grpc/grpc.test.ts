@@ -14,7 +14,7 @@ const WATCH = "Watch/Watch";
 const watchOf = (id: number) =>
   encode("WatchRequest", { create_request: { key: Buffer.from("k"), watch_id: id } });
 
-/** Answers puts with the length of their value, and each request of a watch with its id. */
+/** Responds to a put with the length of its value, and to a watch request with its ID. */
 const echo: Calls = {
   "/etcdserverpb.KV/Put": async ({ value }) => ({ header: { revision: value.length } }),
   "/etcdserverpb.Watch/Watch": async function* (requests) {
@@ -33,7 +33,7 @@ const failing = (error: Error): Calls => ({
 afterEach(() => void jest.useRealTimers());
 
 describe("a unary call", () => {
-  test("is answered with a message and a status", async () => {
+  test("responds with a message and a status", async () => {
     const client = new FrameClient(echo);
     client.call(1, PUT, put(7));
     const { fields, status, messages } = await client.answers(1, "PutResponse");
@@ -41,14 +41,14 @@ describe("a unary call", () => {
     expect(status).toBe(STATUS.OK);
     expect(messages).toMatchObject([{ header: { revision: 7 } }]);
   });
-  test("fails with the status that is thrown, its text encoded for a header", async () => {
+  test("fails with the thrown status, and percent-encodes its message", async () => {
     const client = new FrameClient(failing(new GrpcError(STATUS.NOT_FOUND, "50% of „a“\n")));
     client.call(1, PUT, put());
     const { fields, status } = await client.answers(1, "PutResponse");
     expect(status).toBe(STATUS.NOT_FOUND);
     expect(fields["grpc-message"]).toBe("50%25 of %E2%80%9Ea%E2%80%9C%0A");
   });
-  test("fails as unknown where something else is thrown", async () => {
+  test("fails with UNKNOWN for any other exception", async () => {
     const client = new FrameClient(failing(new Error("why")));
     client.call(1, PUT, put());
     expect(await client.answers(1, "PutResponse")).toMatchObject({
@@ -56,7 +56,7 @@ describe("a unary call", () => {
       fields: { "grpc-message": "why" },
     });
   });
-  test("may come in pieces of any size", async () => {
+  test("may arrive in chunks of any size", async () => {
     const client = new FrameClient(echo);
     client.open(1, PUT);
     for (const byte of framed(put(300))) client.send(FRAME.DATA, 0, 1, Buffer.from([byte]));
@@ -65,7 +65,7 @@ describe("a unary call", () => {
       { header: { revision: 300 } },
     ]);
   });
-  test("learns of its metadata and deadline", async () => {
+  test("receives its metadata and deadline", async () => {
     const contexts: CallContext[] = [];
     const client = new FrameClient({
       "/etcdserverpb.KV/Put": async (_, context) => {
@@ -80,7 +80,7 @@ describe("a unary call", () => {
     expect(Math.round(((contexts[0]?.deadlineMs ?? 0) - performance.now()) / 1000)).toBe(5);
     expect(contexts[1]?.deadlineMs).toBeNull();
   });
-  test("ends when its time is up", async () => {
+  test("fails when its deadline passes", async () => {
     jest.useFakeTimers();
     let signal: AbortSignal | undefined;
     const client = new FrameClient({
@@ -97,7 +97,7 @@ describe("a unary call", () => {
     expect((await client.answers(1, "PutResponse")).status).toBe(STATUS.DEADLINE_EXCEEDED);
     expect(signal?.aborted).toBe(true);
   });
-  test("is refused where it can't be taken up", async () => {
+  test("is rejected if it is not a valid call", async () => {
     const client = new FrameClient(echo);
     const compressed = { "grpc-encoding": "deflate" };
     client.call(1, "KV/Other", put());
@@ -111,7 +111,7 @@ describe("a unary call", () => {
     expect(statuses).toEqual(["12", "12", "405", "415", "8", "13"]);
     expect(fields[1]?.["grpc-accept-encoding"]).toBe("identity,gzip");
   });
-  test("may be compressed as gzip, up to the size that any message may have", async () => {
+  test("may be gzip-compressed, up to the message size limit", async () => {
     const client = new FrameClient(echo);
     const call = (stream: number, message: Uint8Array) => {
       client.open(stream, PUT, { "grpc-encoding": "gzip" });
@@ -128,7 +128,7 @@ describe("a unary call", () => {
     const statuses = [3, 5, 7].map((stream) => streams.get(stream)?.fields["grpc-status"]);
     expect(statuses).toEqual(["8", "13", "0"]);
   });
-  test("takes exactly one message, of limited size and no unannounced compression", async () => {
+  test("requires exactly one message within the size limit and the declared encoding", async () => {
     const client = new FrameClient(echo);
     const data = (stream: number, bytes: Uint8Array, flags: number = FLAG.END_STREAM) => {
       client.open(stream, PUT);
@@ -148,7 +148,7 @@ describe("a unary call", () => {
   });
 });
 
-test("a client that doesn't read gets no more answers made, until it does", async () => {
+test("no further responses are produced until a slow client reads", async () => {
   let made = 0;
   const client = new FrameClient({
     "/etcdserverpb.KV/Range": async () => {
@@ -169,7 +169,7 @@ test("a client that doesn't read gets no more answers made, until it does", asyn
   expect(streams.get(2 * calls - 1)?.fields["grpc-status"]).toBe("0");
 });
 
-test("a call that waits for its client to read is not made once it was taken back", async () => {
+test("a call that is cancelled while waiting for backpressure never runs", async () => {
   const made: number[] = [];
   const client = new FrameClient({
     "/etcdserverpb.KV/Range": async ({ limit }) => {
@@ -181,7 +181,7 @@ test("a call that waits for its client to read is not made once it was taken bac
   const large = UNREAD_BYTES_MAX + DEFAULT_WINDOW;
   client.call(1, "KV/Range", range(large));
   await settle();
-  // A single large answer holds up nobody.
+  // A single large response does not block other calls.
   client.call(3, "KV/Range", range(large));
   await settle();
   client.call(5, "KV/Range", range(5));
@@ -193,10 +193,10 @@ test("a call that waits for its client to read is not made once it was taken bac
 });
 
 describe("a streaming call", () => {
-  test("is answered as its requests come", async () => {
+  test("responds to requests as they arrive", async () => {
     const client = new FrameClient(echo);
     client.open(1, WATCH);
-    expect(await client.told()).toEqual(["SETTINGS 0", "WINDOW_UPDATE 0", "SETTINGS 0"]);
+    expect(await client.frameNames()).toEqual(["SETTINGS 0", "WINDOW_UPDATE 0", "SETTINGS 0"]);
     client.send(FRAME.DATA, 0, 1, Buffer.concat([framed(watchOf(4)), framed(watchOf(5))]));
     expect((await client.answers(1, "WatchResponse")).messages).toMatchObject([
       { watch_id: 4 },
@@ -208,7 +208,7 @@ describe("a streaming call", () => {
       status: STATUS.OK,
     });
   });
-  test("ends, and its requests too, when the client takes it back", async () => {
+  test("ends together with its request stream when the client cancels", async () => {
     const ends: string[] = [];
     const client = new FrameClient({
       "/etcdserverpb.Watch/Watch": async function* (requests, { signal }) {
@@ -222,7 +222,7 @@ describe("a streaming call", () => {
     await settle();
     expect(ends).toEqual(["signal", "requests"]);
   });
-  test("waits for a client that reads nothing", async () => {
+  test("pauses while the client does not read", async () => {
     let yielded = 0;
     const client = new FrameClient({
       "/etcdserverpb.Watch/Watch": async function* () {
@@ -232,7 +232,7 @@ describe("a streaming call", () => {
     client.open(1, WATCH);
     await settle();
     await settle();
-    // The client's window, and what is queued behind it.
+    // The limit is the client's window plus the stream's queue.
     const bytes = DEFAULT_WINDOW + QUEUED_BYTES_MAX;
     expect(1000 * yielded).toBeGreaterThan(bytes - 2000);
     expect(1000 * yielded).toBeLessThan(bytes + 2000);
@@ -243,7 +243,7 @@ describe("a streaming call", () => {
     }
     expect((await client.answers(1, "WatchResponse")).messages).toHaveLength(1000);
   });
-  test("stops a client that sends more than is read", async () => {
+  test("applies backpressure to a client that sends faster than the handler reads", async () => {
     const read = Promise.withResolvers<void>();
     const client = new FrameClient({
       "/etcdserverpb.Watch/Watch": async function* (requests) {
@@ -254,8 +254,8 @@ describe("a streaming call", () => {
     client.open(1, WATCH);
     const request = framed(encode("WatchRequest", { create_request: { key: Buffer.alloc(8000) } }));
     for (let at = 0; at < 8; at++) client.send(FRAME.DATA, 0, 1, request);
-    expect(await client.told()).not.toContain("WINDOW_UPDATE 1");
+    expect(await client.frameNames()).not.toContain("WINDOW_UPDATE 1");
     read.resolve();
-    expect(await client.told()).toContain("WINDOW_UPDATE 1");
+    expect(await client.frameNames()).toContain("WINDOW_UPDATE 1");
   });
 });

@@ -33,7 +33,7 @@ const answer = (status: number, second: number, ...more: readonly string[]) => [
 ];
 const cookie = "set-cookie: foo=ASDJKHQKBZXOQWEOPIUAXQWEOIU; max-age=3600; version=1";
 
-/** Blocks of one connection in hexadecimal, and the fields that they stand for. */
+/** The header blocks of one connection in hex, with their decoded fields. */
 const EXAMPLES = {
   "RFC 7541, C.3, plain": {
     blocks: `
@@ -80,7 +80,7 @@ function integer(value: number, mask: number, flags: number): readonly number[] 
   return [...bytes, rest];
 }
 
-/** Writes fields in every form that there is, and keeps the table that the reader should have. */
+/** Encodes fields in every representation, and tracks the table that the decoder should have. */
 class RandomEncoder {
   private readonly table: HeaderField[] = [];
 
@@ -130,7 +130,7 @@ describe("header fields", () => {
       expect(read).toEqual(fields);
     });
   }
-  test("come back from every form they can have", () => {
+  test("round-trip in every representation", () => {
     const random = seededRandom("hpack");
     const encoder = new RandomEncoder(random);
     const decoder = new HeaderDecoder();
@@ -149,7 +149,7 @@ describe("header fields", () => {
       expect(decoder.decode(bytes, 1e6)).toEqual(fields);
     }
   });
-  test("that are written here need no table", () => {
+  test("are encoded without the dynamic table", () => {
     const fields = [
       { name: ":status", value: "200" },
       { name: ":status", value: "415" },
@@ -162,7 +162,7 @@ describe("header fields", () => {
       expect(decoder.decode(block, 4096)).toEqual(fields);
     }
   });
-  test("above the limit are not kept, but the table stays right", () => {
+  test("above the limit are dropped, but still update the table", () => {
     const decoder = new HeaderDecoder();
     const block = bytesOf("400a637573746f6d2d6b65790c637573746f6d2d76616c7565");
     expect(decoder.decode(block, 53)).toBeNull();
@@ -170,7 +170,7 @@ describe("header fields", () => {
       { name: "custom-key", value: "custom-value" },
     ]);
   });
-  test("that can't be read are refused", () => {
+  test("that are malformed are rejected", () => {
     const malformed = {
       "no field 0": "80",
       "a field beyond the table": "be",

@@ -44,7 +44,7 @@ test.each([{ te: "gzip" }, { ":path": "" }, { token: "a\r\nb" }, { token: "a\0" 
   async (fields) => {
     const client = new FrameClient(calls);
     client.open(1, PUT, fields);
-    expect(await client.told()).toContain("RST_STREAM 1");
+    expect(await client.frameNames()).toContain("RST_STREAM 1");
   },
 );
 

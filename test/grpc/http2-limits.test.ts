@@ -9,7 +9,7 @@ import { FrameClient, framed, put, setting, settle, uint32 } from "./frame-clien
 
 const PUT = "KV/Put";
 
-/** A put answers at once, a watch never. */
+/** A put responds immediately, and a watch never responds. */
 const calls: Calls = {
   "/etcdserverpb.KV/Put": async ({ value }) => ({ header: { revision: value.length } }),
   "/etcdserverpb.Watch/Watch": async function* (requests) {
@@ -17,7 +17,7 @@ const calls: Calls = {
   },
 };
 
-/** What a connection that breaks the protocol is told: the code of its GOAWAY. */
+/** Returns the GOAWAY code that a connection gets for a protocol violation. */
 async function goAwayOf(client: FrameClient): Promise<{ code: number; text: string } | null> {
   const last = (await client.frames()).find(({ type }) => type === "GOAWAY");
   if (last === undefined) return null;
@@ -72,7 +72,7 @@ describe("a client that breaks the protocol", () => {
         for (let at = 0; at <= IDLE_FRAMES_MAX; at++) client.send(FRAME.PING, 0, 0, ping);
       },
     ],
-    "a flood of calls that are taken back": [
+    "a flood of calls that are cancelled": [
       "ENHANCE_YOUR_CALM",
       (client) => {
         for (let stream = 1; stream <= 2 * IDLE_FRAMES_MAX + 3; stream += 2) {
@@ -83,7 +83,7 @@ describe("a client that breaks the protocol", () => {
     ],
   };
   for (const [what, [code, act]] of Object.entries(cases)) {
-    test(`by ${what} is told so, and cut off`, async () => {
+    test(`by ${what} gets GOAWAY and is disconnected`, async () => {
       const client = new FrameClient(calls);
       // All of it happens within a second, however slow the machine is.
       const clock = spyOn(performance, "now").mockReturnValue(1_000);
@@ -93,19 +93,19 @@ describe("a client that breaks the protocol", () => {
       expect(client.isEnded).toBe(true);
     });
   }
-  test("by malformed fields loses that stream alone", async () => {
+  test("by malformed fields loses only that stream", async () => {
     const client = new FrameClient(calls);
     client.open(1, PUT, { Upper: "case" });
     client.open(3, PUT, { connection: "close" });
     client.call(5, PUT, put());
-    const told = await client.told();
-    expect(told.filter((frame) => frame.startsWith("RST"))).toEqual([
+    const frameNames = await client.frameNames();
+    expect(frameNames.filter((frame) => frame.startsWith("RST"))).toEqual([
       "RST_STREAM 1",
       "RST_STREAM 3",
     ]);
-    expect(told).toContain("DATA 5");
+    expect(frameNames).toContain("DATA 5");
   });
-  test("by sending more than its window loses that stream alone", async () => {
+  test("by exceeding its window loses only that stream", async () => {
     const client = new FrameClient({
       ...calls,
       "/etcdserverpb.Watch/Watch": async function* () {
@@ -118,11 +118,11 @@ describe("a client that breaks the protocol", () => {
       encode("WatchRequest", { create_request: { key: Buffer.alloc(16_000) } }),
     );
     for (let at = 0; at < 5; at++) client.send(FRAME.DATA, 0, 1, request);
-    expect(await client.told()).toContain("RST_STREAM 1");
+    expect(await client.frameNames()).toContain("RST_STREAM 1");
   });
 });
 
-test("a watch that is taken back at once leaves nothing behind", async () => {
+test("a watch that is cancelled immediately leaks nothing", async () => {
   const { calls: served, node } = testEtcd();
   const client = new FrameClient(served);
   client.open(1, "Watch/Watch");
@@ -133,11 +133,11 @@ test("a watch that is taken back at once leaves nothing behind", async () => {
   expect(node.watchCount).toBe(0);
 });
 
-test("calls that are taken back within their request or answer free their places", async () => {
+test("calls that are cancelled during the request or response free their slots", async () => {
   const client = new FrameClient(calls);
   client.send(FRAME.SETTINGS, 0, 0, setting(SETTING.INITIAL_WINDOW_SIZE, 0));
   client.call(1, PUT, put());
-  expect(await client.told()).toContain("HEADERS 1");
+  expect(await client.frameNames()).toContain("HEADERS 1");
   client.send(FRAME.RST_STREAM, 0, 1, uint32(ERROR.CANCEL));
   client.open(3, PUT);
   client.send(FRAME.RST_STREAM, 0, 3, uint32(ERROR.CANCEL));
@@ -147,7 +147,7 @@ test("calls that are taken back within their request or answer free their places
 });
 
 describe("limits of a connection", () => {
-  test("hold for streams, also for a call that goes on after its client took it back", async () => {
+  test("apply to streams, including a call that continues after a reset", async () => {
     const client = new FrameClient({
       "/etcdserverpb.KV/Put": () => new Promise(() => {}),
     });
@@ -175,7 +175,7 @@ describe("limits of a connection", () => {
     }
     expect(await goAwayOf(client)).toBeNull();
   });
-  test("hold for header fields, without a loss for later calls", async () => {
+  test("apply to header fields, without affecting later calls", async () => {
     const client = new FrameClient(calls);
     client.call(1, PUT, put(), { large: "x".repeat(HEADER_BYTES_MAX) });
     client.call(3, PUT, put());

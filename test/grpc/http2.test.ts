@@ -9,7 +9,7 @@ import { FrameClient, framed, put, setting, settle, uint32 } from "./frame-clien
 const PUT = "KV/Put";
 const RANGE = "KV/Range";
 
-/** A put answers at once, a range with as many bytes as its limit says, a watch never. */
+/** A put responds immediately, a range with `limit` bytes, and a watch never. */
 const calls: Calls = {
   "/etcdserverpb.KV/Put": async ({ value }) => ({ header: { revision: value.length } }),
   "/etcdserverpb.KV/Range": async ({ limit }) => ({ kvs: [{ value: new Uint8Array(limit) }] }),
@@ -26,8 +26,8 @@ const dataBytes = async (client: FrameClient, stream: number) =>
 
 afterEach(() => void jest.useRealTimers());
 
-describe("a connection of HTTP/2", () => {
-  test("begins with settings, and answers the client's", async () => {
+describe("an HTTP/2 connection", () => {
+  test("starts with SETTINGS, and acknowledges the client's", async () => {
     const frames = await new FrameClient(calls).frames();
     expect(frames.map(({ type, flags }) => `${type} ${flags}`)).toEqual([
       "SETTINGS 0",
@@ -35,15 +35,15 @@ describe("a connection of HTTP/2", () => {
       "SETTINGS 1",
     ]);
   });
-  test("answers pings a moment later, whatever else is answered meanwhile", async () => {
+  test("acknowledges pings after a delay, independently of other responses", async () => {
     jest.useFakeTimers();
     const client = new FrameClient(calls);
     await client.frames();
-    // As Go's clients do behind an answer.
+    // Go's clients send such a ping after each response.
     client.send(FRAME.WINDOW_UPDATE, 0, 0, uint32(87));
     client.send(FRAME.PING, 0, 0, Buffer.from("first..."));
     client.call(1, PUT, put());
-    expect(await client.told()).not.toContain("PING 0");
+    expect(await client.frameNames()).not.toContain("PING 0");
     client.send(FRAME.PING, 0, 0, Buffer.from("second.."));
     jest.advanceTimersByTime(PING_ANSWER_MS);
     jest.useRealTimers();
@@ -53,20 +53,20 @@ describe("a connection of HTTP/2", () => {
       "PING 1 second..",
     ]);
   });
-  test("lets a small answer pass many large ones", async () => {
+  test("lets a small response overtake many large ones", async () => {
     const client = new FrameClient(calls);
     client.send(FRAME.SETTINGS, 0, 0, setting(SETTING.INITIAL_WINDOW_SIZE, 2 ** 30));
     client.send(FRAME.WINDOW_UPDATE, 0, 0, uint32(2 ** 30));
     await client.frames();
-    client.room = 0;
+    client.capacity = 0;
     for (let stream = 1; stream <= 39; stream += 2) client.call(stream, RANGE, rangeOf(500_000));
     await settle();
     client.call(41, PUT, put());
     await settle();
     client.drain(1_000_000);
-    expect(await client.told()).toContain("DATA 41");
+    expect(await client.frameNames()).toContain("DATA 41");
   });
-  test("takes padding, priorities, header blocks in parts, and trailers", async () => {
+  test("accepts padding, priorities, CONTINUATION frames and trailers", async () => {
     const client = new FrameClient(calls);
     const fields = { ":method": "POST", ":scheme": "http", ":path": "/etcdserverpb.KV/Put" };
     const all = Object.entries({ ...fields, "content-type": "application/grpc" });
@@ -87,7 +87,7 @@ describe("a connection of HTTP/2", () => {
       { header: { revision: 9 } },
     ]);
   });
-  test("sends a large answer in frames, as far as the client's windows reach", async () => {
+  test("splits a large response into frames within the client's windows", async () => {
     const client = new FrameClient(calls);
     client.call(1, RANGE, rangeOf(200_000));
     expect(await dataBytes(client, 1)).toBe(65_535);
@@ -106,7 +106,7 @@ describe("a connection of HTTP/2", () => {
     expect(Math.max(...frames.map(({ payload }) => payload.length))).toBe(16_384);
     expect(frames.at(-1)).toMatchObject({ type: "HEADERS", stream: 1 });
   });
-  test("counts what was sent when settings make windows smaller", async () => {
+  test("accounts for sent data when SETTINGS shrinks the windows", async () => {
     const client = new FrameClient(calls);
     client.call(1, RANGE, rangeOf(200_000));
     expect(await dataBytes(client, 1)).toBe(65_535);
@@ -117,7 +117,7 @@ describe("a connection of HTTP/2", () => {
     client.send(FRAME.WINDOW_UPDATE, 0, 1, uint32(7));
     expect(await dataBytes(client, 1)).toBe(7);
   });
-  test("serves a small answer while a large one waits for its window", async () => {
+  test("sends a small response while a large one waits for its window", async () => {
     const client = new FrameClient(calls);
     client.send(FRAME.WINDOW_UPDATE, 0, 0, uint32(1000));
     client.call(1, RANGE, rangeOf(200_000));
@@ -125,10 +125,10 @@ describe("a connection of HTTP/2", () => {
     client.call(3, PUT, put());
     expect((await client.answers(3, "PutResponse")).messages).toHaveLength(1);
   });
-  test("writes what the transport doesn't take when it has room again", async () => {
+  test("finishes a partial write when the transport drains", async () => {
     const client = new FrameClient(calls);
     await client.frames();
-    client.room = 10;
+    client.capacity = 10;
     client.call(1, RANGE, rangeOf(5000));
     expect(await client.frames()).toEqual([]);
     client.drain(3000);
@@ -137,7 +137,7 @@ describe("a connection of HTTP/2", () => {
     const { messages } = await client.answers(1, "RangeResponse");
     expect(messages[0]?.kvs[0]?.value.length).toBe(5000);
   });
-  test("gives back the window for requests that are larger", async () => {
+  test("replenishes the window for large requests", async () => {
     const client = new FrameClient(calls);
     const bytes = framed(put(1_500_000));
     client.open(1, PUT);
@@ -161,17 +161,17 @@ describe("a connection of HTTP/2", () => {
       { header: { revision: 1_500_000 } },
     ]);
   });
-  test("ignores what comes late for a stream that has ended", async () => {
+  test("ignores late frames for a closed stream", async () => {
     const client = new FrameClient(calls);
     client.open(1, "KV/Other");
-    expect(await client.told()).toContain("RST_STREAM 1");
+    expect(await client.frameNames()).toContain("RST_STREAM 1");
     client.send(FRAME.DATA, FLAG.END_STREAM, 1, framed(put()));
     client.send(FRAME.WINDOW_UPDATE, 0, 1, uint32(5));
     client.send(FRAME.RST_STREAM, 0, 1, uint32(ERROR.CANCEL));
     client.call(3, PUT, put());
-    expect(await client.told()).toEqual(["HEADERS 3", "DATA 3", "HEADERS 3"]);
+    expect(await client.frameNames()).toEqual(["HEADERS 3", "DATA 3", "HEADERS 3"]);
   });
-  test("drains: ends streams, finishes calls, takes no new ones, and closes", async () => {
+  test("drains: ends streams, finishes calls, rejects new ones, and closes", async () => {
     const { promise, resolve } = Promise.withResolvers<object>();
     const client = new FrameClient({ ...calls, "/etcdserverpb.KV/Put": () => promise });
     client.call(1, PUT, put());
@@ -187,11 +187,11 @@ describe("a connection of HTTP/2", () => {
     expect((await client.answers(1, "PutResponse")).status).toBe(0);
     expect(client.isEnded).toBe(true);
   });
-  test("asks a silent client for a sign of life", async () => {
+  test("pings an idle client", async () => {
     const client = new FrameClient(calls);
     await client.frames();
     expect([client.connection.isAlive(), client.connection.isAlive()]).toEqual([true, true]);
-    expect(await client.told()).toEqual(["PING 0"]);
+    expect(await client.frameNames()).toEqual(["PING 0"]);
     client.send(FRAME.PING, FLAG.ACK, 0, Buffer.alloc(8));
     expect([client.connection.isAlive(), client.connection.isAlive()]).toEqual([true, true]);
     expect(client.connection.isAlive()).toBe(false);

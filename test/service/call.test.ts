@@ -63,7 +63,7 @@ test("logs an internal error once, hides its text, and audits an unknown outcome
   expect(records).toMatchObject([{ action: "set", of: ["a"], outcome: "unknown" }]);
 });
 
-test("a node that is unaware of authentication catches up and applies a write once", async () => {
+test("a node that has not applied auth enable catches up and applies a write once", async () => {
   const { node } = testService({ nodes: 3 });
   const leader = node.peer(2);
   node.fallBehind();

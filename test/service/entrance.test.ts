@@ -1,4 +1,4 @@
-/** What the entrance does once for a whole call: validation, authentication and counting. */
+/** The steps that the service runs once per call: validation, authentication and counting. */
 import { expect, test } from "bun:test";
 import { etcdCalls } from "../../src/etcd/service";
 import { LEASE_TTL_MS_MAX } from "../../src/model/limits";

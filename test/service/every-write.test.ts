@@ -234,7 +234,7 @@ async function fillDisk(node) {
   while ((await fill()) !== "out_of_space");
 }
 
-/** The leader commits the next write, and dies before this node hears of it. */
+/** Makes the leader commit the next write and crash before this node gets the result. */
 function loseLeaderAfterCommit(node) {
   const { cluster } = node;
   node.intercept = ({ command }, proceed) => {
@@ -287,7 +287,7 @@ describe.each(Object.keys(WAYS))("%s", (name) => {
       const { revision } = node.projection;
       const takesKey = FORMS[frontEnd] !== "etcd" && kind !== "revoke";
       const sender = { token: world.ann, ...(takesKey && { idempotencyKey: "once" }) };
-      // The service gives the writes of a lock a key of their own.
+      // The service gives the writes of a lock their own idempotency key.
       const isRetried = takesKey || !["txn", "revoke"].includes(kind);
       loseLeaderAfterCommit(node);
       expect(await send(world, sender)).toBe(isRetried ? "ok" : "unknown");

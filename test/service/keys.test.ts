@@ -63,7 +63,7 @@ test("reports a failed condition with the key's revision", async () => {
   });
 });
 
-test("a text stands for the bytes of its UTF-8, at most 1,024", () => {
+test("a text key is encoded as UTF-8 and limited to 1,024 bytes", () => {
   expect(keyFromText("é")).toBe(keyOfBytes(new Uint8Array([0xc3, 0xa9])));
   expect(keyFromText("é".repeat(512))).toHaveLength(1_024);
   expect(() => keyFromText("é".repeat(513))).toThrow("the key has 1026 bytes; at most 1024");

@@ -1,4 +1,4 @@
-/** Lock waiters and election observers on a follower that hears its leader but applies nothing. */
+/** Lock waiters and election observers on a connected follower that applies nothing. */
 import { drainMicrotasks } from "bun:jsc";
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";

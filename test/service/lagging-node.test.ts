@@ -1,4 +1,4 @@
-/** Callers without the right, at a node whose copy is too old to know that. */
+/** Unauthorized callers on a node whose local accounts are outdated. */
 
 import { drainMicrotasks } from "bun:jsc";
 import { expect, test } from "bun:test";
@@ -64,7 +64,7 @@ const FORBIDDEN = { code: "forbidden", facts: { outcome: "not_applied" } };
 const REFUSED = { code: "timeout", facts: { outcome: "not_applied" } };
 const learnersAt = (node) => configurationOf(node.running.actor.parts.host.context).learners;
 
-test("the leader refuses changes of members and leader that a lagging node passes on", () => {
+test("the leader authorizes membership and leadership changes from a lagging node", () => {
   const { guarded, leader, settled, sim } = withLaggard({ isEnabled: true });
   expect(settled(guarded.changeMembers(LEARNER))).toMatchObject(REFUSED);
   expect(settled(guarded.transferLeadership(null))).toMatchObject(REFUSED);
@@ -73,7 +73,7 @@ test("the leader refuses changes of members and leader that a lagging node passe
   expect(learnersAt(leader)).toEqual([]);
 });
 
-test("a lagging node passes on no change to a leader of an earlier version", () => {
+test("a lagging node forwards no change to a leader of an earlier version", () => {
   const { follower, guarded, leader, settled } = withLaggard({ isEnabled: true });
   follower.running.actor.parts.view.judgesOperators = () => false;
   const refusal = { code: "timeout", facts: { outcome: "not_applied", retryable: true } };
@@ -82,7 +82,7 @@ test("a lagging node passes on no change to a leader of an earlier version", () 
   expect(learnersAt(leader)).toEqual([]);
 });
 
-test("a lagging node passes on changes of members and leader where no account is needed", () => {
+test("a lagging node forwards cluster changes while authentication is off", () => {
   const { guarded, leader, settled, sim } = withLaggard({ isEnabled: false });
   expect(settled(guarded.changeMembers(LEARNER))).toMatchObject({ isPending: false });
   const successor = sim.others(leader)[1].id;
@@ -92,7 +92,7 @@ test("a lagging node passes on changes of members and leader where no account is
 test.each([
   ["a change of members", (node) => node.changeMembers(LEARNER)],
   ["a transfer", (node) => node.transferLeadership(null)],
-])("refuses %s behind a revocation that is appended and not committed yet", (_, ask) => {
+])("rejects %s after a revocation that is appended but not committed yet", (_, ask) => {
   const { leader, settled, sim } = withLaggard({ isEnabled: true });
   const { handle } = leader.running.actor;
   const access = { isEnabled: true, lastId: 1, accounts: [{ ...administrator, cluster: "none" }] };
@@ -114,7 +114,7 @@ test("a new leader changes no members before it has applied what earlier leaders
   expect(learnersAt(follower)).toEqual([]);
 });
 
-test("a lagging node renews and compacts where no account is needed", () => {
+test("a lagging node renews and compacts while authentication is off", () => {
   const { guarded, lease, settled } = withLaggard({ isEnabled: false });
   expect(settled(guarded.renewLeases([lease]))).toEqual([{ id: lease, ttlMs: 60_000 }]);
   expect(settled(guarded.compactHistory(2))).toMatchObject({ kind: "compacted" });

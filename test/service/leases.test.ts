@@ -30,7 +30,7 @@ describe("a lease", () => {
     expect(node.items.size).toBe(0);
   });
 
-  test("is refused if it does not exist, lasts too long, or exists already", async () => {
+  test("is rejected if it does not exist, has too long a TTL, or already exists", async () => {
     const { call } = testService();
     for (const request of [revoke(7), read(7), set(7)]) {
       expect(await codeOf(call(request))).toBe("lease_not_found");

@@ -1,4 +1,4 @@
-/** What counts as a place in a lock's queue, and what is left of one after a failure. */
+/** Which keys count as entries in a lock's queue, and which remain after a failure. */
 import { describe, expect, test } from "bun:test";
 import { isLockEntry } from "../../src/service/handlers/lock-queue";
 import { testService, text } from "./test-service";
@@ -16,7 +16,7 @@ function service() {
 }
 
 describe("a waiter", () => {
-  test("has a lease of its own renewed on arrival only, and fails when it expires", async () => {
+  test("with its own lease has it renewed only on arrival, and fails when it expires", async () => {
     const { acquire, grant, node } = service();
     await acquire();
     const id = await grant(30);
@@ -34,7 +34,7 @@ describe("a waiter", () => {
     ["other", 10],
     [null, 0],
     [null, 10],
-  ])("whose earlier place stays gets an unknown outcome (key %p, %d ms)", async (key, waitMs) => {
+  ])("whose earlier entry remains gets an unknown outcome (key %p, %d ms)", async (key, waitMs) => {
     const { acquire, grant, node } = service();
     await acquire();
     const lease = { id: await grant() };
@@ -71,8 +71,8 @@ describe("data under the name of a lock", () => {
     expect(await keys()).toEqual([second.key]);
     const missing = { code: "not_found" };
     await expect(locks.release("job", token)).rejects.toMatchObject(missing);
-    const said = { token, value: text("x") };
-    await expect(locks.proclaim("job", said)).rejects.toMatchObject(missing);
+    const proclamation = { token, value: text("x") };
+    await expect(locks.proclaim("job", proclamation)).rejects.toMatchObject(missing);
     for (const key of ["job/status", "job/ff", second.key]) await locks.releaseKey(key);
     expect([...node.items.keys()].sort()).toEqual(["job/ff", "job/progress", "job/status"]);
     expect(leaders).toEqual([null, first.key, second.key, null]);
@@ -113,7 +113,7 @@ describe("data under the name of a lock", () => {
   });
 });
 
-test("entries are recognized as clients of etcd name them", () => {
+test("recognizes lock entries in all naming formats of etcd clients", () => {
   const isEntry = (key, lease) => isLockEntry({ key, lease });
   expect([isEntry("a/ff", 255), isEntry("a/255", 255)]).toEqual([true, true]);
   expect(isEntry("a/-1", 2n ** 64n - 1n)).toBe(true);
@@ -128,7 +128,7 @@ test("a lock waits for a nested one, but a nested one does not wait for it", asy
   expect((await acquire({ name: "two/a" })).key).toStartWith("two/a/");
 });
 
-test("a queue beside data may be longer than the limits of a client's transaction", async () => {
+test("a queue with data under its name may exceed the limits of a client transaction", async () => {
   const { keys, put, grant } = service();
   await put("job/status");
   for (let count = 0; count < 130; count++) {

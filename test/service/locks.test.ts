@@ -5,7 +5,7 @@ import { command, testService, text } from "./test-service";
 
 const NO_VALUE = { kind: "text", text: "" };
 
-/** The services over one node, and how requests for the lock "job" end. */
+/** Starts a service on one node, with helpers that request the lock "job". */
 function service() {
   const { call, locks, node } = testService();
   const leaseOf = (ttlMs) => node.grant(ttlMs);
@@ -18,7 +18,7 @@ const until = async (isSo) => {
 };
 
 describe("a lock", () => {
-  test("is held by one at a time, and refused to others without a trace", async () => {
+  test("has one holder at a time, and a failed attempt leaves no key or lease", async () => {
     const { acquire, locks, node } = service();
     const first = await acquire();
     expect(first.key).toBe(`job/${first.lease.id.toString(16)}`);
@@ -34,7 +34,7 @@ describe("a lock", () => {
     expect(second.token).toBeGreaterThan(first.token);
   });
 
-  test("goes to those who wait in the order in which they came", async () => {
+  test("is granted to waiters in arrival order", async () => {
     const { acquire, locks, node } = service();
     const order = [];
     const holder = await acquire();
@@ -47,14 +47,14 @@ describe("a lock", () => {
     await until(() => node.items.size === 4);
     const queue = await locks.queue("job");
     expect(queue.map(({ value }) => value.text)).toEqual(["", "first", "second", "third"]);
-    // One that gives up lets the next one pass.
+    // A waiter that gives up no longer blocks the next one.
     await locks.release("job", holder.token);
     await Promise.all(waiting);
     expect(order).toEqual(["first", "second", "third"]);
     expect(node.items.size).toBe(0);
   });
 
-  test("is awaited no longer than wanted, and leaves the lease of the client alive", async () => {
+  test("times out after the requested wait, and keeps the client's lease", async () => {
     const { acquire, leaseOf, node } = service();
     const holder = await acquire();
     const id = await leaseOf(60);
@@ -66,7 +66,7 @@ describe("a lock", () => {
     expect(node.projection.leases.get(id)).toBeDefined();
   });
 
-  test("is given up where its client has gone, unless it can come again", async () => {
+  test("leaves the queue when the client disconnects, unless it can retry", async () => {
     const { acquire, locks, node } = service();
     const holder = await acquire();
     const gone = new AbortController();
@@ -84,7 +84,7 @@ describe("a lock", () => {
     expect(await codeOf(acquire({}, { idempotencyKey: "k" }))).toBe("lease_not_found");
   });
 
-  test("whose wait is cut short tells whether the place in line is left behind", async () => {
+  test("reports whether the entry remains queued when the wait is interrupted", async () => {
     for (const [idempotencyKey, isBack, outcome] of [
       [null, true, "not_applied"],
       [null, false, "unknown"],
@@ -103,45 +103,45 @@ describe("a lock", () => {
     }
   });
 
-  test("is given up by a retry with a lease of its own, but not by another request", async () => {
+  test("is abandoned by a retry with its own lease, but not by another request", async () => {
     const { acquire, leaseOf, node } = service();
     const holder = await acquire();
-    const wish = { lease: { id: await leaseOf(5000) }, waitMs: 5000 };
+    const lockOptions = { lease: { id: await leaseOf(5000) }, waitMs: 5000 };
     const gone = new AbortController();
-    const first = codeOf(acquire(wish, { idempotencyKey: "k", signal: gone.signal }));
+    const first = codeOf(acquire(lockOptions, { idempotencyKey: "k", signal: gone.signal }));
     await until(() => node.items.size === 2);
     gone.abort();
     await first;
-    const other = acquire({ ...wish, waitMs: 20 }, { idempotencyKey: "other" });
+    const other = acquire({ ...lockOptions, waitMs: 20 }, { idempotencyKey: "other" });
     expect([await codeOf(other), node.items.size]).toEqual(["lock_held", 2]);
-    const retry = acquire({ ...wish, waitMs: 20 }, { idempotencyKey: "k" });
+    const retry = acquire({ ...lockOptions, waitMs: 20 }, { idempotencyKey: "k" });
     expect(await codeOf(retry)).toBe("lock_held");
     expect([...node.items.keys()]).toEqual([holder.key]);
   });
 
-  test("is not granted to a retry whose first try has released it since", async () => {
+  test("is not granted to a retry whose first attempt has already released it", async () => {
     const { acquire, leaseOf, locks, node } = service();
-    const wish = { lease: { id: await leaseOf(5000) }, waitMs: 20 };
-    const first = await acquire(wish, { idempotencyKey: "k" });
-    expect((await acquire(wish, { idempotencyKey: "k" })).token).toBe(first.token);
+    const lockOptions = { lease: { id: await leaseOf(5000) }, waitMs: 20 };
+    const first = await acquire(lockOptions, { idempotencyKey: "k" });
+    expect((await acquire(lockOptions, { idempotencyKey: "k" })).token).toBe(first.token);
     await locks.release("job", first.token);
     const holder = await acquire();
-    expect(await codeOf(acquire(wish, { idempotencyKey: "k" }))).toBe("lock_held");
+    expect(await codeOf(acquire(lockOptions, { idempotencyKey: "k" }))).toBe("lock_held");
     expect([...node.items.keys()]).toEqual([holder.key]);
   });
 
-  test("is waited for again by a retry whose first try has given up", async () => {
+  test("is requeued by a retry whose first attempt has given up", async () => {
     const { acquire, leaseOf, locks, node } = service();
     const holder = await acquire();
-    const wish = { lease: { id: await leaseOf(5000) }, waitMs: 20 };
-    expect(await codeOf(acquire(wish, { idempotencyKey: "k" }))).toBe("lock_held");
-    const retry = acquire({ ...wish, waitMs: 5000 }, { idempotencyKey: "k" });
+    const lockOptions = { lease: { id: await leaseOf(5000) }, waitMs: 20 };
+    expect(await codeOf(acquire(lockOptions, { idempotencyKey: "k" }))).toBe("lock_held");
+    const retry = acquire({ ...lockOptions, waitMs: 5000 }, { idempotencyKey: "k" });
     await Promise.race([retry, until(() => node.items.size === 2)]);
     await locks.release("job", holder.token);
     expect((await retry).token).toBeGreaterThan(holder.token);
   });
 
-  test("is still waited for by a retry when its first try gives up meanwhile", async () => {
+  test("stays queued for a retry when the first attempt gives up concurrently", async () => {
     const { acquire, leaseOf, locks } = service();
     const holder = await acquire();
     const lease = { id: await leaseOf(5000) };
@@ -154,14 +154,14 @@ describe("a lock", () => {
     expect((await retry).token).not.toBe((await next).token);
   });
 
-  test("keeps the place of a later request when an earlier one is tried again", async () => {
+  test("keeps the entry of a later request when an earlier one is retried", async () => {
     const { acquire, leaseOf, locks, node } = service();
     const holder = await acquire();
-    const wish = { lease: { id: await leaseOf(5000) }, waitMs: 20 };
-    expect(await codeOf(acquire(wish, { idempotencyKey: "k" }))).toBe("lock_held");
-    const later = acquire({ ...wish, waitMs: 5000 }, { idempotencyKey: "later" });
+    const lockOptions = { lease: { id: await leaseOf(5000) }, waitMs: 20 };
+    expect(await codeOf(acquire(lockOptions, { idempotencyKey: "k" }))).toBe("lock_held");
+    const later = acquire({ ...lockOptions, waitMs: 5000 }, { idempotencyKey: "later" });
     await until(() => node.items.size === 2);
-    const late = await codeOf(acquire(wish, { idempotencyKey: "k" }));
+    const late = await codeOf(acquire(lockOptions, { idempotencyKey: "k" }));
     expect([late, node.items.size]).toEqual(["lock_held", 2]);
     await locks.release("job", holder.token);
     await later;
@@ -180,7 +180,7 @@ describe("a lock", () => {
     expect([...node.items.keys()]).toEqual([key]);
   });
 
-  test("goes to the next one at once, though its lease is being renewed", async () => {
+  test("passes to the next waiter immediately, even during a lease renewal", async () => {
     const { acquire, locks, node } = service();
     const holder = await acquire();
     let isRenewing = false;
@@ -195,7 +195,7 @@ describe("a lock", () => {
     expect((await next).token).toBeGreaterThan(holder.token);
   });
 
-  test("lets a former holder write nothing with its token", async () => {
+  test("fences off writes with the token of a former holder", async () => {
     const { acquire, call, locks } = service();
     const { key, token } = await acquire();
     const write = () =>
@@ -211,7 +211,7 @@ describe("a lock", () => {
     expect((await write()).succeeded).toBe(false);
   });
 
-  test("is refused to a lease that ends during a wait without an end", async () => {
+  test("fails an unlimited wait when the waiter's lease expires", async () => {
     const { acquire, leaseOf, node } = service();
     await acquire();
     const id = await leaseOf(30);
@@ -221,7 +221,7 @@ describe("a lock", () => {
     expect(await waiting).toBe("lease_not_found");
   });
 
-  test("lets holders say as much as a value holds, and leave all the same", async () => {
+  test("can be released even if its entries have values of the maximum size", async () => {
     const { acquire, locks, node } = service();
     const most = "x".repeat(1_048_576);
     expect(await codeOf(acquire({ value: text(`${most}x`) }))).toBe("too_large");
@@ -245,7 +245,7 @@ describe("a lock", () => {
   });
 });
 
-test("an election tells every leader, and what it says of itself", async () => {
+test("an election reports every leader and its value", async () => {
   const { acquire, locks } = service();
   const told = [];
   const watch = await locks.observe("job", (message) => {

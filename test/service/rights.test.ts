@@ -1,4 +1,4 @@
-/** Rights that end while a request is under way, on a node that has not heard of it. */
+/** Rights that are revoked during a request, on a node that has not applied the change. */
 import { expect, test } from "bun:test";
 import { AccessTable } from "../../src/model/access";
 import type { Account } from "../../src/model/account";
@@ -36,7 +36,7 @@ const callOn = (node, request) =>
   serviceOn(node.handle, { credentials: { account: ID } }).call(request);
 const codeOf = (error: RequestError) => [error.code, error.facts.outcome];
 
-test("gives no backup to whom it has lost the right to, and lets go of it", async () => {
+test("discards a backup if the caller loses the right in the meantime", async () => {
   const node = oldNode();
   expect(await callOn(node, { kind: "backup" }).catch(codeOf)).toEqual([
     "unauthenticated",
@@ -45,20 +45,20 @@ test("gives no backup to whom it has lost the right to, and lets go of it", asyn
   expect(node.pinnedCopies).toBe(0);
 });
 
-test("shows accounts only as they are, not as they were", async () => {
+test("lists the current accounts, never outdated ones", async () => {
   const node = oldNode();
   expect((await callOn(node, { kind: "accounts" }).catch(codeOf))[0]).toBe("no_leader");
   const removal = { kind: "removeAccount", name: "unknown" };
   expect(await callOn(node, removal).catch(codeOf)).toEqual(["no_leader", "not_applied"]);
 });
 
-test("signs a compaction, so that the log judges it, too", async () => {
+test("records the account in a compaction, so that it is authorized when applied", async () => {
   const node = oldNode();
   await callOn(node, command("compact", { revision: 1 })).catch(codeOf);
   expect(node.seen("compact").map(({ account }) => account)).toEqual([ID]);
 });
 
-test("takes no new secret or right for a wrong one while the node cannot catch up", async () => {
+test("does not call a new secret or right invalid while the node cannot catch up", async () => {
   const { service } = serviceOn(oldNode().handle);
   const login = Buffer.from("ann:secret").toString("base64");
   for (const token of ["balsa_new", login]) {
@@ -75,21 +75,25 @@ test("takes no new secret or right for a wrong one while the node cannot catch u
   ]);
 });
 
-test("tells a watch nothing whose right ends as its node catches up", async () => {
+test("sends no events to a watch whose right is revoked while the node catches up", async () => {
   const node = oldNode();
   node.overrides.watch = (_request, _timeoutMs, sink, done) => {
     node.overrides.access = tableOf();
     sink({ kind: "progress", revision: revision(7) });
     done({ resume() {}, tellProgress() {}, cancel() {} });
   };
-  const told: unknown[] = [];
+  const messages: unknown[] = [];
   const request = { spans: [spanOfPrefix("" as Key)], wantsPrevious: false, from: null };
-  const watching = callOn(node, { kind: "watch", ...request, sink: (one) => told.push(one) > 0 });
+  const watching = callOn(node, {
+    kind: "watch",
+    ...request,
+    sink: (one) => messages.push(one) > 0,
+  });
   expect(await watching.catch(codeOf)).toEqual(["unauthenticated", "not_applied"]);
-  expect(told).toEqual([]);
+  expect(messages).toEqual([]);
 });
 
-test("tells that a member was added, though the caller may not ask about it any more", async () => {
+test("reports an added member even if the caller has since lost its rights", async () => {
   const node = testNode();
   node.intercept = ({ kind }, proceed) =>
     kind === "changeMembers" ? proceed() : Promise.reject(forbidden());

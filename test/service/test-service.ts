@@ -50,7 +50,7 @@ export const range = (key, end = null) => ({
   consistency: "linearizable",
 });
 
-/** The error code that a call ends with, or "ok". */
+/** Returns the error code of a call, or "ok". */
 export const codeOf = (call) =>
   call.then(
     () => "ok",

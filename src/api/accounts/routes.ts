@@ -1,4 +1,4 @@
-/** Accounts and their rights. */
+/** Routes for authentication, accounts and their rights. */
 import { Elysia } from "elysia";
 import { invalidRequest } from "../../model/errors";
 import type { AccountInfo, NewAccount, NewProof } from "../../model/service-request";
@@ -33,26 +33,29 @@ export const accessRoutes = (service: Service, replies: Replies) =>
       "/v1/auth",
       async ({ credentials }) => {
         const own = await service.call(credentials, { kind: "ownAccount" }, callOptions({}));
-        const facts = { enabled: service.node.access.isEnabled, account: own && accountFacts(own) };
-        return replies.json(answerJson(OwnAccessAnswer, facts));
+        const fields = {
+          enabled: service.node.access.isEnabled,
+          account: own && accountFields(own),
+        };
+        return replies.json(answerJson(OwnAccessAnswer, fields));
       },
       {
         query: NoQuery,
         response: { 200: OwnAccessAnswer, ...anyProblems },
-        detail: { summary: "Who the caller is, and what that account may do", tags },
+        detail: { summary: "Get the caller's account and rights", tags },
       },
     )
     .post(
       "/v1/auth/enable",
       async ({ body: { administrator = "admin" }, credentials, query }) => {
         const request = { kind: "enableAuth", administrator } as const;
-        const { administrator: made } = await service.call(
+        const { administrator: created } = await service.call(
           credentials,
           request,
           callOptions(query),
         );
-        const facts = { enabled: true, administrator: made && madeFacts(made) };
-        return replies.json(answerJson(EnabledAnswer, facts));
+        const fields = { enabled: true, administrator: created && newAccountFields(created) };
+        return replies.json(answerJson(EnabledAnswer, fields));
       },
       {
         parse: ({ request }) => readOptionalJsonBody(request, service.clock),
@@ -60,8 +63,8 @@ export const accessRoutes = (service: Service, replies: Replies) =>
         query: TimeoutQuery,
         response: { 200: EnabledAnswer, ...changeProblems },
         detail: {
-          summary: "Have every request need an account",
-          description: "Makes an administrator, unless there is one, and tells its token once.",
+          summary: "Turn authentication on",
+          description: "Creates an administrator if there is none, and returns its token once.",
           tags,
         },
       },
@@ -76,7 +79,7 @@ export const accessRoutes = (service: Service, replies: Replies) =>
         parse: "none",
         query: TimeoutQuery,
         response: { 200: OwnAccessAnswer, ...changeProblems },
-        detail: { summary: "Let everybody do everything; the accounts stay", tags },
+        detail: { summary: "Turn authentication off and keep the accounts", tags },
       },
     )
     .use(accountRoutes(service, replies))
@@ -89,13 +92,13 @@ const accountRoutes = (service: Service, replies: Replies) =>
       "/v1/auth/accounts",
       async ({ credentials, query }) => {
         const all = await service.call(credentials, { kind: "accounts" }, callOptions(query));
-        const facts = { enabled: all.isEnabled, items: all.accounts.map(accountFacts) };
-        return replies.json(answerJson(AccountsAnswer, facts));
+        const fields = { enabled: all.isEnabled, items: all.accounts.map(accountFields) };
+        return replies.json(answerJson(AccountsAnswer, fields));
       },
       {
         query: TimeoutQuery,
         response: { 200: AccountsAnswer, ...anyProblems },
-        detail: { summary: "All accounts, without their secrets", tags },
+        detail: { summary: "List all accounts, without their secrets", tags },
       },
     )
     .post(
@@ -103,9 +106,9 @@ const accountRoutes = (service: Service, replies: Replies) =>
       async ({ body, credentials, query }) => {
         const { cluster = "none", name, read = [], write = [] } = body;
         const rights = readRights({ cluster, read, write });
-        const request = { kind: "addAccount", name, rights, proof: proofIn(body) } as const;
-        const made = await service.call(credentials, request, callOptions(query));
-        return replies.json(answerJson(MadeAccountAnswer, madeFacts(made)));
+        const request = { kind: "addAccount", name, rights, proof: readAuthMethod(body) } as const;
+        const created = await service.call(credentials, request, callOptions(query));
+        return replies.json(answerJson(MadeAccountAnswer, newAccountFields(created)));
       },
       {
         parse: ({ request }) => readJsonBody(request, service.clock),
@@ -124,7 +127,7 @@ const accountRoutes = (service: Service, replies: Replies) =>
           rights: readRights(body),
         } as const;
         const { account } = await service.call(credentials, request, callOptions(query));
-        return replies.json(answerJson(AccountAnswer, accountFacts(account)));
+        return replies.json(answerJson(AccountAnswer, accountFields(account)));
       },
       {
         parse: ({ request }) => readJsonBody(request, service.clock),
@@ -132,7 +135,7 @@ const accountRoutes = (service: Service, replies: Replies) =>
         body: RightsBody,
         query: TimeoutQuery,
         response: { 200: AccountAnswer, 404: Problem, ...changeProblems },
-        detail: { summary: "Give an account other rights in place of those it has", tags },
+        detail: { summary: "Replace the rights of an account", tags },
       },
     )
     .delete(
@@ -145,7 +148,7 @@ const accountRoutes = (service: Service, replies: Replies) =>
         params: AccountParams,
         query: TimeoutQuery,
         response: { 200: RemovedAccountAnswer, 404: Problem, ...changeProblems },
-        detail: { summary: "Remove an account: its secret is worth nothing any more", tags },
+        detail: { summary: "Remove an account and invalidate its credentials", tags },
       },
     );
 
@@ -159,7 +162,7 @@ const passwordRoutes = (service: Service, replies: Replies) =>
         password: body.password,
       } as const;
       const { account } = await service.call(credentials, request, callOptions(query));
-      return replies.json(answerJson(AccountAnswer, accountFacts(account)));
+      return replies.json(answerJson(AccountAnswer, accountFields(account)));
     },
     {
       parse: ({ request }) => readJsonBody(request, service.clock),
@@ -177,21 +180,21 @@ const readRights = ({ cluster, read, write }: typeof RightsBody.static) => ({
   write: write.map(prefixFromText),
 });
 
-/** How the new account is to show itself. **Errors**: `invalid_request`. */
-function proofIn(body: typeof AccountBody.static): NewProof {
+/** Reads the authentication method of a new account. Throws `invalid_request`. */
+function readAuthMethod(body: typeof AccountBody.static): NewProof {
   const { certificate, expires_at: expiresAt, password } = body;
   const given = [certificate, expiresAt, password].filter((one) => one !== undefined);
   if (given.length > 1) {
-    throw invalidRequest("body: password, certificate and expires_at exclude each other");
+    throw invalidRequest("body: set only one of password, certificate and expires_at");
   }
   if (password !== undefined) return { kind: "password", password };
   if (certificate) return { kind: "certificate" };
   const expiresMs = expiresAt === undefined ? null : Date.parse(expiresAt);
-  if (Number.isNaN(expiresMs)) throw invalidRequest("body: expires_at is no time");
+  if (Number.isNaN(expiresMs)) throw invalidRequest("body: expires_at is not a valid time");
   return { kind: "token", expiresMs };
 }
 
-const accountFacts = ({ cluster, expiresMs, kind, name, read, write }: AccountInfo) => ({
+const accountFields = ({ cluster, expiresMs, kind, name, read, write }: AccountInfo) => ({
   name,
   proof: kind,
   read: read.map(shownKey),
@@ -200,4 +203,4 @@ const accountFacts = ({ cluster, expiresMs, kind, name, read, write }: AccountIn
   expiresAt: expiresMs === null ? null : new Date(expiresMs).toISOString(),
 });
 
-const madeFacts = ({ account, token }: NewAccount) => ({ ...accountFacts(account), token });
+const newAccountFields = ({ account, token }: NewAccount) => ({ ...accountFields(account), token });

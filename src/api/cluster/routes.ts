@@ -1,4 +1,4 @@
-/** The members of the cluster and its leader. */
+/** Routes for cluster membership and leadership transfer. */
 import { Elysia } from "elysia";
 import type { MemberStatus, Members } from "../../model/cluster-status";
 import { nodeId } from "../../model/types";
@@ -40,7 +40,7 @@ export const clusterRoutes = (service: Service, replies: Replies) =>
       {
         query: TimeoutQuery,
         response: { 200: MembersAnswer, ...anyProblems },
-        detail: { summary: "Who takes part, as this node's log has it", tags },
+        detail: { summary: "List the members according to this node's log", tags },
       },
     )
     .get(
@@ -54,7 +54,7 @@ export const clusterRoutes = (service: Service, replies: Replies) =>
         params: MemberParams,
         query: TimeoutQuery,
         response: { 200: MemberAnswer, 404: Problem, ...anyProblems },
-        detail: { summary: "One member, and where it stands", tags },
+        detail: { summary: "Get a member and its state", tags },
       },
     )
     .use(changeRoutes(service, replies))
@@ -74,7 +74,7 @@ export const clusterRoutes = (service: Service, replies: Replies) =>
         query: TimeoutQuery,
         response: { 200: TransferAnswer, 404: Problem, ...changeProblems },
         detail: {
-          summary: "Have the leader hand over, to a certain voter or to the best one",
+          summary: "Transfer leadership to the given voter, or to the best candidate",
           tags,
         },
       },
@@ -103,9 +103,9 @@ const changeRoutes = (service: Service, replies: Replies) =>
         detail: {
           summary: "Add a node",
           description:
-            "As a learner first, which is promoted by itself once it keeps up. Answers 202 with " +
-            "the member as it stands, and with `Location`, where to ask again; with `wait=true` " +
-            "200 once it is what it is to become. Its node is started with `--join`.",
+            "The node joins as a learner and is promoted when caught up. Responds with 202, " +
+            "the member's state and a `Location` to poll. With `wait=true`, responds with " +
+            "200 once the member has reached its final state. Start the node with `--join`.",
           tags,
         },
       },
@@ -130,8 +130,8 @@ const changeRoutes = (service: Service, replies: Replies) =>
         query: TimeoutQuery,
         response: { 200: MemberAnswer, 404: Problem, ...changeProblems },
         detail: {
-          summary: "Move a member to another address, or promote it",
-          description: "One of the two: each is an entry in the log of its own.",
+          summary: "Change a member's address, or promote it",
+          description: "Make one change per request, because each is a separate log entry.",
           tags,
         },
       },
@@ -157,23 +157,27 @@ const changeRoutes = (service: Service, replies: Replies) =>
         query: RemoveMemberQuery,
         response: { 200: RemovedAnswer, 202: RemovedAnswer, 404: Problem, ...changeProblems },
         detail: {
-          summary: "Remove a member, the leader too",
+          summary: "Remove a member, which may be the leader",
           description:
-            "For good: its id is never used again. 202 where it is done by force and waits for " +
-            "those who are left.",
+            "Removal is permanent, and the ID is never reused. Responds with 202 if a forced " +
+            "removal is still waiting for the remaining members.",
           tags,
         },
       },
     );
 
-const memberFacts = ({ stays, ...member }: MemberStatus) => ({
+const memberFields = ({ stays, ...member }: MemberStatus) => ({
   ...member,
   address: member.apiAddress,
   voter: member.state === "voter",
   staysLearner: stays,
 });
 
-const memberJson = (member: MemberStatus) => answerJson(MemberAnswer, memberFacts(member));
+const memberJson = (member: MemberStatus) => answerJson(MemberAnswer, memberFields(member));
 
 const membersJson = ({ isCommitted, members, ...view }: Members) =>
-  answerJson(MembersAnswer, { ...view, committed: isCommitted, members: members.map(memberFacts) });
+  answerJson(MembersAnswer, {
+    ...view,
+    committed: isCommitted,
+    members: members.map(memberFields),
+  });

@@ -1,4 +1,4 @@
-/** A node's committed log, its snapshots, and backups. */
+/** Routes for a node's committed log, snapshots and backups. */
 
 import { Elysia } from "elysia";
 import { decodeCommandIn } from "../../codec/entries";
@@ -29,7 +29,7 @@ export const storageRoutes = (service: Service, replies: Replies) =>
       "/v1/log",
       async ({ credentials, query }) => {
         const options = callOptions(query);
-        // A page may have 4 MiB.
+        // A page can be 4 MiB, so let other work run first.
         await nextTurn(service.clock);
         const from = query.from === undefined ? null : logIndex(query.from);
         const request = { kind: "log", from, limit: query.limit ?? LOG_ITEMS_DEFAULT } as const;
@@ -38,7 +38,7 @@ export const storageRoutes = (service: Service, replies: Replies) =>
       {
         query: LogQuery,
         response: { 200: LogAnswer, 410: Problem, ...anyProblems },
-        detail: { summary: "This node's committed entries", tags: ["Cluster"] },
+        detail: { summary: "List this node's committed log entries", tags: ["Cluster"] },
       },
     )
     .post(
@@ -53,10 +53,10 @@ export const storageRoutes = (service: Service, replies: Replies) =>
         query: TimeoutQuery,
         response: { 200: SnapshotAnswer, ...anyProblems, 504: Problem, 507: Problem },
         detail: {
-          summary: "Have this node take a snapshot now",
+          summary: "Take a snapshot on this node",
           description:
-            "Answers with the newest snapshot once it is durable; the present one where nothing " +
-            "was applied since.",
+            "Returns the snapshot once it is durable. If nothing was applied since the last " +
+            "snapshot, returns that one.",
           tags: ["Cluster"],
         },
       },
@@ -75,20 +75,20 @@ export const storageRoutes = (service: Service, replies: Replies) =>
       { query: TimeoutQuery, detail: backupDetail },
     );
 
-/** Written out, because a response schema would make the answer JSON. */
+/** Written by hand, because a response schema would declare the response as JSON. */
 const backupDetail = {
-  summary: "Everything, consistent at one revision",
+  summary: "Download a consistent backup of the whole store",
   description:
-    "A file for `--restore`, which founds a new cluster. Everything that was acknowledged " +
-    "before the request is in it; `timeout` bounds the wait for its beginning.",
+    "Returns a file for `--restore`, which creates a new cluster. It contains every write that " +
+    "was acknowledged before the request. `timeout` limits the wait for the first byte.",
   tags: ["Cluster"],
   responses: {
     200: {
-      description: "The file.",
+      description: "The backup file.",
       content: { "application/octet-stream": { schema: { type: "string" as const } } },
     },
     ...Object.fromEntries(
-      Object.keys(readProblems).map((status) => [status, { description: "A problem." }]),
+      Object.keys(readProblems).map((status) => [status, { description: "An error." }]),
     ),
   },
 };
@@ -100,7 +100,7 @@ function logJson({ commitIndex, entries: found, from, outcomes }: LogPage): stri
   return `{"items":[${items.join(",")}],"next_from":${next},"commit_index":${commitIndex}}`;
 }
 
-/** The first entries that fit on a page, at least one. */
+/** Returns the leading entries that fit on a page, and always at least one. */
 function withinBytes(entries: readonly LogEntry[]): readonly LogEntry[] {
   let bytes = 0;
   const end = entries.findIndex(({ record }, at) => {
@@ -111,8 +111,8 @@ function withinBytes(entries: readonly LogEntry[]): readonly LogEntry[] {
 }
 
 function entryJson(entry: LogEntry, outcome: EntryOutcome | null): string {
-  const place = `"index":${entry.index},"term":${entry.term}`;
-  return `{${place},${contentMembers(entry)},${outcomeMembers(outcome)}}`;
+  const position = `"index":${entry.index},"term":${entry.term}`;
+  return `{${position},${contentMembers(entry)},${outcomeMembers(outcome)}}`;
 }
 
 function contentMembers(entry: LogEntry): string {

@@ -1,4 +1,4 @@
-/** Leases: keys that are set with one end with it. */
+/** Routes for leases. Keys that are attached to a lease are deleted when it expires. */
 import { Elysia } from "elysia";
 import { parseDurationMs } from "../../base/durations";
 import type { LeaseStatus } from "../../model/lease";
@@ -61,13 +61,13 @@ export const leaseRoutes = (service: Service, replies: Replies) =>
         const last = page.more ? page.leases.at(-1) : undefined;
         const nextAfter = last === undefined ? null : `${last.id}`;
         const { revision } = page;
-        const facts = { items: page.leases.map(statusFacts), nextAfter, revision };
-        return replies.json(answerJson(LeasesAnswer, facts), { revision });
+        const fields = { items: page.leases.map(leaseStatusFields), nextAfter, revision };
+        return replies.json(answerJson(LeasesAnswer, fields), { revision });
       },
       {
         query: LeasesQuery,
         response: { 200: LeasesAnswer, ...keyReadProblems },
-        detail: { summary: "List leases in the order of their numbers", tags },
+        detail: { summary: "List leases in order of ID", tags },
       },
     )
     .get(
@@ -75,13 +75,13 @@ export const leaseRoutes = (service: Service, replies: Replies) =>
       async ({ credentials, params, query }) => {
         const read = readRequest(readLease(params.lease));
         const lease = await service.call(credentials, read, callOptions(query));
-        return replies.json(answerJson(LeaseStatusAnswer, statusFacts(lease)));
+        return replies.json(answerJson(LeaseStatusAnswer, leaseStatusFields(lease)));
       },
       {
         params: LeaseParams,
         query: TimeoutQuery,
         response: { 200: LeaseStatusAnswer, 404: Problem, ...keyReadProblems },
-        detail: { summary: "A lease, the time it has left, and its keys", tags },
+        detail: { summary: "Get a lease with its remaining TTL and its keys", tags },
       },
     )
     .delete(
@@ -98,7 +98,7 @@ export const leaseRoutes = (service: Service, replies: Replies) =>
         params: LeaseParams,
         query: TimeoutQuery,
         response: { 200: RevokeAnswer, 404: Problem, ...leaseProblems },
-        detail: { summary: "End a lease, and delete its keys", tags },
+        detail: { summary: "Revoke a lease and delete its keys", tags },
       },
     );
 
@@ -118,7 +118,7 @@ const renewalRoutes = (service: Service, replies: Replies) =>
         params: LeaseParams,
         query: TimeoutQuery,
         response: { 200: LeaseAnswer, 404: Problem, ...leaseProblems },
-        detail: { summary: "Renew a lease: give it its whole time again", tags },
+        detail: { summary: "Renew a lease, which resets its TTL", tags },
       },
     )
     .post(
@@ -133,7 +133,7 @@ const renewalRoutes = (service: Service, replies: Replies) =>
         body: RenewBody,
         query: TimeoutQuery,
         response: { 200: RenewedAnswer, ...leaseProblems },
-        detail: { summary: "Renew many leases: give each its whole time again", tags },
+        detail: { summary: "Renew several leases at once", tags },
       },
     );
 
@@ -153,10 +153,10 @@ const renewRequest = (leases: readonly LeaseId[]) =>
     isUrgent: false,
   }) as const;
 
-/** Numbers of leases go as text: other clients of the same cluster may choose longer ones. */
+/** Lease IDs are sent as strings, because etcd clients may choose IDs above 2^53. */
 export const grantedFacts = ({ id, ttlMs }: GrantedLease) => ({ lease: `${id}`, ttlMs });
 
-const statusFacts = (lease: LeaseStatus) => ({
+const leaseStatusFields = (lease: LeaseStatus) => ({
   ...grantedFacts(lease),
   expiresInMs: Math.ceil(lease.expiresInMs),
   keyCount: lease.keyCount,

@@ -1,4 +1,4 @@
-/** Locks, and elections: locks whose holder says something of itself. */
+/** Routes for locks and elections. An election is a lock whose holder publishes a value. */
 
 import { Elysia } from "elysia";
 import { utf8Bytes } from "../../base/bytes";
@@ -27,18 +27,18 @@ import {
 const tags = ["Coordination"];
 const { 412: _, 422: mismatch, ...changeProblems } = writeProblems;
 const lockProblems = { 404: Problem, 409: Problem, ...changeProblems, 422: mismatch };
-const WAITS =
-  "With `wait` the request waits in turn, and gets a 409 when the time is up. Renew a lease that " +
-  "you pass while you wait. The node renews a lease that it grants for `ttl` until it responds.";
+const WAIT_DESCRIPTION =
+  "With `wait`, the request joins the queue and fails with 409 when the wait times out. If you " +
+  "pass a lease, renew it while waiting. With `ttl`, the node renews the lease until it responds.";
 
-interface Wish {
+interface AcquireContext {
   readonly credentials: Credentials;
   readonly request: Request;
   readonly params: (typeof LockParams)["static"];
   readonly query: (typeof LockQuery)["static"];
 }
 
-interface Release extends Pick<Wish, "credentials" | "params"> {
+interface ReleaseContext extends Pick<AcquireContext, "credentials" | "params"> {
   readonly query: (typeof ReleaseQuery)["static"];
 }
 
@@ -46,12 +46,12 @@ export interface LockRouteParts {
   readonly service: Service;
   readonly replies: Replies;
   readonly streams: WatchStreams;
-  /** Has the connection of a request stay, however long nothing is sent on it. */
+  /** Disables the idle timeout of the request's connection. */
   readonly keepOpen: (request: Request) => void;
 }
 
 export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRouteParts) => {
-  const acquire = async ({ credentials, params: { name }, query, request }: Wish) => {
+  const acquire = async ({ credentials, params: { name }, query, request }: AcquireContext) => {
     const waitMs = readWaitMs(query.wait);
     const options = { ...callOptions(query), connection: request };
     const idempotencyKey = request.headers.get("idempotency-key");
@@ -59,10 +59,10 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
     const body = await readLockBody(request, service.clock);
     keepOpen(request);
     const { key, lease, token } = await service.call(credentials, { ...lock, ...body }, options);
-    const facts = { name, ...keyFieldsOf(key), token, ...grantedFacts(lease) };
-    return replies.json(answerJson(LockAnswer, facts));
+    const fields = { name, ...keyFieldsOf(key), token, ...grantedFacts(lease) };
+    return replies.json(answerJson(LockAnswer, fields));
   };
-  const release = async ({ credentials, params: { name }, query }: Release) => {
+  const release = async ({ credentials, params: { name }, query }: ReleaseContext) => {
     const unlock = {
       kind: "unlock",
       name: keyFromText(name),
@@ -71,7 +71,7 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
     await service.call(credentials, unlock, callOptions(query));
     return replies.json(`{${nameMember(name)},"token":${query.token}}`);
   };
-  const queueOf = (credentials: Credentials, name: string, timeout: string | undefined) =>
+  const readQueue = (credentials: Credentials, name: string, timeout: string | undefined) =>
     service.call(
       credentials,
       { kind: "lockQueue", name: keyFromText(name) },
@@ -80,23 +80,23 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
 
   return new Elysia({ normalize: false })
     .decorate(requestState)
-    .post("/v1/locks/:name", acquire, acquiring("Take a lock"))
+    .post("/v1/locks/:name", acquire, acquireRoute("Acquire a lock"))
     .get(
       "/v1/locks/:name",
       async ({ credentials, params: { name }, query }) => {
-        const [holder = null, ...waiting] = await queueOf(credentials, name, query.timeout);
-        const members = `"holder":${placeJson(holder)},"waiting":[${waiting.map(placeJson)}]`;
+        const [holder = null, ...waiting] = await readQueue(credentials, name, query.timeout);
+        const members = `"holder":${entryJson(holder)},"waiting":[${waiting.map(entryJson)}]`;
         return replies.json(`{${nameMember(name)},${members}}`);
       },
       {
         params: LockParams,
         query: TimeoutQuery,
         response: { 200: LockQueueAnswer, ...readProblems },
-        detail: { summary: "Who holds a lock, and who waits for it", tags },
+        detail: { summary: "Get the holder of a lock and its waiters", tags },
       },
     )
-    .delete("/v1/locks/:name", release, releasing("Release a lock, or give up waiting for it"))
-    .post("/v1/elections/:name", acquire, acquiring("Stand for election, and be elected"))
+    .delete("/v1/locks/:name", release, releaseRoute("Release a lock, or leave its queue"))
+    .post("/v1/elections/:name", acquire, acquireRoute("Campaign for leadership"))
     .put(
       "/v1/elections/:name",
       async ({ credentials, params: { name }, query, request }) => {
@@ -111,7 +111,7 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
         params: LockParams,
         query: TimeoutQuery,
         response: { 200: ReleaseAnswer, 404: Problem, ...changeProblems },
-        detail: { summary: "Change what a candidate says of itself", tags },
+        detail: { summary: "Update the value that a candidate publishes", tags },
       },
     )
     .get(
@@ -120,7 +120,7 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
         if (wantsType(request, EVENT_STREAM)) {
           return observe(credentials, { name, timeout: query.timeout }, request);
         }
-        const [leader = null] = await queueOf(credentials, name, query.timeout);
+        const [leader = null] = await readQueue(credentials, name, query.timeout);
         return replies.json(leaderJson(name, leader));
       },
       {
@@ -128,15 +128,15 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
         query: TimeoutQuery,
         response: { 200: LeaderAnswer, 429: Problem, ...readProblems },
         detail: {
-          summary: "Who leads",
+          summary: "Get the leader of an election",
           description:
-            `With \`Accept: ${EVENT_STREAM}\` it is a stream of server-sent events: ` +
-            "`leader` at once, and whenever the leader or its value changes.",
+            `With \`Accept: ${EVENT_STREAM}\`, streams server-sent events: a ` +
+            "`leader` event immediately, and another whenever the leader or its value changes.",
           tags,
         },
       },
     )
-    .delete("/v1/elections/:name", release, releasing("Resign"));
+    .delete("/v1/elections/:name", release, releaseRoute("Resign"));
 
   async function observe(
     credentials: Credentials,
@@ -157,15 +157,15 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
   }
 };
 
-const acquiring = (summary: string) => ({
+const acquireRoute = (summary: string) => ({
   parse: "none" as const,
   body: LockBody,
   params: LockParams,
   query: LockQuery,
   response: { 200: LockAnswer, ...lockProblems },
-  detail: { summary, description: WAITS, tags },
+  detail: { summary, description: WAIT_DESCRIPTION, tags },
 });
-const releasing = (summary: string) => ({
+const releaseRoute = (summary: string) => ({
   params: LockParams,
   query: ReleaseQuery,
   response: { 200: ReleaseAnswer, 404: Problem, ...changeProblems },
@@ -175,11 +175,11 @@ const releasing = (summary: string) => ({
 const nameMember = (name: string): string => `"name":${JSON.stringify(name)}`;
 
 const leaderJson = (name: string, leader: LockEntry | null): string =>
-  `{${nameMember(name)},"leader":${placeJson(leader)}}`;
+  `{${nameMember(name)},"leader":${entryJson(leader)}}`;
 
-function placeJson(place: LockEntry | null): string {
-  if (place === null) return "null";
-  const { key, lease, token, value } = place;
-  const ends = lease === undefined ? "" : `,"lease":"${lease}"`;
-  return `{${keyMember(key)},"token":${token}${ends},${valueMembers(value)}}`;
+function entryJson(lockEntry: LockEntry | null): string {
+  if (lockEntry === null) return "null";
+  const { key, lease, token, value } = lockEntry;
+  const leaseField = lease === undefined ? "" : `,"lease":"${lease}"`;
+  return `{${keyMember(key)},"token":${token}${leaseField},${valueMembers(value)}}`;
 }

@@ -1,47 +1,46 @@
-/** The files of the page, and its HTML. */
+/** The dashboard's static files, HTML document and content security policy. */
 import type { Address } from "../../model/types";
 
-/** One file of the page, under a name that changes with its content. */
+/** A static file of the dashboard. Its name contains a hash of its content. */
 export interface Asset {
   /** Such as `page-1f0c….js`. */
   readonly name: string;
   readonly type: string;
   readonly plain: Uint8Array<ArrayBuffer>;
   readonly gzipped: Uint8Array<ArrayBuffer>;
-  /** Of the content, without quotes. */
+  /** Hash of the content, without quotes. */
   readonly hash: string;
 }
 
-/** The files of the page, by what they do. */
 export interface Assets {
   readonly script: Asset;
   readonly style: Asset;
-  /** Lays charts out, in a thread of its own. */
+  /** The web worker that computes chart layouts. */
   readonly layoutWorker: Asset;
-  /** Holds the nodes' live streams for all tabs. */
+  /** The shared worker that holds the nodes' live streams for all tabs. */
   readonly streamWorker: Asset;
   readonly icon: Asset;
 }
 
-/** The files that the API serves. They are an input, because only Bun can bundle and read them. */
+/** The files that the API serves. They are passed in because only Bun can bundle and read them. */
 export interface StaticFiles {
-  /** **Errors**: the page does not build. */
+  /** Rejects if the dashboard fails to build. */
   dashboard(): Promise<Assets>;
   /** A file of the package `swagger-ui-dist`. */
   swagger(name: string): Blob;
 }
 
-/** Where the assets are, under the content's own name. */
+/** The URL path under which assets are served. */
 export const ASSET_PATH = "/dashboard/";
 
-/** An address that a policy can name. It cannot name an IPv6 address. */
+/** Matches addresses that a content security policy can express, which excludes IPv6. */
 const HOST_SOURCE = /^[A-Za-z0-9.-]+:\d{1,5}$/;
 
 /** The members' addresses that the page may connect to. */
 export const reachableFrom = (announced: readonly Address[]): readonly Address[] =>
   [...new Set(announced)].filter((address) => HOST_SOURCE.test(address)).sort();
 
-/** Allows connections to the members, and the page's own code, only. */
+/** Returns a policy that allows only the dashboard's own code, and connections to members. */
 export const pagePolicy = (members: readonly Address[]): string =>
   [
     "default-src 'none'",
@@ -55,7 +54,7 @@ export const pagePolicy = (members: readonly Address[]): string =>
     "frame-ancestors 'none'",
   ].join("; ");
 
-/** The addresses need no escaping: see `HOST_SOURCE`. */
+/** Renders the HTML. The addresses need no escaping because they match `HOST_SOURCE`. */
 export const pageDocument = (
   { icon, layoutWorker, script, streamWorker, style }: Assets,
   members: readonly Address[],

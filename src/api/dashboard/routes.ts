@@ -15,10 +15,10 @@ import {
   type StaticFiles,
 } from "./assets";
 
-/** For a year, because a file with other content has another name. */
-const FOR_GOOD = "public, max-age=31536000, immutable";
-/** Browsers compare the document each time, because it names the present files. */
-const COMPARED = "no-cache";
+/** Assets are cached for a year, because their names change with their content. */
+const CACHE_FOREVER = "public, max-age=31536000, immutable";
+/** Browsers revalidate the document every time, because it refers to the current assets. */
+const REVALIDATE = "no-cache";
 
 export const dashboardRoutes = (
   addresses: KnownAddresses,
@@ -31,8 +31,8 @@ export const dashboardRoutes = (
     const document = pageDocument(await files.dashboard(), members);
     const tag = `"${sha256(document)}"`;
     const headers = {
-      ...SAFELY,
-      "Cache-Control": COMPARED,
+      ...SECURITY_HEADERS,
+      "Cache-Control": REVALIDATE,
       "Content-Security-Policy": pagePolicy(members),
       ETag: tag,
     };
@@ -45,7 +45,7 @@ export const dashboardRoutes = (
   return new Elysia({ normalize: false })
     .get("/", ({ request }) => page(request), {
       query: NoQuery,
-      detail: { summary: "The dashboard, as a page", tags: ["Inspection"] },
+      detail: { summary: "Open the dashboard", tags: ["Inspection"] },
     })
     .get(
       `${ASSET_PATH}:file`,
@@ -59,14 +59,14 @@ export const dashboardRoutes = (
     );
 };
 
-const SAFELY = { "X-Content-Type-Options": "nosniff", "Referrer-Policy": "no-referrer" };
+const SECURITY_HEADERS = { "X-Content-Type-Options": "nosniff", "Referrer-Policy": "no-referrer" };
 
 function fileReply(replies: Replies, { gzipped, hash, plain, type }: Asset, request: Request) {
   const isGzipped = (weightOf(request.headers.get("accept-encoding") ?? "", "gzip") ?? 0) > 0;
   const tag = isGzipped ? `"${hash}-gzip"` : `"${hash}"`;
   const headers = {
-    ...SAFELY,
-    "Cache-Control": FOR_GOOD,
+    ...SECURITY_HEADERS,
+    "Cache-Control": CACHE_FOREVER,
     ETag: tag,
     Vary: "Accept-Encoding",
     ...(isGzipped && { "Content-Encoding": "gzip" }),

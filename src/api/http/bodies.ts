@@ -1,4 +1,4 @@
-/** Reads the bodies of requests. */
+/** Reads and validates request bodies. The readers throw `invalid_request` for bad input. */
 
 import type { TSchema } from "@sinclair/typebox";
 import { type TypeCheck, TypeCompiler } from "@sinclair/typebox/compiler";
@@ -19,18 +19,18 @@ import { readLease } from "./requests";
 import { nextTurn } from "./streams";
 import { parseStrictJson } from "./strict-json";
 
-/** Reads the body as JSON, whatever its content type. **Errors**: `invalid_request`. */
+/** Reads the body as JSON, regardless of its content type. */
 export async function readJsonBody(request: Request, clock: Clock): Promise<unknown> {
   return parseStrictJson(decodeJson(await readBytes(request, clock))).parsed;
 }
 
-/** Likewise, and returns an empty object where there is no body. **Errors**: `invalid_request`. */
+/** Reads the body as JSON. Returns an empty object if the body is empty. */
 export async function readOptionalJsonBody(request: Request, clock: Clock): Promise<unknown> {
   const text = decodeJson(await readBytes(request, clock));
   return text === "" ? {} : parseStrictJson(text).parsed;
 }
 
-/** Reads the body of `POST /v1/txn`. **Errors**: `invalid_request`. */
+/** Reads the body of `POST /v1/txn`. */
 export const readTxnBody = async (request: Request, clock: Clock): Promise<Txn> =>
   readTxn(parseStrictJson(decodeJson(await readBytes(request, clock))));
 
@@ -44,71 +44,76 @@ export interface KeyAndValue {
   readonly lease?: LeaseId | undefined;
 }
 
-/** Reads the body of `POST /set`. **Errors**: `invalid_request`. */
+/** Reads the body of `POST /set`. */
 export async function readSetBody(request: Request, clock: Clock): Promise<KeyAndValue> {
   const { body, value } = parseWithValue(await readBytes(request, clock), setBody);
   return { key: keyFromText(body.key), value };
 }
 
-/** Reads what a request for a lock says, which may be nothing. **Errors**: `invalid_request`. */
+/** Reads the optional body of a lock request. */
 export async function readLockBody(
   request: Request,
   clock: Clock,
 ): Promise<Pick<LockRequest, "lease" | "value">> {
   const { body, value: written } = parseWithValue(await readBytes(request, clock), lockBody, "{}");
   const { encoding, lease, ttl } = body;
-  const value = encoding === undefined ? written : bytesIn(written);
+  const value = encoding === undefined ? written : decodeBase64Value(written);
   if (lease === undefined) {
     const ttlMs = ttl === undefined ? LOCK_TTL_MS_DEFAULT : (parseDurationMs(ttl) ?? 0);
     return { lease: { ttlMs }, value };
   }
-  if (ttl !== undefined) throw invalidRequest("body: ttl and lease exclude each other");
+  if (ttl !== undefined) throw invalidRequest("body: set either ttl or lease, not both");
   return { lease: { id: readLease(lease) }, value };
 }
 
-function bytesIn(value: Value): Value {
-  if (value.kind !== "text") throw invalidRequest("body value: base64 is a string");
+function decodeBase64Value(value: Value): Value {
+  if (value.kind !== "text") throw invalidRequest("body value: a base64 value must be a string");
   return { kind: "bytes", bytes: bytesOfBase64(value.text, "body value") };
 }
 
-/** **Errors**: `invalid_request`. */
+/** Reads the body of `PUT /v1/elections/{name}`. */
 export async function readProclaimBody(request: Request, clock: Clock) {
   const { body, value } = parseWithValue(await readBytes(request, clock), proclaimBody);
   return { token: body.token, value };
 }
 
 /**
- * Parses a body with a member `value`, which stays as it is written; an empty text without one.
- * `absent` stands for a body that is empty.
+ * Parses a JSON body and preserves the source text of its `value` field, which defaults to an empty
+ * string. An empty body is parsed as `defaultJson`.
  */
 function parseWithValue<Schema extends TSchema>(
   bytes: Uint8Array,
   check: TypeCheck<Schema>,
-  absent = "",
+  defaultJson = "",
 ) {
-  const json = decodeJson(bytes) || absent;
+  const json = decodeJson(bytes) || defaultJson;
   const { memberEdges, parsed, text } = parseStrictJson(json);
   const body: unknown = parsed;
   if (!check.Check(body)) {
     throw invalidPart({ type: "body", valueError: check.Errors(body).First() });
   }
-  // No name looks like a number, so JavaScript keeps the members in the order of the text.
-  const place = Object.keys(parsed ?? {}).indexOf("value");
-  const { [place]: stored = "" } = Object.values(parsed ?? {});
+  // No field name is numeric, so `Object.keys` returns the names in source order.
+  const valueIndex = Object.keys(parsed ?? {}).indexOf("value");
+  const { [valueIndex]: stored = "" } = Object.values(parsed ?? {});
   const value: Value =
     typeof stored === "string"
       ? { kind: "text", text: stored }
-      : { kind: "json", json: text.slice(memberEdges[2 * place], memberEdges[2 * place + 1]) };
+      : {
+          kind: "json",
+          json: text.slice(memberEdges[2 * valueIndex], memberEdges[2 * valueIndex + 1]),
+        };
   return { body, value };
 }
 
 /**
- * Reads a value by its content type. A JSON string becomes text; other JSON stays as it is written.
- * **Errors**: `invalid_request`.
+ * Reads a value according to its content type. A JSON string is stored as text, and any other JSON
+ * is stored verbatim.
  */
 export async function readValueBody(request: Request, clock: Clock): Promise<Value> {
   if (request.headers.has("content-range")) {
-    throw invalidRequest("a value is set as a whole: send all of it, without Content-Range");
+    throw invalidRequest(
+      "partial writes are not supported; send the whole value without Content-Range",
+    );
   }
   const contentType = request.headers.get("content-type") ?? "";
   const bytes = await readBytes(request, clock);
@@ -123,43 +128,43 @@ export async function readValueBody(request: Request, clock: Clock): Promise<Val
   return { kind: "bytes", bytes };
 }
 
-/** `curl -d` sends text as a form. */
+/** Forms count as text, because `curl -d` sends text with the content type of a form. */
 const isText = (mediaType: string): boolean =>
   mediaType.startsWith("text/") || mediaType === "application/x-www-form-urlencoded";
 
-/** **Errors**: `invalid_request`; `unsupported_encoding`, because a value is kept without one. */
+/** Throws `unsupported_encoding` for a compressed body, because values are stored as sent. */
 function readBytes(request: Request, clock: Clock): Promise<Uint8Array> {
   const encoding = request.headers.get("content-encoding")?.trim() || "identity";
   if (encoding.toLowerCase() !== "identity") {
-    const mend = "send it uncompressed, or store compressed bytes without this header";
-    throw refused("unsupported_encoding", `the body has Content-Encoding ${encoding}; ${mend}`);
+    const hint = "send it uncompressed, or store compressed bytes without this header";
+    throw refused("unsupported_encoding", `the body has Content-Encoding ${encoding}; ${hint}`);
   }
-  // A large body lets other requests go first.
+  // After a large body, yield so that other requests can run first.
   return request.bytes().then((bytes) => {
     return bytes.length > SMALL_BODY_BYTES_MAX ? nextTurn(clock).then(() => bytes) : bytes;
-  }, cutOff);
+  }, throwTruncated);
 }
 
-/** The connection broke: the client does not get this answer. */
-function cutOff(): never {
+/** Called when the connection has closed, so the client never sees this error. */
+function throwTruncated(): never {
   throw invalidRequest("the body ended before it was complete");
 }
 
-/** Drops a byte order mark, which is no part of the JSON (RFC 8259, section 8.1). */
+/** Drops a byte order mark, which is not part of the JSON (RFC 8259, section 8.1). */
 const utf8Json = new TextDecoder("utf-8", { fatal: true });
 /** Keeps a byte order mark, which is a character of the text. */
 const utf8Text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const utf16le = new TextDecoder("utf-16le", { fatal: true });
 const utf16be = new TextDecoder("utf-16be", { fatal: true });
 
-/** JSON begins with an ASCII character, which has a zero beside it in UTF-16. */
+/** Detects UTF-16 by a zero byte, because JSON always starts with an ASCII character. */
 function decodeJson(bytes: Uint8Array): string {
   const unmarked = bytes[0] === 0 ? utf16be : bytes[1] === 0 ? utf16le : utf8Json;
-  return decode(bytes, "JSON", utf16ByMark(bytes) ?? unmarked);
+  return decode(bytes, "JSON", decoderForBom(bytes) ?? unmarked);
 }
 
 const decodeText = (bytes: Uint8Array, contentType: string): string =>
-  decode(bytes, "text", utf16ByMark(bytes) ?? decoderOfCharset(contentType));
+  decode(bytes, "text", decoderForBom(bytes) ?? decoderForCharset(contentType));
 
 function decode(bytes: Uint8Array, kind: "JSON" | "text", decoder: TextDecoder): string {
   try {
@@ -167,22 +172,21 @@ function decode(bytes: Uint8Array, kind: "JSON" | "text", decoder: TextDecoder):
   } catch {
     const encoding = decoder.encoding.toUpperCase();
     throw invalidRequest(
-      `the ${kind} is not well-formed ${encoding}; bytes go as application/octet-stream`,
+      `the ${kind} is not well-formed ${encoding}; send bytes as application/octet-stream`,
     );
   }
 }
 
-function utf16ByMark(bytes: Uint8Array): TextDecoder | null {
+function decoderForBom(bytes: Uint8Array): TextDecoder | null {
   if (bytes[0] === 0xff && bytes[1] === 0xfe) return utf16le;
   return bytes[0] === 0xfe && bytes[1] === 0xff ? utf16be : null;
 }
 
-/** **Errors**: `invalid_request`. */
-function decoderOfCharset(contentType: string): TextDecoder {
+function decoderForCharset(contentType: string): TextDecoder {
   const [, charset = "utf-8"] = /;\s*charset\s*=\s*"?([^\s";]+)/i.exec(contentType) ?? [];
   if (/^(utf-?8|us-ascii)$/i.test(charset)) return utf8Text;
   if (/^utf-16(le)?$/i.test(charset)) return utf16le;
   if (/^utf-16be$/i.test(charset)) return utf16be;
-  const accepted = "text is taken as UTF-8 or UTF-16";
+  const accepted = "text must be UTF-8 or UTF-16";
   throw invalidRequest(`${accepted}, not ${charset}; send other encodings as bytes`);
 }

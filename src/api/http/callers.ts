@@ -1,22 +1,22 @@
-/** Who sends an HTTP request, as its headers show it. */
+/** Extracts the credentials from an HTTP request. */
 import type { Credentials } from "../../service/service";
 import { ASSET_PATH } from "../dashboard/assets";
 import { pathOf } from "./origins";
 
-/** What says nothing of the cluster or its keys: health, the page itself, what routes there are. */
+/** Paths that reveal nothing about the cluster or its keys: health, dashboard files, OpenAPI. */
 const OPEN_PATH = new RegExp(`^(?:/livez$|/readyz$|/$|/openapi$|/openapi/|${ASSET_PATH})`);
 
-/** Whether a request needs no account. Browsers send none before they ask for real. */
+/** Whether a request needs no authentication. CORS preflights never carry credentials. */
 export const isOpen = ({ method, url }: Request): boolean =>
   method === "OPTIONS" || OPEN_PATH.test(pathOf(url));
 
-/** The name in the certificate that a client has shown on its connection; null for none. */
+/** Returns the common name of the connection's client certificate, or null if it has none. */
 export type CertificateName = (request: Request) => string | null;
 
-/** Source: RFC 6750 for tokens, RFC 7617 for names with passwords. */
+/** Bearer tokens (RFC 6750) and Basic authentication (RFC 7617). */
 const AUTHORIZATION = /^(?:bearer|basic) +(\S+)$/i;
 
-/** Reads the credentials on first use, because most clusters never look at them. */
+/** Reads the credentials lazily, because they are not needed while authentication is off. */
 export class RequestCredentials implements Credentials {
   constructor(
     private readonly request: Request,

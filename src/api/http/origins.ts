@@ -1,29 +1,29 @@
 /**
- * Refuses requests of foreign web pages, which browsers mark: a page of another site has a foreign
- * `Origin`; one whose name was made to resolve to this node (DNS rebinding) has a foreign `Host`.
+ * Rejects requests from untrusted web pages. A cross-site request has an unknown `Origin`, and a
+ * DNS rebinding attack has an unknown `Host`.
  */
 import { isIpAddress, parseHostAndPort } from "../../base/addresses";
 import { refused } from "../../model/errors";
 import { PREFLIGHT_AGE_SECONDS } from "../../model/limits";
 import type { Address } from "../../model/types";
 
-/** Returns all addresses under which members' APIs are known at this time. */
+/** Returns the API addresses of all current members. */
 export type KnownAddresses = () => readonly Address[];
 
-/** What an operator accepts besides the cluster's own names and pages. */
+/** Hosts and origins that the operator allows in addition to the cluster's own. */
 export interface AllowedOrigins {
-  /** Host names; `.example.com` stands for that name and all below it, `*` for every name. */
+  /** Host names. `.example.com` matches that name and its subdomains, and `*` matches all. */
   readonly hosts: readonly string[];
-  /** Origins as browsers write them; `*` stands for every page. */
+  /** Origins as browsers send them. `*` matches all. */
   readonly origins: readonly string[];
 }
 
-/** Health checks and scrapers use the name of a service or load balancer that no member knows. */
+/** Exempt from the `Host` check, because probes and scrapers use a load balancer's name. */
 const OPEN_PATHS = ["/livez", "/readyz", "/metrics"];
 
-/** Admits programs, the cluster's own pages, and what the operator allows. */
+/** Allows non-browser clients, the cluster's own pages, and the configured origins. */
 export class OriginRule {
-  /** The last `Host` that was an IP address or localhost; the next request mostly has the same. */
+  /** Caches the last `Host` that was an IP address or localhost, to skip parsing it again. */
   private lastLiteralHost = "";
 
   constructor(
@@ -31,7 +31,7 @@ export class OriginRule {
     private readonly allowed: AllowedOrigins = { hosts: [], origins: [] },
   ) {}
 
-  /** Returns the request's `Origin`, null where it has none. **Errors**: `forbidden_origin`. */
+  /** Returns the request's `Origin`, or null if it has none. Throws `forbidden_origin`. */
   admit(request: Request): string | null {
     const host = request.headers.get("host") ?? hostOf(request.url);
     if (host !== this.lastLiteralHost) this.admitHost(host, request.url);
@@ -39,7 +39,7 @@ export class OriginRule {
     if (origin !== null && !this.isAllowed(origin) && !isOwnOrigin(origin, host, this.known)) {
       throw refused(
         "forbidden_origin",
-        `the Origin ${origin} is no member of this cluster; --allow-origin lets others in`,
+        `the Origin ${origin} is not a member of this cluster; allow it with --allow-origin`,
       );
     }
     return origin;
@@ -60,7 +60,7 @@ export class OriginRule {
     const names = this.known().map((address) => parseHostAndPort(address)?.host);
     const isKnown =
       host !== undefined &&
-      (names.includes(host) || this.allowed.hosts.some((allowed) => isWithin(host, allowed)));
+      (names.includes(host) || this.allowed.hosts.some((allowed) => matchesHost(host, allowed)));
     if (!isKnown) {
       throw refused(
         "forbidden_origin",
@@ -71,43 +71,43 @@ export class OriginRule {
   }
 }
 
-/** Whether `allowed` covers a host name. A dot at the end of a full name changes nothing. */
-function isWithin(host: string, allowed: string): boolean {
+/** Whether `allowed` matches a host name. A trailing dot in the name is ignored. */
+function matchesHost(host: string, allowed: string): boolean {
   const name = host.replace(/\.$/, "");
   if (allowed.startsWith(".")) return `.${name}`.endsWith(allowed);
   return allowed === "*" || name === allowed;
 }
 
-/** The path of a request's URL, still percent-encoded, without query. */
+/** Returns the path of a URL, still percent-encoded and without the query. */
 export function pathOf(url: string): string {
   const start = url.startsWith("/") ? 0 : url.indexOf("/", url.indexOf("//") + 2);
   const end = url.indexOf("?", start);
   return end < 0 ? url.slice(start) : url.slice(start, end);
 }
 
-/** HTTP/1.0 needs no `Host`, and its URL is then only a path. */
+/** An HTTP/1.0 request may omit `Host`. Its URL is then only a path. */
 const hostOf = (url: string): string => (url.startsWith("/") ? "localhost" : new URL(url).host);
 
 /** Whether a page of `origin` was served by this node or another member. */
 function isOwnOrigin(origin: string, host: string, known: KnownAddresses): boolean {
-  const asked = authorityOf(origin);
-  if (asked === null) return false;
-  const { scheme, authority } = asked;
-  const own = [host, ...known()].map((address) => authorityOf(`${scheme}://${address}`));
+  const parsedOrigin = parseOrigin(origin);
+  if (parsedOrigin === null) return false;
+  const { scheme, authority } = parsedOrigin;
+  const own = [host, ...known()].map((address) => parseOrigin(`${scheme}://${address}`));
   return own.some((member) => member?.authority === authority);
 }
 
 const DEFAULT_PORTS: Readonly<Record<string, number>> = { http: 80, https: 443 };
 
-/** Scheme, and host with port, of an origin as the Fetch standard writes it. */
-function authorityOf(origin: string) {
+/** Splits an origin, serialized as in the Fetch standard, into scheme and authority. */
+function parseOrigin(origin: string) {
   const [, scheme = "", rest = ""] = /^(https?):\/\/([^/?#@]+)$/.exec(origin) ?? [];
   const parsed = parseHostAndPort(rest);
   if (parsed === null) return null;
   return { scheme, authority: `${parsed.host} ${parsed.port ?? DEFAULT_PORTS[scheme]}` };
 }
 
-/** Lets a page of `origin` read the answer. */
+/** Adds the CORS headers that let a page from `origin` read the response. */
 export function allowOrigin(response: Response, origin: string): Response {
   response.headers.set("Access-Control-Allow-Origin", origin);
   response.headers.append("Vary", "Origin");
@@ -119,7 +119,7 @@ export function allowOrigin(response: Response, origin: string): Response {
   return response;
 }
 
-/** What an `OPTIONS` answer says besides `allowOrigin`; `allow` lists the methods. */
+/** Headers of a preflight response, besides those of `allowOrigin`. `allow` lists the methods. */
 export const preflightHeaders = (allow: string): Readonly<Record<string, string>> => ({
   Allow: allow,
   "Access-Control-Allow-Methods": allow,

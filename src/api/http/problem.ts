@@ -1,4 +1,4 @@
-/** Makes a status and an RFC 9457 problem of an error. */
+/** Converts errors to HTTP statuses and problem details (RFC 9457). */
 
 import { invalidRequest, RequestError, type RequestErrorCode, refused } from "../../model/errors";
 import { DETAIL_LENGTH_MAX } from "../../model/limits";
@@ -10,20 +10,20 @@ interface ProblemKind {
   readonly title: string;
 }
 const KINDS: Readonly<Record<RequestErrorCode, ProblemKind>> = {
-  invalid_request: { status: 400, title: "The request is not understood" },
+  invalid_request: { status: 400, title: "Invalid request" },
   forbidden_origin: { status: 403, title: "Foreign Origin or Host" },
   unauthenticated: { status: 401, title: "Not signed in" },
   forbidden: { status: 403, title: "Not allowed" },
   key_not_found: { status: 404, title: "No such key" },
-  not_found: { status: 404, title: "Nothing there" },
+  not_found: { status: 404, title: "Not found" },
   lease_not_found: { status: 404, title: "No such lease" },
-  lock_held: { status: 409, title: "Another one holds the lock" },
+  lock_held: { status: 409, title: "Lock is held" },
   method_not_allowed: { status: 405, title: "Method not allowed" },
   not_enabled: { status: 503, title: "Not enabled yet" },
-  compacted: { status: 410, title: "Compacted away" },
+  compacted: { status: 410, title: "Compacted" },
   precondition_failed: { status: 412, title: "The condition does not hold" },
   too_large: { status: 413, title: "Too large" },
-  unsupported_encoding: { status: 415, title: "Bodies are taken uncompressed" },
+  unsupported_encoding: { status: 415, title: "Unsupported Content-Encoding" },
   membership_conflict: { status: 409, title: "Membership conflict" },
   access_conflict: { status: 409, title: "Conflict with other accounts" },
   idempotency_mismatch: { status: 422, title: "Idempotency key used for another request" },
@@ -36,10 +36,10 @@ const KINDS: Readonly<Record<RequestErrorCode, ProblemKind>> = {
   out_of_space: { status: 507, title: "Out of space" },
 };
 
-/** Methods that change nothing, so that a failure has no outcome. */
+/** Whether a method is read-only. A failed read has no `outcome`. */
 const isRead = (method: string): boolean => ["GET", "HEAD", "OPTIONS"].includes(method);
 
-/** The answer to a request of this `method` that failed with `error`. */
+/** Returns the status, body and headers for a request that failed with `error`. */
 export function problemOf(error: RequestError, method: string, challenge = BEARER_CHALLENGE) {
   const { code, facts } = error;
   const { status, title } = KINDS[code];
@@ -47,7 +47,7 @@ export function problemOf(error: RequestError, method: string, challenge = BEARE
     type: `urn:balsa:problem:${code}`,
     title,
     status,
-    detail: legible(facts.detail),
+    detail: printableDetail(facts.detail),
     code,
     retryable: facts.retryable,
     outcome: isRead(method) ? null : facts.outcome,
@@ -66,11 +66,11 @@ export function problemOf(error: RequestError, method: string, challenge = BEARE
   return { status, body: JSON.stringify(body), headers };
 }
 
-/** Characters that look like nothing or like a plain space; U+2800 is Braille without a dot. */
+/** Characters that are invisible or look like a space. U+2800 is the blank Braille pattern. */
 const INVISIBLE = /(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800]/gu;
 
-/** Shows invisible characters by their code points, and cuts a long text. */
-function legible(detail: string): string {
+/** Replaces invisible characters with their code points, and truncates long text. */
+function printableDetail(detail: string): string {
   const isLong = detail.length > DETAIL_LENGTH_MAX;
   const start = isLong ? `${detail.slice(0, DETAIL_LENGTH_MAX).toWellFormed()}…` : detail;
   return start.replace(INVISIBLE, (character) => {
@@ -80,25 +80,25 @@ function legible(detail: string): string {
 }
 
 /** The part of Elysia's ValidationError that is used here. */
-interface ValidationFault {
+interface ValidationFailure {
   readonly type: string;
   readonly valueError?:
     | { readonly path?: string; readonly message?: string; readonly schema?: { error?: unknown } }
     | undefined;
-  /** The `error` of the schema that refused; of a part of a body that stands with its schema. */
+  /** The `error` option of the failed schema. For a nested field, it is in `valueError.schema`. */
   readonly customError?: unknown;
 }
 
-/** Names the part of the request that a schema refused. */
-export function invalidPart(fault: ValidationFault): RequestError {
-  const own = fault.customError ?? fault.valueError?.schema?.error;
-  if (typeof own === "string") return invalidRequest(own);
-  const { path = "", message = "not what is expected" } = fault.valueError ?? {};
-  const part = path === "" ? fault.type : `${fault.type} ${path.slice(1)}`;
+/** Returns an `invalid_request` error that names the field that failed validation. */
+export function invalidPart(failure: ValidationFailure): RequestError {
+  const customMessage = failure.customError ?? failure.valueError?.schema?.error;
+  if (typeof customMessage === "string") return invalidRequest(customMessage);
+  const { path = "", message = "invalid value" } = failure.valueError ?? {};
+  const part = path === "" ? failure.type : `${failure.type} ${path.slice(1)}`;
   return invalidRequest(`${part}: ${message.charAt(0).toLowerCase()}${message.slice(1)}`);
 }
 
-/** The operating error inside `error`, however the router has wrapped it; else null. */
+/** Returns the `RequestError` that `error` is or that Elysia has wrapped in it, or null. */
 export function requestErrorIn(error: unknown): RequestError | null {
   if (error instanceof RequestError) return error;
   return error instanceof Error && error.cause instanceof RequestError ? error.cause : null;
@@ -108,6 +108,6 @@ export const keyNotFound = (key: string): RequestError =>
   refused("key_not_found", `there is no key ${JSON.stringify(key)}`);
 
 export const nothingAt = (path: string): RequestError =>
-  refused("not_found", `there is nothing at ${path}; GET /openapi lists what there is`, {
+  refused("not_found", `there is nothing at ${path}; GET /openapi lists all routes`, {
     outcome: null,
   });

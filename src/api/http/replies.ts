@@ -1,4 +1,4 @@
-/** Builds all answers, so that they carry the same headers. */
+/** Builds all responses, so that they carry the same headers. */
 
 import { isProvisional } from "../../model/cluster-id";
 import type { NodeVitals } from "../../model/cluster-status";
@@ -9,7 +9,7 @@ import type { NodeFacts } from "../../service/service";
 import { problemOf } from "./problem";
 
 export interface ReplyFacts {
-  /** The revision that the answer was taken at; the node's own where absent. */
+  /** The revision of the response. The default is the node's current revision. */
   readonly revision?: Revision;
   readonly headers?: Readonly<Record<string, string>>;
 }
@@ -24,20 +24,20 @@ export interface ReplyParts extends ReplyFacts {
 const JSON_PARTS: ReplyParts = { type: "application/json" };
 
 /**
- * Answers of one node. JSON comes as text, because stored values are sent verbatim.
+ * Builds a node's responses. Callers pass serialized JSON, because stored values are sent verbatim.
  */
 export class Replies {
-  /** Copied into every answer, because setting seven headers anew takes longer. */
+  /** Headers shared by all responses. Copying them is faster than setting them each time. */
   private readonly common = new Headers({
     // A cached answer would not be linearizable.
     "Cache-Control": "no-store",
   });
-  /** The leadership that `common` names. */
-  private shown: NodeVitals | null = null;
+  /** The cluster ID, term and leader that `common` currently contains. */
+  private inHeaders: NodeVitals | null = null;
 
   constructor(private readonly node: NodeFacts) {}
 
-  /** Adds a line break, for `curl` in a terminal. */
+  /** Appends a newline, so that the output of `curl` is readable in a terminal. */
   json(text: string, facts: ReplyFacts = JSON_PARTS): Response {
     return this.write(`${text}\n`, JSON_PARTS, facts);
   }
@@ -46,7 +46,7 @@ export class Replies {
     return this.write(body, parts, parts);
   }
 
-  /** Without a line break, which would hide it from clients of version 0.1. */
+  /** Appends no newline, because clients of version 0.1 would not recognize the error. */
   problem(error: RequestError, request: Request, facts?: ReplyFacts): Response {
     const challenge = challengeFor(request.headers);
     const { body, headers, status } = problemOf(error, request.method, challenge);
@@ -60,9 +60,10 @@ export class Replies {
     { revision, headers }: ReplyFacts,
   ): Response {
     const vitals = this.node.status.vitals();
-    const { shown } = this;
-    const isSameLeader = vitals.term === shown?.term && vitals.leaderId === shown.leaderId;
-    if (!isSameLeader || vitals.clusterId !== shown.clusterId) this.showLeadership(vitals);
+    const { inHeaders } = this;
+    const isSameLeader = vitals.term === inHeaders?.term && vitals.leaderId === inHeaders.leaderId;
+    if (!isSameLeader || vitals.clusterId !== inHeaders.clusterId)
+      this.updateLeadershipHeaders(vitals);
     if (this.node.status.leaving) this.common.set("Connection", "close");
     this.common.set("Content-Type", type);
     this.common.set("X-Balsa-Revision", `${revision ?? vitals.revision}`);
@@ -72,10 +73,10 @@ export class Replies {
     return response;
   }
 
-  private showLeadership(vitals: NodeVitals): void {
+  private updateLeadershipHeaders(vitals: NodeVitals): void {
     const { clusterId, id, term, leaderId } = vitals;
-    this.shown = vitals;
-    // Clients remember the first id that they see, and a provisional one is about to change.
+    this.inHeaders = vitals;
+    // Clients pin the first cluster ID that they see, so a provisional ID must not be sent.
     if (!isProvisional(clusterId)) this.common.set("X-Balsa-Cluster", clusterId);
     this.common.set("X-Balsa-Node", `${id}`);
     this.common.delete("X-Balsa-Term");

@@ -1,4 +1,7 @@
-/** Reads what URLs and headers say; names and forms of queries are in `request-schemas.ts`. */
+/**
+ * Parses URLs and headers, and throws `invalid_request` for bad input. The query schemas are in
+ * `request-schemas.ts`.
+ */
 
 import { parseDurationMs } from "../../base/durations";
 import { isProvisional } from "../../model/cluster-id";
@@ -30,36 +33,36 @@ import {
 } from "../request-schemas";
 import { pathOf } from "./origins";
 
-/** What the hooks remember of each request; Elysia copies it for each. */
+/** Per-request state that the hooks fill in. Elysia copies it for each request. */
 export const requestState: {
   startedAtMs: number;
   origin: string | null;
   credentials: Credentials;
 } = {
-  /** By the monotonic clock of the API. */
+  /** The start time on the monotonic clock. */
   startedAtMs: 0,
   origin: null,
   credentials: {},
 };
 
-/** U+FFFD as Bun puts it into a URL: escaped, or as it is where the request has no `Host`. */
+/** U+FFFD as Bun writes it in a URL: escaped, or literal if the request has no `Host`. */
 const REPLACED = /%EF%BF%BD|\ufffd/;
 
 /**
- * Refuses a URL that may have had bytes that are not UTF-8. Bun's server replaces them by U+FFFD,
- * which would make different keys one. It escapes in capitals; small letters are the client's own.
- * **Errors**: `invalid_request`.
+ * Rejects a URL that may have contained invalid UTF-8. Bun replaces such bytes with U+FFFD, so
+ * different keys would collide. Bun escapes in upper case, so a client can still send the character
+ * itself in lower case.
  */
 export function assertUtf8Url(url: string): void {
   if (!REPLACED.test(url)) return;
-  const mend = "percent-encode UTF-8, and U+FFFD as %ef%bf%bd";
-  throw invalidRequest(`the URL has bytes that are not UTF-8, or U+FFFD; ${mend}`);
+  const hint = "percent-encode UTF-8, and U+FFFD as %ef%bf%bd";
+  throw invalidRequest(`the URL has bytes that are not UTF-8, or U+FFFD; ${hint}`);
 }
 
 /**
- * The request with a URL in which Elysia finds the path, null where it does already. Elysia looks
- * for it behind 11 characters. `http://kv/get/a` has fewer before it, and the URL of a request by
- * HTTP/1.0 without `Host` is the path alone.
+ * Rewrites the URL so that Elysia can find its path, or returns null if that is not needed. Elysia
+ * searches for the path after the first 11 characters. That fails for short hosts such as
+ * `http://kv/get/a`, and for HTTP/1.0 requests without `Host`, whose URL is only a path.
  */
 export function withFullUrl(request: Request): Request | null {
   const { url } = request;
@@ -69,19 +72,16 @@ export function withFullUrl(request: Request): Request | null {
     : new Request(`http://localhost${url.slice(start)}`, request);
 }
 
-/** Names that a query may give more than once, by the path. */
+/** Query parameters that may be repeated, by path. */
 const REPEATED: Readonly<Record<string, readonly string[]>> = { "/v1/watch": ["key", "prefix"] };
 
-/** The query of a URL, with every value of a name that is repeated. */
+/** Parses the query of a URL, and keeps all values of repeated parameters. */
 export const queryOf = (url: string): URLSearchParams => {
   const start = url.indexOf("?");
   return new URLSearchParams(start < 0 ? "" : url.slice(start));
 };
 
-/**
- * Refuses queries that parsers read in different ways: a name given twice, an escape that is not
- * UTF-8. **Errors**: `invalid_request`.
- */
+/** Rejects queries that parsers interpret differently: repeated names and non-UTF-8 escapes. */
 export function assertPlainQuery(url: string): void {
   const start = url.indexOf("?");
   if (start < 0 || isOnePlainPair(url, start + 1)) return;
@@ -93,13 +93,13 @@ export function assertPlainQuery(url: string): void {
     decode(value.join("="));
     if (decoded === "") throw invalidRequest("a query parameter has no name");
     if (seen.has(decoded) && !REPEATED[pathOf(url)]?.includes(decoded)) {
-      throw invalidRequest(`the query gives ${decoded} twice`);
+      throw invalidRequest(`the query has ${decoded} twice`);
     }
     seen.add(decoded);
   }
 }
 
-/** Whether a query is as most requests have it, `timeout=1800ms`: all parsers read that alike. */
+/** Fast path for the common case of one unescaped parameter, such as `timeout=1800ms`. */
 const isOnePlainPair = (url: string, start: number): boolean =>
   !url.includes("&", start) && !url.includes("%", start) && url[start] !== "=";
 
@@ -111,7 +111,7 @@ function decode(escaped: string): string {
   }
 }
 
-/** Reads how long a request may take. **Errors**: `invalid_request`. */
+/** Parses the `timeout` parameter. */
 export function readTimeoutMs(timeout: string | undefined): number {
   if (timeout === undefined) return TIMEOUT_MS_DEFAULT;
   const timeoutMs = parseDurationMs(timeout);
@@ -125,21 +125,21 @@ export const callOptions = (query: { readonly timeout?: string | undefined }): C
   timeoutMs: readTimeoutMs(query.timeout),
 });
 
-/** Reads how long a request may wait for a lock. **Errors**: `invalid_request`. */
+/** Parses the `wait` parameter of a lock request. */
 export function readWaitMs(wait = "0ms"): number {
   const waitMs = parseDurationMs(wait);
   if (waitMs !== null && waitMs <= LOCK_WAIT_MS_MAX) return waitMs;
   throw invalidRequest(WAIT_RULE);
 }
 
-/** Reads a number whose text the schema has let through. **Errors**: `invalid_request`. */
+/** Parses digits that the schema has validated. `rule` is the error message for an overflow. */
 export function readWholeNumber(digits: string, rule: string): number {
   const number = Number(digits);
   if (Number.isSafeInteger(number)) return number;
   throw invalidRequest(rule);
 }
 
-/** Likewise for a lease's number, which has up to 64 bits. **Errors**: `invalid_request`. */
+/** Parses a lease ID, which has up to 64 bits. */
 export function readLease(digits: string): LeaseId {
   const number = BigInt(digits);
   if (number < 2n ** 64n) return leaseId(number);
@@ -151,30 +151,30 @@ type ReadQueryValues = Partial<(typeof ReadQuery)["static"]>;
 export const readConsistency = (query: ReadQueryValues): Consistency =>
   query.consistency ?? "linearizable";
 
-/** Returns null for the current revision. **Errors**: `invalid_request`. */
+/** Parses the `revision` parameter. Returns null for the current revision. */
 export const readRevision = (query: ReadQueryValues): Revision | null =>
   query.revision === undefined ? null : revision(readWholeNumber(query.revision, REVISION_RULE));
 
 /**
- * Refuses a request whose `X-Balsa-Cluster` names another cluster, because a client that mixes the
- * endpoints of two clusters would write to both. **Errors**: `invalid_request`; `no_leader` while
- * a restored node does not know the final id of its cluster.
+ * Rejects a request whose `X-Balsa-Cluster` names another cluster, because a client that mixes the
+ * endpoints of two clusters would write to both. Throws `no_leader` while a restored node still has
+ * a provisional cluster ID.
  */
 export function assertCluster(headers: Headers, node: NodeFacts): void {
-  const wanted = headers.get("x-balsa-cluster");
-  if (wanted === null) return;
+  const expectedId = headers.get("x-balsa-cluster");
+  if (expectedId === null) return;
   const { clusterId } = node.status.vitals();
   if (isProvisional(clusterId)) {
     throw noLeader("this node has not finished its restore yet");
   }
-  if (wanted !== clusterId) {
-    throw invalidRequest(`this node belongs to cluster ${clusterId}, not to ${wanted}`);
+  if (expectedId !== clusterId) {
+    throw invalidRequest(`this node belongs to cluster ${clusterId}, not to ${expectedId}`);
   }
 }
 
 /**
- * The weight of `name` in a list such as `Accept`; null if it is not listed.
- * **Source**: RFC 9110, section 12.4.2.
+ * Returns the quality value of `name` in a header such as `Accept`, or null if it is not listed.
+ * See RFC 9110, section 12.4.2.
  */
 export function weightOf(list: string, name: string): number | null {
   for (const item of list.toLowerCase().split(",")) {
@@ -197,12 +197,15 @@ export function wantsType({ headers }: Request, type: string): boolean {
 }
 
 /**
- * Whether `If-None-Match` lists `tag`, weak or not: then the client has the newest answer.
- * **Source**: RFC 9110, section 13.1.2.
+ * Whether `If-None-Match` lists `tag`, weak or strong, which means that the client's copy is
+ * current. See RFC 9110, section 13.1.2.
  */
 export function hasTag({ headers }: Request, tag: string): boolean {
-  const held = headers.get("if-none-match");
-  return held !== null && (held === "*" || (held.match(/"[^"]*"/g)?.includes(tag) ?? false));
+  const clientTags = headers.get("if-none-match");
+  return (
+    clientTags !== null &&
+    (clientTags === "*" || (clientTags.match(/"[^"]*"/g)?.includes(tag) ?? false))
+  );
 }
 
 export interface WriteRequest {
@@ -217,23 +220,23 @@ export const writeOptions = ({ query, request }: WriteRequest): CallOptions => (
   connection: request,
 });
 
-/** A key's `mod_revision` in quotes, as `ETag` gives it. */
+/** An entity tag: a key's `mod_revision` in quotes. */
 const TAG = '"[1-9][0-9]{0,15}"';
-/** `*`, or a list. **Source**: RFC 9110, section 5.6.1.2: empty elements are passed over. */
+/** Matches `*` or a list of tags. Empty elements are ignored (RFC 9110, section 5.6.1.2). */
 const listOf = (tag: string): string =>
   `^(?:\\*|(?:\\s*,)*\\s*${tag}(?:(?:\\s*,)+\\s*${tag})*(?:\\s*,)*)$`;
-/** The forms of `If-Match` and, in writes, of `If-None-Match`, which also takes weak tags. */
+/** Patterns of the conditional headers of a write. Only `If-None-Match` accepts weak tags. */
 export const IF_MATCH_PATTERN = listOf(TAG);
 export const IF_NONE_MATCH_PATTERN = listOf(`(?:W/)?${TAG}`);
 const ifMatchForm = new RegExp(IF_MATCH_PATTERN);
 const ifNoneMatchForm = new RegExp(IF_NONE_MATCH_PATTERN);
 
-/** **Source**: RFC 9110, sections 13.1.1 and 13.1.2. */
+/** Parses the conditional headers of a write. See RFC 9110, sections 13.1.1 and 13.1.2. */
 export function readCondition(headers: Headers): Precondition {
   const ifMatch = headers.get("if-match");
   const ifNoneMatch = headers.get("if-none-match");
   if (ifMatch !== null && ifNoneMatch !== null) {
-    throw invalidRequest("If-Match and If-None-Match exclude each other");
+    throw invalidRequest("send either If-Match or If-None-Match, not both");
   }
   if (ifNoneMatch !== null) {
     if (ifNoneMatch === "*") return IF_ABSENT;
@@ -250,6 +253,6 @@ function readTags(header: string, tags: string, form: RegExp): readonly Revision
   const weak = header === "If-Match" ? ", none of them weak" : "";
   throw invalidRequest(
     `${header} must be * or 1 to ${TXN_CONDITIONS_MAX} tags such as "42"${weak}: a key's ` +
-      "mod_revision in double quotes, as the ETag of GET /v1/kv/{key} has it",
+      "mod_revision in double quotes, as in the ETag of GET /v1/kv/{key}",
   );
 }

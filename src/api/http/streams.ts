@@ -1,4 +1,4 @@
-/** Bodies that are made while they are sent: large answers in pieces, and server-sent events. */
+/** Streaming response bodies: large responses in chunks, and server-sent events. */
 import type { Clock } from "../../actors/clock";
 import { utf8Bytes } from "../../base/bytes";
 import { BodyWriter } from "../../base/streams";
@@ -8,8 +8,8 @@ import { endEventText, eventText, HEARTBEAT } from "./server-events";
 const lastTurns = new WeakMap<Clock, Promise<void>>();
 
 /**
- * Resolves in a later turn of the event loop, a different one for each caller. Sockets and timers,
- * such as those of heartbeats, are served in between.
+ * Resolves in a later turn of the event loop, a separate one for each caller. This lets I/O and
+ * timers, such as heartbeats, run in between.
  */
 export function nextTurn(clock: Clock): Promise<void> {
   const last = lastTurns.get(clock) ?? Promise.resolve();
@@ -20,11 +20,11 @@ export function nextTurn(clock: Clock): Promise<void> {
 
 export interface Pieces {
   readonly pieces: Iterator<Uint8Array>;
-  /** Called once, after the last piece or when the client has gone. */
+  /** Called once, after the last chunk or when the client disconnects. */
   readonly release: () => void;
 }
 
-/** Produces each piece when the client has taken the previous one, each in its own turn. */
+/** Streams chunks with backpressure, and produces each in its own turn of the event loop. */
 export function pieceStream({ pieces, release }: Pieces, clock: Clock): ReadableStream<Uint8Array> {
   const writer: BodyWriter = new BodyWriter({
     bufferBytes: 1,
@@ -40,23 +40,23 @@ export function pieceStream({ pieces, release }: Pieces, clock: Clock): Readable
   return writer.body;
 }
 
-const REVOKED = endEventText({ code: "forbidden", says: "the account has ended" });
+const REVOKED = endEventText({ code: "forbidden", says: "the account was removed or has expired" });
 
 /**
- * Sends the events of a subscription while the client reads and is allowed to. A slow client fills
- * no queue here, because the subscription remembers its position.
+ * Streams the events of a subscription while the client stays connected and authorized. Nothing is
+ * buffered for a slow client, because the subscription tracks its own position.
  */
 export function eventStream(
-  subscribe: (onNews: () => void) => Subscription,
+  subscribe: (onEvents: () => void) => Subscription,
   whileAllowed: (end: () => void) => () => void,
 ): ReadableStream<Uint8Array> {
   /** Returns whether anything was sent. */
   const send = (): boolean => {
-    // A client that has stopped reading still gets the end, which frees its slot.
+    // A client that has stopped reading is still sent the `end` event, which frees its slot.
     if (writer.isClosed || !(writer.isWritable || subscription.isLost)) return false;
     const events = subscription.take();
     if (events.length === 0) return false;
-    const bytes = utf8Bytes(events.map(textOf).join(""));
+    const bytes = utf8Bytes(events.map(formatEvent).join(""));
     if (events.at(-1)?.kind === "end") writer.end(bytes);
     else writer.write(bytes);
     return true;
@@ -74,18 +74,18 @@ export function eventStream(
   });
   isStarted = true;
   stopChecking = whileAllowed(() => writer.end(utf8Bytes(REVOKED)));
-  // Headers are sent with the first byte of the body, so a quiet node must send one at once.
+  // Headers are sent with the first byte of the body, so an idle stream starts with a heartbeat.
   if (!send()) writer.write(utf8Bytes(HEARTBEAT));
   return writer.body;
 }
 
-function textOf(said: Said): string {
-  switch (said.kind) {
+function formatEvent(message: Said): string {
+  switch (message.kind) {
     case "beat":
       return HEARTBEAT;
     case "end":
-      return endEventText({ code: said.code, says: said.says });
+      return endEventText({ code: message.code, says: message.says });
     case "event":
-      return eventText(said.event, said.data, said.id);
+      return eventText(message.event, message.data, message.id);
   }
 }

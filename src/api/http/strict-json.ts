@@ -1,6 +1,6 @@
 /**
- * Parses JSON whose own text is stored. Refuses what readers would understand in different ways:
- * many keep one of two members of the same name, and round numbers to doubles.
+ * Parses JSON whose source text is stored verbatim. Rejects input that parsers interpret
+ * differently: duplicate names, and numbers that do not fit in a double.
  */
 
 import { describeJsonError, describePosition, findRepeatedName } from "../../base/json-errors";
@@ -20,19 +20,19 @@ export interface StrictJson extends Pick<JsonLayout, "text" | "memberEdges"> {
   readonly parsed: JsonTree;
 }
 
-/** The largest transaction, plus the syntax of its operations. Units: characters. */
+/** The size in characters of the largest transaction, including the syntax of its operations. */
 export const JSON_STRUCTURE_MAX = TXN_BYTES_MAX + 256 * 1024;
-/** Only this much of a string counts, because escapes can make a valid one six times as long. */
+/** A string counts as at most this long, because escapes can make a valid one six times longer. */
 const STRING_WEIGHT_MAX = 16;
 
-/** Parses `sent`. **Errors**: `invalid_request` if it is malformed or ambiguous; `too_large`. */
-export function parseStrictJson(sent: string): StrictJson {
-  if (sent.length > JSON_STRUCTURE_MAX) assertSmallStructure(sent);
-  const parsed = parse(sent);
-  const { depth, memberEdges, members, text } = layoutOf(sent, endOfWord);
+/** Throws `invalid_request` for malformed or ambiguous JSON, or `too_large`. */
+export function parseStrictJson(source: string): StrictJson {
+  if (source.length > JSON_STRUCTURE_MAX) assertSmallStructure(source);
+  const parsed = parse(source);
+  const { depth, memberEdges, members, text } = layoutOf(source, scanLiteral);
   assertDepth(depth);
-  if (membersOf(parsed) !== members) {
-    const position = describePosition(sent, findRepeatedName(sent) ?? 0);
+  if (countMembers(parsed) !== members) {
+    const position = describePosition(source, findRepeatedName(source) ?? 0);
     throw invalidRequest(`an object in the JSON has two members of the same name (${position})`);
   }
   return { parsed, text, memberEdges };
@@ -45,26 +45,26 @@ function assertDepth(depth: number): void {
 }
 
 /**
- * Refuses JSON that no route could accept before it is parsed, because millions of small tokens
- * would block the event loop for seconds. White space does not count. `sent` may be malformed.
+ * Rejects oversized JSON before parsing it, because millions of small tokens would block the event
+ * loop for seconds. Whitespace does not count. `source` may be malformed.
  */
-function assertSmallStructure(sent: string): void {
+function assertSmallStructure(source: string): void {
   let weight = 0;
   let open = 0;
   let depth = 0;
-  for (let at = 0; at < sent.length && weight <= JSON_STRUCTURE_MAX; at++) {
+  for (let at = 0; at < source.length && weight <= JSON_STRUCTURE_MAX; at++) {
     const start = at;
-    const first = sent[at];
+    const first = source[at];
     if (first === '"') {
-      for (at++; at < sent.length && sent[at] !== '"'; at++) if (sent[at] === "\\") at++;
+      for (at++; at < source.length && source[at] !== '"'; at++) if (source[at] === "\\") at++;
     } else if (first === "[" || first === "{") depth = Math.max(depth, ++open);
     else if (first === "]" || first === "}") open--;
-    if (sent.charCodeAt(start) > 0x20) weight += Math.min(at + 1 - start, STRING_WEIGHT_MAX);
+    if (source.charCodeAt(start) > 0x20) weight += Math.min(at + 1 - start, STRING_WEIGHT_MAX);
   }
   if (weight <= JSON_STRUCTURE_MAX) return;
   assertDepth(depth);
   const detail = `the JSON has more than ${JSON_STRUCTURE_MAX} bytes without white space`;
-  const facts = { actual: sent.length, limit: JSON_STRUCTURE_MAX };
+  const facts = { actual: source.length, limit: JSON_STRUCTURE_MAX };
   throw refused("too_large", `${detail}; split it into smaller requests`, facts);
 }
 
@@ -77,36 +77,37 @@ function parse(text: string): JsonTree {
 }
 
 /** A number, `true`, `false` or `null`. */
-const WORD = /[^\s,\]}]+/y;
+const LITERAL = /[^\s,\]}]+/y;
 const NUMBER = /^-?([0-9]+)(?:\.([0-9]+))?(?:[eE]([+-]?[0-9]+))?$/;
-/** A double holds every number of so many digits. */
-const SHORT = 15;
-/** A double printed with so many significant digits reads back as itself. */
+/** A double represents every number with up to this many digits. */
+const SAFE_DIGITS = 15;
+/** Any double can be printed losslessly with this many significant digits. */
 const DOUBLE_DIGITS = 17;
 
-/** Where the word that begins at `start` ends. **Errors**: for a number that no double holds. */
-function endOfWord(text: string, start: number): number {
-  WORD.lastIndex = start;
-  const [word = ""] = WORD.exec(text) ?? [];
-  if (word.length > SHORT || /[0-9][eE]/.test(word)) assertFitsDouble(word, text, start);
-  return start + word.length - 1;
+/** Returns the index of a literal's last character. Throws if a number does not fit a double. */
+function scanLiteral(text: string, start: number): number {
+  LITERAL.lastIndex = start;
+  const [literal = ""] = LITERAL.exec(text) ?? [];
+  if (literal.length > SAFE_DIGITS || /[0-9][eE]/.test(literal))
+    assertFitsDouble(literal, text, start);
+  return start + literal.length - 1;
 }
 
 function assertFitsDouble(token: string, text: string, start: number): void {
   const value = Number(token);
-  const { digits, exponent } = decimalOf(token);
+  const { digits, exponent } = parseDecimal(token);
   const fits =
     exponent < 0
       ? digits.length <= DOUBLE_DIGITS && value !== 0
-      : digits === decimalOf(String(value)).digits;
+      : digits === parseDecimal(String(value)).digits;
   if (fits) return;
   const quoted = token.length > 40 ? `${token.slice(0, 40)}…` : token;
   const detail = `most programs cannot read the number ${quoted} exactly; send a string`;
   throw invalidRequest(`${detail} (${describePosition(text, start)})`);
 }
 
-/** The number as `digits · 10^exponent`, without zeros at either end of the digits. */
-function decimalOf(token: string): { readonly digits: string; readonly exponent: number } {
+/** Returns the number as `digits · 10^exponent`, without leading or trailing zeros. */
+function parseDecimal(token: string): { readonly digits: string; readonly exponent: number } {
   const [, whole = "", fraction = "", power = "0"] = NUMBER.exec(token) ?? [];
   const padded = whole + fraction;
   let [start, end] = [0, padded.length];
@@ -116,18 +117,18 @@ function decimalOf(token: string): { readonly digits: string; readonly exponent:
   return { digits: padded.slice(start, end), exponent };
 }
 
-/** Counts members, and refuses half a surrogate pair, which has no UTF-8. */
-function membersOf(parsed: JsonTree): number {
+/** Counts object members. Rejects lone surrogates, which cannot be encoded as UTF-8. */
+function countMembers(parsed: JsonTree): number {
   if (typeof parsed === "string") assertWellFormed(parsed);
   if (typeof parsed !== "object" || parsed === null) return 0;
   let members = 0;
   if (isList(parsed)) {
-    for (const item of parsed) members += membersOf(item);
+    for (const item of parsed) members += countMembers(item);
     return members;
   }
   for (const name in parsed) {
     assertWellFormed(name);
-    members += 1 + membersOf(parsed[name] ?? null);
+    members += 1 + countMembers(parsed[name] ?? null);
   }
   return members;
 }

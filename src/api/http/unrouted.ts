@@ -1,4 +1,4 @@
-/** Answers requests that match no route: unknown paths, wrong methods, empty keys, preflights. */
+/** Handles requests that match no route: unknown paths, wrong methods, empty keys, preflights. */
 import { invalidRequest, type RequestError, refused } from "../../model/errors";
 import { pathOf, preflightHeaders } from "./origins";
 import { nothingAt } from "./problem";
@@ -6,7 +6,7 @@ import type { Replies } from "./replies";
 
 interface Route {
   readonly method: string;
-  /** With parameters as `:name`. */
+  /** The path pattern, with parameters written as `:name`. */
   readonly path: string;
 }
 
@@ -15,7 +15,7 @@ export class Unrouted {
 
   constructor(private readonly replies: Replies) {}
 
-  /** To be called once all routes are registered. */
+  /** Call this once all routes are registered. */
   learn(routes: readonly Route[]): void {
     this.routes = routes;
   }
@@ -27,8 +27,9 @@ export class Unrouted {
   withKeyEscaped(request: Request): Request | null {
     const path = pathOf(request.url);
     const { path: pattern = "" } =
-      this.routes.find((route) => NAMED.test(route.path) && isBelow(route.path, path)) ?? {};
-    const start = startOf(pattern).length;
+      this.routes.find((route) => KEY_PARAMETER.test(route.path) && hasPrefix(route.path, path)) ??
+      {};
+    const start = fixedPrefix(pattern).length;
     if (!path.includes("/", start) || pattern === "") return null;
     const key = path.slice(start).replaceAll("/", "%2F");
     const query = request.url.slice(request.url.indexOf(path) + path.length);
@@ -38,7 +39,7 @@ export class Unrouted {
 
   answer(request: Request): Response {
     const path = pathOf(request.url);
-    const methods = this.methodsOf(path);
+    const methods = this.allowedMethods(path);
     if (request.method === "OPTIONS" && methods !== null) {
       const headers = preflightHeaders(methods);
       return this.replies.body(null, { type: "text/plain", status: 204, headers });
@@ -57,29 +58,29 @@ export class Unrouted {
       : nothingAt(path);
   }
 
-  /** The methods of a path for `Allow`; null if there is no such path. */
-  private methodsOf(path: string): string | null {
+  /** Returns the `Allow` header for a path, or null if the path is unknown. */
+  private allowedMethods(path: string): string | null {
     const methods = this.routes.filter((route) => matches(route.path, path)).map(withHead);
     return methods.length === 0 ? null : [...methods.flat(), "OPTIONS"].join(", ");
   }
 }
 
-/** Routes whose last part is a text of the user's. */
-const NAMED = /:(?:key|name)$/;
-const startOf = (pattern: string): string => pattern.replace(NAMED, "");
+/** Matches routes that end in a user-defined key or name. */
+const KEY_PARAMETER = /:(?:key|name)$/;
+const fixedPrefix = (pattern: string): string => pattern.replace(KEY_PARAMETER, "");
 
-/** Whether `path` begins as `pattern` does, before its last part. */
-const isBelow = (pattern: string, path: string): boolean => path.startsWith(startOf(pattern));
+/** Whether `path` starts with the part of `pattern` before its key parameter. */
+const hasPrefix = (pattern: string, path: string): boolean => path.startsWith(fixedPrefix(pattern));
 
 const withHead = ({ method }: Route): readonly string[] =>
   method === "GET" ? ["GET", "HEAD"] : [method];
 
-/** Whether `path` matches `pattern`, whose parameters stand for one segment that is not empty. */
+/** Whether `path` matches `pattern`. Each parameter matches one non-empty segment. */
 function matches(pattern: string, path: string): boolean {
-  const wanted = pattern.split("/");
+  const expected = pattern.split("/");
   const given = path.split("/");
-  if (wanted.length !== given.length) return false;
-  return wanted.every((segment, at) =>
+  if (expected.length !== given.length) return false;
+  return expected.every((segment, at) =>
     segment.startsWith(":") ? given[at] !== "" : segment === given[at],
   );
 }

@@ -23,7 +23,7 @@ export const basicRoutes = (service: Service, keys: KeyController, replies: Repl
     replies.json(
       answerJson(
         StatusAnswer,
-        statusFacts(await service.call(credentials, { kind: "clusterStatus" }, options)),
+        statusFields(await service.call(credentials, { kind: "clusterStatus" }, options)),
       ),
     );
   return new Elysia({ normalize: false })
@@ -44,8 +44,8 @@ export const basicRoutes = (service: Service, keys: KeyController, replies: Repl
       ({ credentials, request, query }) =>
         keys.set({ credentials, request, query }, () => readSetBody(request, keys.clock)),
       {
-        // Read by the handler: a plain `curl -d` names another content type, and Elysia's parsers
-        // touch `request.body`, which makes Bun create a stream.
+        // The handler reads the body itself, because `curl -d` does not send a JSON content type,
+        // and because Elysia's parsers access `request.body`, which makes Bun create a stream.
         parse: "none",
         body: SetBody,
         query: TimeoutQuery,
@@ -56,11 +56,11 @@ export const basicRoutes = (service: Service, keys: KeyController, replies: Repl
     .get("/cluster/status", ({ credentials, query }) => status(credentials, callOptions(query)), {
       query: TimeoutQuery,
       response: { 200: StatusAnswer, ...anyProblems },
-      detail: { summary: "What this node knows of every node", tags: ["Cluster"] },
+      detail: { summary: "Get the status of all nodes, as seen by this node", tags: ["Cluster"] },
     });
 };
 
-function statusFacts({ leaderId, nodes, ...status }: ClusterStatus) {
+function statusFields({ leaderId, nodes, ...status }: ClusterStatus) {
   const leader = nodes.find(({ id }) => id === leaderId);
   return {
     ...status,

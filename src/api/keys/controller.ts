@@ -53,7 +53,7 @@ export class KeyController {
     this.clock = service.clock;
   }
 
-  /** `isTagged`: with an `ETag`, and the value alone where the client asks for bytes. */
+  /** With `isTagged`, adds an `ETag`, and returns the raw value if the client prefers bytes. */
   async get(
     { credentials, request, params, query }: GetRequest,
     { isTagged = false } = {},
@@ -70,7 +70,7 @@ export class KeyController {
     const found = await this.service.call(credentials, range, callOptions(query));
     const { release } = found;
     const item = found.items[0];
-    const facts = factsOf(found, consistency);
+    const facts = replyOptions(found, consistency);
     if (item === undefined) return this.replies.problem(keyNotFound(params.key), request, facts);
     if (!isTagged) return this.json([keyValueJson(item)], facts, release);
 
@@ -81,7 +81,7 @@ export class KeyController {
     if (type === JSON_TYPE && !isUnchanged) {
       return this.json([keyValueJson(item)], tagged, release);
     }
-    // Not as a stream, which has no Content-Length: a raw value does not show where it ends.
+    // A raw value is not streamed, because only Content-Length lets a client detect truncation.
     release?.();
     return isUnchanged
       ? this.replies.body(null, { ...tagged, status: 304, type })
@@ -102,17 +102,17 @@ export class KeyController {
     } as const;
     const readAt = (at: Revision | null) =>
       this.service.call(credentials, { ...range, revision: at }, callOptions(query));
-    const wanted = readRevision(query);
+    const requestedRevision = readRevision(query);
     // Later pages use the revision of the first, as long as this node can read it.
     const page =
-      wanted !== null || pagedAt === null
-        ? await readAt(wanted)
+      requestedRevision !== null || pagedAt === null
+        ? await readAt(requestedRevision)
         : await readAt(pagedAt).catch((error) =>
             isUnreadableRevision(error) ? readAt(null) : Promise.reject(error),
           );
     const keysOnly = query.keys_only ?? false;
     const pieces = listJson(page, { keysOnly, hasHistory: this.service.node.status.hasHistory });
-    return this.json(pieces, factsOf(page, consistency), page.release);
+    return this.json(pieces, replyOptions(page, consistency), page.release);
   }
 
   async history(
@@ -133,7 +133,7 @@ export class KeyController {
       },
       callOptions(query),
     );
-    return this.json(historyJson(key, page), factsOf(page, consistency), page.release);
+    return this.json(historyJson(key, page), replyOptions(page, consistency), page.release);
   }
 
   async compact(credentials: Credentials, at: Revision, options: CallOptions): Promise<Response> {
@@ -171,7 +171,7 @@ export class KeyController {
 
   async transact(write: WriteRequest, readBody: () => Promise<Txn>): Promise<Response> {
     if (readCondition(write.request.headers) !== ALWAYS) {
-      throw invalidRequest("a transaction has its conditions in the body, not in a header");
+      throw invalidRequest("put the conditions of a transaction in the body, not in a header");
     }
     let txn: Txn = { compares: [], success: [], failure: [] };
     const read = async () => {
@@ -184,19 +184,19 @@ export class KeyController {
       writeOptions(write),
     );
     const { results, succeeded } = result;
-    const answers = results === null ? "null" : resultsJson(txn, succeeded, results);
-    const members = `"succeeded":${succeeded},"results":${answers}`;
+    const resultsText = results === null ? "null" : resultsJson(txn, succeeded, results);
+    const members = `"succeeded":${succeeded},"results":${resultsText}`;
     return this.json([`{${members},${decisionMembers(result)}}`], result, result.release);
   }
 
-  /** Sends a large answer piece by piece, and any other at once. */
+  /** Streams a large response, which has a `release` function, and sends any other in one piece. */
   private json(
     texts: Iterable<string>,
     facts: ReplyFacts,
     release: ReadContext["release"],
   ): Response {
     if (release === undefined) return this.replies.json([...texts].join(""), facts);
-    const body = pieceStream({ pieces: encoded(texts), release }, this.clock);
+    const body = pieceStream({ pieces: encodeChunks(texts), release }, this.clock);
     return this.replies.body(body, { ...facts, type: JSON_TYPE });
   }
 }
@@ -214,13 +214,16 @@ function assertSucceeded({ modRevision, succeeded }: TxnResult): void {
 const isUnreadableRevision = (error: unknown): boolean =>
   error instanceof RequestError && (error.code === "compacted" || error.code === "invalid_request");
 
-/** A stale answer says how old it may be. */
-function factsOf({ revision, stalenessMs }: ReadContext, consistency: Consistency): ReplyFacts {
+/** Returns the response metadata. A stale read also reports its maximum age. */
+function replyOptions(
+  { revision, stalenessMs }: ReadContext,
+  consistency: Consistency,
+): ReplyFacts {
   if (consistency === "linearizable") return { revision };
   return { revision, headers: { "X-Balsa-Staleness-Ms": `${stalenessMs ?? "unknown"}` } };
 }
 
-/** A page of keys as JSON, part by part. */
+/** Serializes a page of keys incrementally. */
 function* listJson(
   page: RangeResponse,
   options: { readonly keysOnly: boolean; readonly hasHistory: boolean },
@@ -239,8 +242,8 @@ function* listJson(
   yield `],"next_cursor":${next},"revision":${page.revision}}`;
 }
 
-/** The texts as one, in pieces of about `PIECE_LENGTH`. */
-function* encoded(texts: Iterable<string>): Generator<Uint8Array> {
+/** Concatenates the strings and encodes them in chunks of about `PIECE_LENGTH`. */
+function* encodeChunks(texts: Iterable<string>): Generator<Uint8Array> {
   const encoder = new TextEncoder();
   let piece = "";
   for (const text of texts) {
@@ -255,30 +258,30 @@ function* encoded(texts: Iterable<string>): Generator<Uint8Array> {
 const decisionMembers = ({ revision, term, index }: Decision): string =>
   `"revision":${revision},"term":${term},"index":${index}`;
 
-/** Where a page begins, and the revision of the pages before. */
-interface Place {
+/** A decoded cursor: the last key of the previous page, and the revision that it was read at. */
+interface Cursor {
   readonly after: Key | null;
   readonly pagedAt: Revision | null;
 }
-const FIRST_PAGE: Place = { after: null, pagedAt: null };
+const FIRST_PAGE: Cursor = { after: null, pagedAt: null };
 
-/** The first character says which encoding follows: a key, or a revision, a colon and a key. */
-const KEY_ALONE = "1";
+/** A cursor's first character selects its format: `1<key>` or `2<revision>:<key>`. */
+const KEY_ONLY = "1";
 const WITH_REVISION = "2";
 
-/** An opaque place in a listing. Nodes that keep no history know only a key alone. */
+/** Encodes an opaque cursor. Nodes without history understand only the key-only format. */
 function cursorAfter(key: Key, pagedAt: Revision | null): string {
-  const text = pagedAt === null ? KEY_ALONE + key : `${WITH_REVISION}${pagedAt}:${key}`;
+  const text = pagedAt === null ? KEY_ONLY + key : `${WITH_REVISION}${pagedAt}:${key}`;
   return toBase64Url(latin1Bytes(text));
 }
 
-/** **Errors**: `invalid_request` for a cursor of another listing. */
-function readCursor(cursor: string, prefix: Key): Place {
+/** Decodes a cursor. Throws `invalid_request` if it is malformed or for another prefix. */
+function readCursor(cursor: string, prefix: Key): Cursor {
   const text = readLatin1(fromAnyBase64(cursor) ?? new Uint8Array());
   const [, digits, key = ""] = /^(?:1|2([0-9]{1,16}):)(.+)$/s.exec(text) ?? [];
   const pagedAt = digits === undefined ? null : revision(Number(digits));
   const after = key as Key;
-  const isOurs = key !== "" && cursorAfter(after, pagedAt) === cursor;
-  if (isOurs && after.startsWith(prefix)) return { after, pagedAt };
-  throw invalidRequest("the cursor is not a next_cursor of a listing of this prefix");
+  const isCanonical = key !== "" && cursorAfter(after, pagedAt) === cursor;
+  if (isCanonical && after.startsWith(prefix)) return { after, pagedAt };
+  throw invalidRequest("the cursor is not a next_cursor for this prefix");
 }

@@ -1,4 +1,4 @@
-/** The history of keys, and its compaction. */
+/** Routes for key history and compaction. */
 import { Elysia } from "elysia";
 import { revision } from "../../model/types";
 import { readJsonBody } from "../http/bodies";
@@ -16,7 +16,7 @@ export const historyRoutes = (keys: KeyController) =>
     .get("/v1/history", ({ credentials, query }) => keys.history(credentials, query), {
       query: HistoryQuery,
       response: { 200: HistoryAnswer, ...keyReadProblems },
-      detail: { summary: "The changes of a key that are kept, newest first", tags },
+      detail: { summary: "List the retained changes of a key, newest first", tags },
     })
     .post(
       "/v1/compact",
@@ -27,6 +27,6 @@ export const historyRoutes = (keys: KeyController) =>
         body: CompactBody,
         query: TimeoutQuery,
         response: { 200: CompactAnswer, 410: Problem, ...changeProblems },
-        detail: { summary: "Forget what only reads before a revision can see", tags },
+        detail: { summary: "Delete history older than a revision", tags },
       },
     );

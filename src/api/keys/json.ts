@@ -1,4 +1,4 @@
-/** Keys, values, their history, and what transactions answer, as JSON. */
+/** Serializes keys, values, history and transaction results as JSON. */
 
 import { fromBase64, latin1Bytes, toBase64 } from "../../base/bytes";
 import { invalidRequest } from "../../model/errors";
@@ -8,7 +8,7 @@ import type { Operation, OperationResult, Txn } from "../../model/txn";
 import type { Key, KeyValue, Revision, Value } from "../../model/types";
 import { keyFromText } from "../../service/validation";
 
-/** A key with what is known of it; without its value where only keys are asked for. */
+/** Serializes a key with its value and revisions. `keysOnly` omits the value. */
 export function keyValueJson(item: KeyValue, options?: { readonly keysOnly: boolean }): string {
   const value = options?.keysOnly ? "" : `${valueMembers(item.value)},`;
   const lease = item.lease === undefined ? "" : `,"lease":"${item.lease}"`;
@@ -18,36 +18,36 @@ export function keyValueJson(item: KeyValue, options?: { readonly keysOnly: bool
   );
 }
 
-/** The member `key`: a text, or marked base64 where the key's bytes are no text. */
+/** Serializes the `key` field. A key that is not UTF-8 is sent as base64, with `key_encoding`. */
 export function keyMember(key: Key): string {
   const text = textOfKey(key);
   if (text !== null) return `"key":${JSON.stringify(text)}`;
   return `"key":"${base64(key)}","key_encoding":"base64"`;
 }
 
-/** The same fields as `keyMember`, for `answerJson`. */
+/** Returns the fields that `keyMember` writes, as an object for `answerJson`. */
 export function keyFieldsOf(key: Key): { readonly key: string; readonly keyEncoding?: "base64" } {
   const text = textOfKey(key);
   return text === null ? { key: base64(key), keyEncoding: "base64" } : { key: text };
 }
 
-/** The key that `keyMember` words so. **Errors**: `invalid_request`. */
+/** The inverse of `keyMember`. Throws `invalid_request`. */
 export const readKey = (text: string, encoding: "base64" | undefined): Key =>
   encoding === undefined ? keyFromText(text) : keyOfBytes(bytesOfBase64(text, "the key"));
 
-/** **Errors**: `invalid_request`. */
+/** Decodes base64. Throws `invalid_request`, and names the field as `what`. */
 export function bytesOfBase64(text: string, what: string): Uint8Array {
   const bytes = fromBase64(text);
   if (bytes !== null) return bytes;
-  throw invalidRequest(`${what} is not base64 with its padding`);
+  throw invalidRequest(`${what} is not base64 with padding`);
 }
 
-/** A key within a sentence. */
+/** Formats a key for a human-readable message. */
 export const shownKey = (key: Key): string => textOfKey(key) ?? `base64:${base64(key)}`;
 
 const base64 = (key: Key): string => toBase64(latin1Bytes(key));
 
-/** The members `value` and, for bytes, `encoding`; stored JSON goes verbatim. */
+/** Serializes the `value` field, and `encoding` for bytes. Stored JSON is copied verbatim. */
 export function valueMembers(value: Value): string {
   switch (value.kind) {
     case "text":
@@ -59,7 +59,7 @@ export function valueMembers(value: Value): string {
   }
 }
 
-/** The value itself: bytes as they are, text unquoted, anything else as compact JSON. */
+/** Returns the raw value: bytes unchanged, text unquoted, and anything else as compact JSON. */
 export function rawValue(value: Value): string | Uint8Array<ArrayBuffer> {
   switch (value.kind) {
     case "text":
@@ -71,7 +71,7 @@ export function rawValue(value: Value): string | Uint8Array<ArrayBuffer> {
   }
 }
 
-/** The answers of the operations that were done, as JSON. */
+/** Serializes the results of the branch that ran. */
 export function resultsJson(
   txn: Txn,
   succeeded: boolean,
@@ -105,13 +105,13 @@ function resultJson(operation: Operation | undefined, result: OperationResult): 
   }
 }
 
-/** What became of a key at a revision; `item` is null where it was deleted. */
+/** Serializes the change of a key at a revision. `item` is null for a deletion. */
 export const changeJson = (key: Key, item: KeyValue | null, at: Revision): string =>
   item === null
     ? `{"type":"delete",${keyMember(key)},"mod_revision":${at}}`
     : `{"type":"set",${keyValueJson(item).slice(1)}`;
 
-/** A page of a key's changes, part by part. */
+/** Serializes a page of a key's history incrementally. */
 export function* historyJson(
   key: Key,
   { changes, more, revision }: HistoryResponse,

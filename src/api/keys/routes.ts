@@ -29,7 +29,7 @@ export const kvRoutes = (keys: KeyController) =>
         response: { 200: KeyValueAnswer, 304: NotModified, 404: Problem, ...keyReadProblems },
         detail: {
           summary: "Get a key, with an ETag",
-          description: "With `Accept: application/octet-stream` the value alone, raw.",
+          description: "With `Accept: application/octet-stream`, returns only the raw value.",
           tags: ["Keys"],
         },
       },
@@ -47,10 +47,10 @@ export const kvRoutes = (keys: KeyController) =>
         query: SetQuery,
         response: { 200: SetAnswer, 404: Problem, ...writeProblems, 507: Problem },
         detail: {
-          summary: "Set a key to the body",
+          summary: "Set a key to the request body",
           tags: ["Keys"],
           requestBody: {
-            description: "By its content type a JSON value, text, or, for any other, bytes.",
+            description: "Stored as JSON, text or bytes, depending on the content type.",
             required: true,
             content: {
               "application/json": { schema: {} },
@@ -75,5 +75,5 @@ export const kvRoutes = (keys: KeyController) =>
     .get("/v1/kv", ({ credentials, query }) => keys.list(credentials, query), {
       query: ListQuery,
       response: { 200: ListAnswer, ...keyReadProblems },
-      detail: { summary: "List keys in the order of their bytes", tags: ["Keys"] },
+      detail: { summary: "List keys in byte order", tags: ["Keys"] },
     });

@@ -1,4 +1,4 @@
-/** Transactions over many keys. */
+/** The route for multi-key transactions. */
 import { Elysia } from "elysia";
 import { readTxnBody } from "../http/bodies";
 import { requestState } from "../http/requests";
@@ -17,14 +17,14 @@ export const txnRoutes = (keys: KeyController) =>
       ({ credentials, request, query }) =>
         keys.transact({ credentials, request, query }, () => readTxnBody(request, keys.clock)),
       {
-        // As with `POST /set`.
+        // The handler reads the body itself, for the same reasons as in `POST /set`.
         parse: "none",
         body: TxnDescription,
         query: TimeoutQuery,
         response: { 200: TxnAnswer, ...txnProblems, 507: Problem },
         detail: {
-          summary: "Change and read many keys at one revision, or nothing",
-          description: "Where all conditions of `if` hold, `then` is done, else `else`.",
+          summary: "Read and write several keys atomically",
+          description: "Runs `then` if all conditions in `if` hold, and `else` otherwise.",
           tags: ["Keys"],
         },
       },

@@ -15,7 +15,7 @@ export const healthRoutes = (service: Service, metrics: HttpMetrics, replies: Re
     .get("/livez", () => replies.json(answerJson(AliveAnswer, { alive: true })), {
       query: NoQuery,
       response: { 200: AliveAnswer, ...anyProblems },
-      detail: { summary: "The process answers", tags: ["Health"] },
+      detail: { summary: "Liveness probe", tags: ["Health"] },
     })
     .get(
       "/readyz",
@@ -28,8 +28,8 @@ export const healthRoutes = (service: Service, metrics: HttpMetrics, replies: Re
         query: NoQuery,
         response: { 200: ReadyAnswer, ...anyProblems },
         detail: {
-          summary: "Able to serve",
-          description: "Has caught up with the leader. Stays ready during a short election.",
+          summary: "Readiness probe",
+          description: "Succeeds once the node has caught up, and during a short election.",
           tags: ["Health"],
         },
       },
@@ -49,7 +49,7 @@ export const healthRoutes = (service: Service, metrics: HttpMetrics, replies: Re
       {
         query: NoQuery,
         detail: {
-          summary: "Prometheus text",
+          summary: "Metrics in the Prometheus text format",
           tags: ["Health"],
           responses: {
             200: {

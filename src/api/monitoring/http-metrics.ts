@@ -17,23 +17,23 @@ export class HttpMetrics {
 
   /** `route` is the pattern, not the path, so that the number of series stays bounded. */
   observe(method: string, route: string, status: number, seconds: number): void {
-    this.seriesOf(METHODS.has(method) ? method : "other", route).observe(status, seconds);
+    this.seriesFor(METHODS.has(method) ? method : "other", route).observe(status, seconds);
   }
 
   /** The lines for `/metrics`. */
   render(): readonly string[] {
     return [
-      ...renderMetric(expiryOf(this.certificates)),
+      ...renderMetric(certificateExpiry(this.certificates)),
       ...renderSeries(this.series, {
         prefix: "balsa_http",
         resultLabel: "status",
-        totalHelp: "Requests answered.",
-        durationHelp: "Time from a request's head to its answer.",
+        totalHelp: "HTTP requests completed.",
+        durationHelp: "Time from receiving a request's headers to its response.",
       }),
     ];
   }
 
-  private seriesOf(method: string, route: string): RequestSeries {
+  private seriesFor(method: string, route: string): RequestSeries {
     const byMethod = this.byRoute.get(route) ?? new Map<string, RequestSeries>();
     const known = byMethod.get(method);
     if (known !== undefined) return known;
@@ -44,7 +44,7 @@ export class HttpMetrics {
   }
 }
 
-const expiryOf = (certificates: readonly CertificateTerm[]): Metric => ({
+const certificateExpiry = (certificates: readonly CertificateTerm[]): Metric => ({
   name: "balsa_certificate_expiry_timestamp_seconds",
   help: "Earliest expiry of a port's certificate and its CAs, in seconds since the epoch",
   type: "gauge",

@@ -1,4 +1,4 @@
-/** What a node's machines do, its load, and the reasons for its state. */
+/** Routes that expose a node's state machines, load and diagnostics. */
 import { Elysia } from "elysia";
 import { invalidRequest } from "../../model/errors";
 import { TRANSITIONS_ITEMS_DEFAULT } from "../../model/limits";
@@ -21,35 +21,37 @@ import {
   WhyAnswer,
 } from "./schemas";
 
-const STREAMED = `With \`Accept: ${EVENT_STREAM}\` it is a stream of server-sent events`;
+const STREAMED = `With \`Accept: ${EVENT_STREAM}\`, streams server-sent events`;
 
 const INSPECT = { kind: "inspect" } as const;
 
-interface Asked {
+interface StreamContext {
   readonly credentials: Credentials;
   readonly request: Request;
 }
 
 export const inspectionRoutes = (observatory: Observatory, service: Service, replies: Replies) => {
-  // Elysia reads the body of an answer to HEAD to its end, which a stream does not have.
+  // A HEAD response gets no body, because Elysia would read the endless stream to its end.
   const stream = (
-    { credentials, request: { method } }: Asked,
-    subscribe: (onNews: () => void) => Subscription,
+    { credentials, request: { method } }: StreamContext,
+    subscribe: (onEvents: () => void) => Subscription,
   ) => {
     const whileAllowed = (end: () => void) => service.whileAllowed(credentials, INSPECT, end);
     const body = method === "HEAD" ? null : eventStream(subscribe, whileAllowed);
     return replies.body(body, EVENTS);
   };
 
-  const transitions = (query: (typeof TransitionsQuery)["static"], asked: Asked) => {
-    const { request } = asked;
+  const transitions = (query: (typeof TransitionsQuery)["static"], context: StreamContext) => {
+    const { request } = context;
     const { from = null, limit = TRANSITIONS_ITEMS_DEFAULT, machine = null } = query;
-    const wanted = { from, machine };
+    const filter = { from, machine };
     if (wantsType(request, EVENT_STREAM)) {
-      const heard = heardLast(request);
-      return stream(asked, (onNews) => observatory.followTransitions(wanted, heard, onNews));
+      const lastSeq = readLastEventId(request);
+      return stream(context, (onEvents) =>
+        observatory.followTransitions(filter, lastSeq, onEvents),
+      );
     }
-    return replies.json(answerJson(TransitionsAnswer, observatory.transitions(wanted, limit)));
+    return replies.json(answerJson(TransitionsAnswer, observatory.transitions(filter, limit)));
   };
 
   return new Elysia({ normalize: false })
@@ -60,7 +62,7 @@ export const inspectionRoutes = (observatory: Observatory, service: Service, rep
     .get("/v1/inspect", () => replies.json(JSON.stringify(observatory.inspect())), {
       query: NoQuery,
       response: { 200: InspectAnswer, ...anyProblems },
-      detail: { summary: "Every machine of this node, and its state", tags: ["Inspection"] },
+      detail: { summary: "Get the state of all state machines", tags: ["Inspection"] },
     })
     .get(
       "/v1/inspect/transitions",
@@ -69,10 +71,10 @@ export const inspectionRoutes = (observatory: Observatory, service: Service, rep
         query: TransitionsQuery,
         response: { 200: TransitionsAnswer, 410: Problem, 429: Problem, ...anyProblems },
         detail: {
-          summary: "What the machines did, and why",
+          summary: "List recent state transitions and their reasons",
           description:
-            `${STREAMED}, \`transition\` each, which resumes behind \`Last-Event-ID\`; \`gap\` ` +
-            "tells of what is not kept any more, `end` why the node ends the stream.",
+            `${STREAMED}: one \`transition\` each, resuming after \`Last-Event-ID\`. \`gap\` ` +
+            "reports transitions that were dropped, and `end` gives the reason for closing.",
           tags: ["Inspection"],
         },
       },
@@ -81,14 +83,14 @@ export const inspectionRoutes = (observatory: Observatory, service: Service, rep
       "/v1/inspect/live",
       ({ credentials, request }) =>
         wantsType(request, EVENT_STREAM)
-          ? stream({ credentials, request }, (onNews) => observatory.followLive(onNews))
+          ? stream({ credentials, request }, (onEvents) => observatory.followLive(onEvents))
           : replies.json(JSON.stringify(observatory.live())),
       {
         query: NoQuery,
         response: { 200: LiveAnswer, 429: Problem, ...anyProblems },
         detail: {
-          summary: "Where this node stands, and how fast it goes",
-          description: `${STREAMED}, \`live\` twice a second.`,
+          summary: "Get this node's progress and load",
+          description: `${STREAMED}: a \`live\` event twice a second.`,
           tags: ["Inspection"],
         },
       },
@@ -97,14 +99,14 @@ export const inspectionRoutes = (observatory: Observatory, service: Service, rep
       query: ChartQuery,
       response: { 200: ChartAnswer, 404: Problem, ...anyProblems },
       detail: {
-        summary: "A machine's chart: its states and transitions, and as Mermaid",
+        summary: "Get a machine's statechart, as data and as Mermaid",
         tags: ["Inspection"],
       },
     })
     .get("/v1/why", () => replies.json(whyJson(observatory)), {
       query: NoQuery,
       response: { 200: WhyAnswer, ...anyProblems },
-      detail: { summary: "Why this node is as it is", tags: ["Inspection"] },
+      detail: { summary: "Explain this node's state", tags: ["Inspection"] },
     });
 };
 
@@ -112,13 +114,13 @@ function chartJson(observatory: Observatory, machine = "raft"): string {
   return answerJson(ChartAnswer, { ...observatory.chart(machine), charts: chartNames });
 }
 
-/** The last transition that a client received before its stream broke. */
-function heardLast(request: Request): number | null {
+/** Returns the sequence number of the last transition that a reconnecting client received. */
+function readLastEventId(request: Request): number | null {
   const id = request.headers.get("last-event-id");
   if (id === null || id === "") return null;
-  const heard = Number(id);
-  if (/^\d+$/.test(id) && Number.isSafeInteger(heard)) return heard;
-  throw invalidRequest("Last-Event-ID must be the number of a transition");
+  const lastSeq = Number(id);
+  if (/^\d+$/.test(id) && Number.isSafeInteger(lastSeq)) return lastSeq;
+  throw invalidRequest("Last-Event-ID must be the sequence number of a transition");
 }
 
 function whyJson(observatory: Observatory): string {

@@ -209,7 +209,7 @@ export const TransitionsQuery = t.Object(
   {
     machine: machine("`raft`, or `replicator/2`, or `replicator` for all of a kind."),
     from: from(
-      "a number of a transition",
+      "a sequence number",
       "The first number wanted; the oldest that is kept where absent.",
     ),
     limit: limit(TRANSITIONS_ITEMS_MAX, TRANSITIONS_ITEMS_DEFAULT),

@@ -1,4 +1,4 @@
-/** Changes of keys as they come about. */
+/** The route that streams changes of keys. */
 import { Elysia } from "elysia";
 import { invalidRequest } from "../../model/errors";
 import { type KeySpan, spanOfPrefix } from "../../model/txn";
@@ -19,52 +19,53 @@ export const watchRoutes = (service: Service, streams: WatchStreams, replies: Re
     "/v1/watch",
     async ({ credentials, query, request }) => {
       const { from, previous: wantsPrevious = false } = query;
-      const heard = heardLast(request);
-      const wanted = {
-        spans: spansOf(request.url, query.key_encoding),
-        from: heard ?? (from === undefined ? null : revision(from)),
+      const resumeFrom = readResumeRevision(request);
+      const watchRequest = {
+        spans: readSpans(request.url, query.key_encoding),
+        from: resumeFrom ?? (from === undefined ? null : revision(from)),
         wantsPrevious,
       };
       const options = callOptions(query);
-      // Elysia reads the body of an answer to HEAD to its end, which a stream does not have.
+      // A HEAD response gets no body, because Elysia would read the endless stream to its end.
       if (request.method === "HEAD") return replies.body(null, EVENTS);
       const body = await streams.open<WatchMessage>({
         encode: (message) => encodedMessage(message, wantsPrevious),
-        begin: (sink) => service.call(credentials, { kind: "watch", ...wanted, sink }, options),
+        begin: (sink) =>
+          service.call(credentials, { kind: "watch", ...watchRequest, sink }, options),
       });
       return replies.body(body, EVENTS);
     },
     { query: WatchQuery, detail: watchDetail },
   );
 
-/** Elysia would keep only the last of several. */
-function spansOf(url: string, encoding: "base64" | undefined): readonly KeySpan[] {
+/** Parses the query itself, because Elysia keeps only the last value of a repeated parameter. */
+function readSpans(url: string, encoding: "base64" | undefined): readonly KeySpan[] {
   const query = queryOf(url);
-  const prefixOf = (text: string) =>
+  const readPrefix = (text: string) =>
     encoding === undefined ? prefixFromText(text) : readKey(text, encoding);
   return [
     ...query.getAll("key").map((text) => ({ key: readKey(text, encoding), end: null })),
-    ...query.getAll("prefix").map((text) => spanOfPrefix(prefixOf(text))),
+    ...query.getAll("prefix").map((text) => spanOfPrefix(readPrefix(text))),
   ];
 }
 
-/** The revision behind the last one that a client received before its stream broke. */
-function heardLast(request: Request): Revision | null {
+/** Returns the revision after the last one that a reconnecting client received. */
+function readResumeRevision(request: Request): Revision | null {
   const id = request.headers.get("last-event-id");
   if (id === null || id === "") return null;
-  const heard = Number(id);
-  if (/^\d+$/.test(id) && Number.isSafeInteger(heard + 1)) return revision(heard + 1);
-  throw invalidRequest("Last-Event-ID must be the id of an event of a watch: a revision");
+  const parsedId = Number(id);
+  if (/^\d+$/.test(id) && Number.isSafeInteger(parsedId + 1)) return revision(parsedId + 1);
+  throw invalidRequest("Last-Event-ID must be a revision, as in the id of a watch event");
 }
 
-/** Written out, because a response schema would make the answer JSON. */
+/** Written by hand, because a response schema would declare the response as JSON. */
 const watchDetail = {
-  summary: "Follow the changes of keys",
+  summary: "Watch keys for changes",
   description:
-    "Server-sent events. `change` has all that one revision changed of the keys, in the schema " +
-    "`WatchedRevision`; its `id` is the revision, and `Last-Event-ID` resumes behind it on any " +
-    "node. `progress` says every 5 s that nothing up to its revision is missing, and `end` why " +
-    "the node ends the stream.",
+    "Streams server-sent events. A `change` event (schema `WatchedRevision`) has the changes of " +
+    "one revision, and that revision as its `id`. `Last-Event-ID` resumes after it on any node. " +
+    "Every 5 s, `progress` confirms that all changes up to its revision were sent. `end` gives " +
+    "the reason why the node closes the stream.",
   tags: ["Keys"],
   responses: {
     200: {
@@ -79,7 +80,7 @@ const watchDetail = {
       },
     },
     ...Object.fromEntries(
-      Object.keys(keyReadProblems).map((status) => [status, { description: "A problem." }]),
+      Object.keys(keyReadProblems).map((status) => [status, { description: "An error." }]),
     ),
   },
 };

@@ -1,4 +1,4 @@
-/** Watches as server-sent events: one a revision, whose `id` says where any node can go on. */
+/** Sends watches as server-sent events, one per revision. Any node can resume from an `id`. */
 import { utf8Bytes } from "../../base/bytes";
 import { BodyWriter } from "../../base/streams";
 import { overloaded } from "../../model/errors";
@@ -8,25 +8,25 @@ import { endEventText, eventText } from "../http/server-events";
 import { changeJson, keyValueJson } from "../keys/json";
 
 interface WatchStreamOptions<Message> {
-  /** Begins the watch. Its errors are those of the request. */
+  /** Starts the watch. If it fails, the request fails. */
   begin(sink: (message: Message) => boolean): Promise<Watch>;
   encode(message: Message): Uint8Array;
 }
 
-/** The streams of one node. */
+/** Opens and limits the watch streams of one node. */
 export class WatchStreams {
   #open = 0;
 
   /**
-   * Sends what a watch tells while the client reads. Of a slow client no more is queued than
-   * `WATCH_STREAM_BYTES_MAX` and one message: the watch itself remembers how far it has come.
+   * Streams the messages of a watch with backpressure. At most `WATCH_STREAM_BYTES_MAX` plus one
+   * message is buffered for a slow client, because the watch tracks its own position.
    */
   async open<Message extends { readonly kind: string }>({
     begin,
     encode,
   }: WatchStreamOptions<Message>): Promise<ReadableStream<Uint8Array>> {
     if (this.#open >= WATCH_STREAMS_MAX) {
-      throw overloaded(`${WATCH_STREAMS_MAX} streams watch this node already`, null);
+      throw overloaded(`${WATCH_STREAMS_MAX} watch streams are already open on this node`, null);
     }
     this.#open++;
     let watch: Watch | null = null;
@@ -53,16 +53,16 @@ export class WatchStreams {
   }
 }
 
-/** A message to many watches is the same object for all of them, and is worded once. */
-const known = new WeakMap<WatchMessage, Uint8Array>();
+/** Watches share message objects, so each message is encoded only once. */
+const encodedMessages = new WeakMap<WatchMessage, Uint8Array>();
 
 export function encodedMessage(message: WatchMessage, wantsPrevious = false): Uint8Array {
-  const bytes = known.get(message) ?? utf8Bytes(textOf(message, wantsPrevious));
-  known.set(message, bytes);
+  const bytes = encodedMessages.get(message) ?? utf8Bytes(formatEvent(message, wantsPrevious));
+  encodedMessages.set(message, bytes);
   return bytes;
 }
 
-function textOf(message: WatchMessage, wantsPrevious: boolean): string {
+function formatEvent(message: WatchMessage, wantsPrevious: boolean): string {
   switch (message.kind) {
     case "changes": {
       const { changes, more, revision } = message;
@@ -73,7 +73,7 @@ function textOf(message: WatchMessage, wantsPrevious: boolean): string {
       });
       const rest = more ? ',"more":true' : "";
       const data = `{"revision":${revision},"events":[${events.join(",")}]${rest}}`;
-      // Without an id before the last part, a client that resumes gets the whole revision again.
+      // Only the last part has an ID, so a client that resumes earlier gets the whole revision.
       return eventText("change", data, more ? undefined : revision);
     }
     case "progress": {
@@ -90,19 +90,19 @@ function endReason(message: Extract<WatchMessage, { kind: "end" }>) {
   switch (code) {
     case "compacted": {
       const { compactedRevision } = message;
-      const says = `what comes next is not kept: begin from revision ${compactedRevision} or later`;
+      const says = `the history is compacted; restart from revision ${compactedRevision} or later`;
       return { code, says, compacted_revision: compactedRevision };
     }
     case "too_slow":
-      return { code, says: "nothing was taken for too long; begin again" };
+      return { code, says: "the client read too slowly; restart the watch" };
     case "lagging":
       return { code, says: "this node lags behind the leader; use another node" };
     case "forbidden":
       return {
         code,
-        says: "the right to read this has ended, or accounts are needed now: begin again",
+        says: "the read right was revoked or authentication was turned on; restart the watch",
       };
     case "shutting_down":
-      return { code, says: "this node is shutting down; ask another" };
+      return { code, says: "this node is shutting down; use another node" };
   }
 }

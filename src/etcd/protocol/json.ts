@@ -1,6 +1,6 @@
 /**
- * Messages as etcd's JSON gateway spells them: bytes in base64, 64-bit numbers as texts, and no
- * zero values. Source: protobuf.dev, "ProtoJSON".
+ * Encodes messages as etcd's JSON gateway does: bytes as base64, 64-bit integers as strings, and
+ * zero values omitted. Source: protobuf.dev, "ProtoJSON".
  */
 
 import { assert } from "../../base/assert";
@@ -16,27 +16,27 @@ export interface JsonObject {
 }
 type Fields = Readonly<Record<string, unknown>>;
 
-/** How the values of one type are spelled. */
-interface Spelling {
-  /** What a missing field is read as. */
+/** Converts the values of one protobuf type to and from JSON. */
+interface JsonCodec {
+  /** The default value of a missing field. */
   readonly zero: unknown;
   toJson(value: unknown): Json;
-  /** undefined where the value doesn't fit the type. */
+  /** Returns undefined if the value is not valid for the type. */
   fromJson(value: unknown): unknown;
 }
 
-/** Numbers and texts of digits, as far as `limit` leaves them as they are. */
-const integer = (zero: 0 | 0n, limit: (value: bigint) => bigint): Spelling => ({
+/** Accepts numbers and decimal strings. A value that `truncate` changes is out of range. */
+const integer = (zero: 0 | 0n, truncate: (value: bigint) => bigint): JsonCodec => ({
   zero,
   toJson: String,
   fromJson(value) {
-    const read = integerOf(value);
-    if (read === undefined || limit(read) !== read) return undefined;
+    const read = parseInteger(value);
+    if (read === undefined || truncate(read) !== read) return undefined;
     return zero === 0 ? Number(read) : read;
   },
 });
 
-function integerOf(value: unknown): bigint | undefined {
+function parseInteger(value: unknown): bigint | undefined {
   if (typeof value === "bigint") return value;
   if (typeof value === "number") return Number.isInteger(value) ? BigInt(value) : undefined;
   return typeof value === "string" && /^-?\d{1,20}$/.test(value) ? BigInt(value) : undefined;
@@ -46,15 +46,15 @@ const signed = (value: bigint) => BigInt.asIntN(64, value);
 const unsigned = (value: bigint) => BigInt.asUintN(64, value);
 
 /**
- * Reads standard base64 or the one for URLs, with or without padding, and also if it is broken into
- * lines. Undefined where letters would be lost: of keys that somebody forgot to encode, `name5` and
- * `name6` would be one.
+ * Decodes standard or URL-safe base64, with or without padding and line breaks. Returns undefined
+ * if decoding would drop bits. Otherwise keys that a user forgot to encode, such as `name5` and
+ * `name6`, would collide.
  */
 function bytesOfBase64(text: string): Uint8Array | undefined {
   return fromAnyBase64(text.replace(/[\r\n]/g, "")) ?? undefined;
 }
 
-const spellings = new Map<string, Spelling>([
+const codecs = new Map<string, JsonCodec>([
   [
     "bool",
     {
@@ -86,8 +86,8 @@ const spellings = new Map<string, Spelling>([
   ["biguint64", integer(0n, unsigned)],
 ]);
 
-/** By name, or by number. */
-const enumSpelling = (names: readonly string[]): Spelling => ({
+/** Accepts an enum value by name or by number. */
+const enumCodec = (names: readonly string[]): JsonCodec => ({
   zero: names[0],
   toJson: String,
   fromJson(value) {
@@ -95,18 +95,18 @@ const enumSpelling = (names: readonly string[]): Spelling => ({
     return typeof value === "string" && names.includes(value) ? value : undefined;
   },
 });
-for (const [name, names] of Object.entries(ENUMS)) spellings.set(name, enumSpelling(names));
+for (const [name, names] of Object.entries(ENUMS)) codecs.set(name, enumCodec(names));
 
-interface SpelledField {
+interface JsonField {
   readonly name: string;
   readonly camelCase: string;
   readonly isRepeated: boolean;
-  readonly spelling: Spelling;
+  readonly codec: JsonCodec;
 }
 
-const fields = new Map<string, readonly SpelledField[]>();
+const fields = new Map<string, readonly JsonField[]>();
 for (const message of Object.keys(MESSAGES)) {
-  spellings.set(message, {
+  codecs.set(message, {
     zero: null,
     toJson: (value: Fields) => writeFields(message, value),
     fromJson: (value) =>
@@ -114,25 +114,26 @@ for (const message of Object.keys(MESSAGES)) {
   });
 }
 for (const message of Object.keys(MESSAGES)) {
-  const spelled = (fieldsOf(MESSAGES, message) ?? []).map(({ name, type, isRepeated }) => {
-    const spelling = spellings.get(type);
-    assert(spelling !== undefined, `${message}.${name} has an unknown type: ${type}`);
+  const jsonFields = (fieldsOf(MESSAGES, message) ?? []).map(({ name, type, isRepeated }) => {
+    const codec = codecs.get(type);
+    assert(codec !== undefined, `${message}.${name} has an unknown type: ${type}`);
     const camelCase = name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase());
-    return { name, camelCase, isRepeated, spelling };
+    return { name, camelCase, isRepeated, codec };
   });
-  fields.set(message, spelled);
+  fields.set(message, jsonFields);
 }
 
 function writeFields(message: string, value: Fields): JsonObject {
   const written: Record<string, Json> = {};
-  for (const { name, isRepeated, spelling } of fields.get(message) ?? []) {
+  for (const { name, isRepeated, codec } of fields.get(message) ?? []) {
     const field = value[name];
-    if (field === undefined || field === spelling.zero) continue;
+    if (field === undefined || field === codec.zero) continue;
     if (isRepeated) {
       const elements: readonly unknown[] = Array.isArray(field) ? field : [];
-      if (elements.length > 0) written[name] = elements.map((one) => spelling.toJson(one));
+      if (elements.length > 0)
+        written[name] = elements.map((readElement) => codec.toJson(readElement));
     } else if (!(field instanceof Uint8Array && field.length === 0)) {
-      written[name] = spelling.toJson(field);
+      written[name] = codec.toJson(field);
     }
   }
   return written;
@@ -140,10 +141,10 @@ function writeFields(message: string, value: Fields): JsonObject {
 
 function readFields(message: string, json: Fields): Fields {
   const read: Record<string, unknown> = {};
-  for (const { name, camelCase, isRepeated, spelling } of fields.get(message) ?? []) {
+  for (const { name, camelCase, isRepeated, codec } of fields.get(message) ?? []) {
     const given = json[name] ?? json[camelCase] ?? null;
-    const one = (value: unknown) => {
-      const element = spelling.fromJson(value);
+    const readElement = (value: unknown) => {
+      const element = codec.fromJson(value);
       if (element === undefined) throw new MalformedMessage(`invalid value for field ${name}`);
       return element;
     };
@@ -151,29 +152,28 @@ function readFields(message: string, json: Fields): Fields {
       if (given !== null && !Array.isArray(given)) {
         throw new MalformedMessage(`${name} must be a list`);
       }
-      read[name] = (given ?? []).map(one);
-    } else read[name] = given === null ? spelling.zero : one(given);
+      read[name] = (given ?? []).map(readElement);
+    } else read[name] = given === null ? codec.zero : readElement(given);
   }
   return read;
 }
 
-/** Zero values are left out, but not as elements of a list. */
+/** Omits zero values, except as elements of a list. */
 export const toJson = <N extends MessageName>(name: N, message: Draft<N>): JsonObject =>
   writeFields(name, message);
 
-/** Keeps whole numbers that a double would round. */
-const exactly = (_: string, value: unknown, { source }: { source?: string } = {}): unknown =>
+/** A `JSON.parse` reviver that returns a bigint for integers that a double would round. */
+const reviveBigInt = (_: string, value: unknown, { source }: { source?: string } = {}): unknown =>
   typeof value === "number" && !Number.isSafeInteger(value) && /^-?\d{1,20}$/.test(source ?? "")
     ? BigInt(source ?? "")
     : value;
 
 /**
- * Unknown fields are ignored. No text at all is an empty message.
- * **Errors**: `MalformedMessage`.
+ * Ignores unknown fields, and parses an empty body as an empty message. Throws `MalformedMessage`.
  */
 export function fromJson<N extends MessageName>(name: N, text: string): Message<N> {
   try {
-    const json: unknown = text.trim() === "" ? {} : JSON.parse(text, exactly);
+    const json: unknown = text.trim() === "" ? {} : JSON.parse(text, reviveBigInt);
     if (typeof json !== "object" || json === null || Array.isArray(json)) {
       throw new MalformedMessage("the body must be a JSON object");
     }

@@ -1,8 +1,8 @@
-/** The types of etcd's messages, derived from their tables, as protobuf and JSON are. */
+/** The TypeScript types of etcd's messages, derived from the tables in `tables.ts`. */
 import type { UNRECOGNIZED } from "../../grpc/schema";
 import type { ENUMS, MESSAGES } from "./tables";
 
-/** `int64` and `uint64` are numbers here; identifiers need all 64 bits and are `big`. */
+/** `int64` and `uint64` map to `number`. IDs need all 64 bits, so they use the `big` types. */
 interface Scalars {
   readonly bool: boolean;
   readonly string: string;
@@ -23,21 +23,21 @@ type Single<T, Nested> = T extends keyof Scalars
   : T extends keyof Enums
     ? Enums[T][number] | typeof UNRECOGNIZED
     : Nested;
-type NameWithin<T> = T extends `repeated ${infer E}` ? E : T;
+type ElementType<T> = T extends `repeated ${infer E}` ? E : T;
 type TypeOf<F> = F extends readonly [number, infer T] ? T : never;
 
 type ReadField<T> = T extends `repeated ${infer E}`
   ? readonly Single<E, Message<E>>[]
   : Single<T, Message<T> | null>;
-/** A message as it is read: a missing field has its zero value, a missing message is null. */
+/** A decoded message. A missing field has its zero value, and a missing message is null. */
 export type Message<N> = N extends MessageName
   ? { readonly [F in keyof Messages[N]]: ReadField<TypeOf<Messages[N][F]>> }
   : never;
 
 type WrittenField<T> = T extends `repeated ${string}`
-  ? readonly Single<NameWithin<T>, Draft<NameWithin<T>>>[]
+  ? readonly Single<ElementType<T>, Draft<ElementType<T>>>[]
   : Single<T, Draft<T> | null>;
-/** A message as it is written: what is left out has its zero value. */
+/** A message to encode. Omitted fields have their zero value. */
 export type Draft<N> = N extends MessageName
   ? { readonly [F in keyof Messages[N]]?: WrittenField<TypeOf<Messages[N][F]>> | undefined }
   : never;

@@ -1,12 +1,12 @@
-/** The calls of etcd's API: what they take and answer, and their routes in the JSON gateway. */
+/** The methods of etcd's API, with their message types and their routes in the JSON gateway. */
 import type { MessageName } from "./messages";
 
 interface Method {
-  /** `streaming` where either side may send several messages. */
+  /** `streaming` if either side may send several messages. */
   readonly kind: "unary" | "streaming";
   readonly request: MessageName;
   readonly answer: MessageName;
-  /** Below `/v3`. */
+  /** Gateway paths, relative to `/v3`. */
   readonly routes: readonly string[];
 }
 
@@ -24,7 +24,7 @@ const streaming = <Q extends MessageName, A extends MessageName>(
 
 const account = (route: string) => unary("AccountRequest", "AccountResponse", route);
 
-/** By the path that gRPC calls them by. Source: `rpc.proto`, its services and HTTP annotations. */
+/** The methods by gRPC path. Source: the services and HTTP annotations of `rpc.proto`. */
 export const METHODS = {
   "/etcdserverpb.KV/Range": unary("RangeRequest", "RangeResponse", "/kv/range"),
   "/etcdserverpb.KV/Put": unary("PutRequest", "PutResponse", "/kv/put"),

@@ -3,7 +3,7 @@
  * `v3lock.proto` and `v3election.proto` of etcd-io/etcd, `health.proto` of grpc/grpc.
  */
 
-/** Names by number. */
+/** The names of each enum's values, indexed by number. */
 export const ENUMS = {
   SortOrder: ["NONE", "ASCEND", "DESCEND"],
   SortTarget: ["KEY", "VERSION", "CREATE", "MOD", "VALUE"],
@@ -209,7 +209,7 @@ export const MESSAGES = {
   AuthenticateResponse: { ...HEADER, token: [2, "string"] },
   AuthStatusRequest: {},
   AuthStatusResponse: { ...HEADER, enabled: [2, "bool"], authRevision: [3, "uint64"] },
-  /** Of calls that change accounts: whatever they say is refused. */
+  /** A placeholder for all account management requests, which are rejected unread. */
   AccountRequest: {},
   AccountResponse: HEADER,
 

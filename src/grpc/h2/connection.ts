@@ -1,4 +1,4 @@
-/** A connection of a client: acts on its frames, and keeps its streams. Source: RFC 9113. */
+/** The server side of an HTTP/2 connection: handles frames and tracks streams (RFC 9113). */
 import {
   ConnectionError,
   FrameReader,
@@ -22,16 +22,16 @@ import { type RequestFields, requestFields } from "./request-fields";
 import { Sender, type Transport } from "./sender";
 import { Http2Stream, type StreamHandler } from "./stream";
 
-/** Takes up a new stream; `fields` is null where they had more than `HEADER_BYTES_MAX`. */
+/** Accepts a new stream. `fields` is null if the headers exceed `HEADER_BYTES_MAX`. */
 export type Accept = (stream: Http2Stream, fields: RequestFields | null) => StreamHandler;
 
-/** Streams of a connection at a time. One that was taken back counts until its call has ended. */
+/** The maximum number of concurrent streams. A reset stream counts until its call finishes. */
 export const STREAMS_MAX = 10_000;
-/** Names and values of a request's header fields. */
+/** The maximum size of a request's decoded header fields. */
 export const HEADER_BYTES_MAX = 16_384;
-/** Frames within a second that ask for nothing, if nothing is answered between them. */
+/** The maximum number of control or empty frames per second without a response in between. */
 export const IDLE_FRAMES_MAX = 1_000;
-/** What all streams together may have on the way. It is given back on arrival. */
+/** The receive window of the connection. It is replenished as data arrives. */
 const CONNECTION_WINDOW = 1_048_576;
 /** The largest valid value of `SETTINGS_MAX_FRAME_SIZE`. */
 const FRAME_SIZE_SETTING_MAX = 2 ** 24 - 1;
@@ -43,16 +43,16 @@ export class Http2Connection {
   private readonly reader = new FrameReader(this.onFrame.bind(this));
   private hasSettings = false;
   private lastStream = 0;
-  /** The last one that was taken up: none is after `drain`. */
-  private lastTaken = 0;
+  /** The last stream that was accepted. No stream is accepted after `drain`. */
+  private lastAccepted = 0;
   private receiveWindow = CONNECTION_WINDOW;
-  /** The send window that new streams begin with. */
+  /** The initial send window of new streams. */
   private streamWindow = DEFAULT_WINDOW;
   private lastFields: readonly HeaderField[] | null = null;
   private lastRequest: RequestFields | null = null;
   private state: "open" | "draining" | "closed" = "open";
   private idleSinceMs = 0;
-  private silence: "heard" | "quiet" | "asked" = "heard";
+  private keepalive: "active" | "idle" | "pinged" = "active";
 
   constructor(
     transport: Transport,
@@ -68,9 +68,9 @@ export class Http2Connection {
     this.sender.schedule();
   }
 
-  /** Reads what follows the preface. `bytes` belongs to the connection from then on. */
+  /** Processes bytes that follow the preface. The connection takes ownership of `bytes`. */
   receive(bytes: Uint8Array): void {
-    this.silence = "heard";
+    this.keepalive = "active";
     if (this.state === "closed") return;
     try {
       this.reader.read(bytes);
@@ -81,43 +81,43 @@ export class Http2Connection {
     }
   }
 
-  /** The transport has room again. */
+  /** Called when the transport is writable again. */
   drained(): void {
     this.sender.drained();
   }
 
-  /** The client is gone. */
+  /** Called when the client has disconnected. */
   lost(): void {
     this.state = "closed";
     for (const stream of this.streams.values()) stream.abort(null);
   }
 
-  /** Takes up no more streams, and closes when the present ones have ended. */
+  /** Stops accepting streams, and closes the connection when the open ones have finished. */
   drain(): void {
     if (this.state !== "open") return;
     this.state = "draining";
-    this.sender.out.goAway(this.lastTaken, ERROR.NO_ERROR, "the node stops");
+    this.sender.out.goAway(this.lastAccepted, ERROR.NO_ERROR, "the node is shutting down");
     this.sender.schedule();
     for (const stream of this.streams.values()) stream.handler?.onDrain();
     this.endIfDrained();
   }
 
   /**
-   * Asks a client that was silent since the last call for a sign of life. False if it has not
-   * answered the last question.
+   * Pings the client if nothing was received since the last call. Returns false if the previous
+   * ping got no response.
    */
   isAlive(): boolean {
-    if (this.silence === "asked") return false;
-    if (this.silence === "quiet") {
-      this.silence = "asked";
+    if (this.keepalive === "pinged") return false;
+    if (this.keepalive === "idle") {
+      this.keepalive = "pinged";
       this.sender.out.frame(FRAME.PING, 0, 0, new Uint8Array(8));
       this.sender.schedule();
-    } else this.silence = "quiet";
+    } else this.keepalive = "idle";
     return true;
   }
 
   private fail(code: ErrorCode, reason: string): void {
-    this.sender.out.goAway(this.lastTaken, code, reason);
+    this.sender.out.goAway(this.lastAccepted, code, reason);
     this.lost();
     this.sender.end();
   }
@@ -126,14 +126,15 @@ export class Http2Connection {
     if (this.state === "draining" && this.streams.size === 0) this.sender.end();
   }
 
-  private readonly forget = ({ id }: Http2Stream): void => {
+  private readonly removeStream = ({ id }: Http2Stream): void => {
     this.streams.delete(id);
     this.endIfDrained();
   };
 
   private onFrame(type: number, flags: number, id: number, payload: Uint8Array): void {
     if (this.state === "closed") return;
-    if (!this.hasSettings && type !== FRAME.SETTINGS) throw protocolError("settings come first");
+    if (!this.hasSettings && type !== FRAME.SETTINGS)
+      throw protocolError("the first frame must be SETTINGS");
     switch (type) {
       case FRAME.DATA:
         this.onData(flags, id, payload);
@@ -146,8 +147,8 @@ export class Http2Connection {
         break;
       case FRAME.RST_STREAM: {
         assertSize(payload.length === 4);
-        const stream = this.streamOf(id);
-        if (!stream?.hasAnswered) this.countIdleFrame();
+        const stream = this.findStream(id);
+        if (!stream?.hasResponded) this.countIdleFrame();
         stream?.abort(null);
         break;
       }
@@ -158,7 +159,7 @@ export class Http2Connection {
         this.onPing(flags, id, payload);
         break;
       case FRAME.PUSH_PROMISE:
-        throw protocolError("clients promise nothing");
+        throw protocolError("clients must not send PUSH_PROMISE");
       case FRAME.PRIORITY:
         if (id === 0) throw protocolError("PRIORITY needs a stream");
         assertSize(payload.length === 5);
@@ -175,8 +176,8 @@ export class Http2Connection {
     }
   }
 
-  /** null for one that has ended: what was on its way meanwhile is ignored. */
-  private streamOf(id: number): Http2Stream | null {
+  /** Returns null for a closed stream, whose late frames are ignored. */
+  private findStream(id: number): Http2Stream | null {
     if (id === 0 || id % 2 === 0 || id > this.lastStream) {
       throw protocolError(`there is no stream ${id}`);
     }
@@ -195,7 +196,7 @@ export class Http2Connection {
     const data = withoutPadding(flags & FLAG.PADDED, payload);
     const isLast = (flags & FLAG.END_STREAM) !== 0;
     if (data.length === 0 && !isLast) this.countIdleFrame();
-    const stream = this.streamOf(id);
+    const stream = this.findStream(id);
     if (stream === null || stream.isClosed) return;
     stream.receiveWindow -= payload.length;
     if (stream.hasClientEnded) stream.abort(ERROR.STREAM_CLOSED);
@@ -210,11 +211,11 @@ export class Http2Connection {
     const fields = this.decoder.decode(block, HEADER_BYTES_MAX);
     if (id > this.lastStream) this.open(id, isLast, fields);
     else if (isLast) this.onTrailers(id);
-    else this.streamOf(id)?.abort(ERROR.PROTOCOL_ERROR);
+    else this.findStream(id)?.abort(ERROR.PROTOCOL_ERROR);
   }
 
   private onTrailers(id: number): void {
-    const stream = this.streamOf(id);
+    const stream = this.findStream(id);
     if (stream === null || stream.isClosed) return;
     if (stream.hasClientEnded) stream.abort(ERROR.STREAM_CLOSED);
     else {
@@ -224,13 +225,13 @@ export class Http2Connection {
   }
 
   private open(id: number, isLast: boolean, fields: readonly HeaderField[] | null): void {
-    if (id % 2 === 0) throw protocolError(`clients open no stream ${id}`);
+    if (id % 2 === 0) throw protocolError(`client stream IDs must be odd, not ${id}`);
     this.lastStream = id;
-    // The client has been told that it must ask elsewhere.
+    // GOAWAY was sent, so the client will retry this stream on another connection.
     if (this.state === "draining") return;
-    this.lastTaken = id;
-    const stream = new Http2Stream(id, this.sender, this.streamWindow, this.forget);
-    const request = this.requestOf(fields);
+    this.lastAccepted = id;
+    const stream = new Http2Stream(id, this.sender, this.streamWindow, this.removeStream);
+    const request = this.parseRequest(fields);
     if (this.streams.size >= STREAMS_MAX) stream.abort(ERROR.REFUSED_STREAM);
     else if (fields !== null && request === null) stream.abort(ERROR.PROTOCOL_ERROR);
     else {
@@ -241,8 +242,8 @@ export class Http2Connection {
     }
   }
 
-  /** Equal calls share the list of their fields, and so what is made of it. */
-  private requestOf(fields: readonly HeaderField[] | null): RequestFields | null {
+  /** Caches the last result, because identical header blocks decode to the same array. */
+  private parseRequest(fields: readonly HeaderField[] | null): RequestFields | null {
     if (fields !== this.lastFields) {
       this.lastFields = fields;
       this.lastRequest = fields === null ? null : requestFields(fields);
@@ -253,22 +254,22 @@ export class Http2Connection {
   private onWindowUpdate(id: number, payload: Uint8Array): void {
     assertSize(payload.length === 4);
     const bytes = uint32(payload, 0) & WINDOW_MAX;
-    const stream = id === 0 ? null : this.streamOf(id);
+    const stream = id === 0 ? null : this.findStream(id);
     if (id !== 0 && bytes === 0) stream?.abort(ERROR.PROTOCOL_ERROR);
-    else if (id !== 0) stream?.widen(bytes);
-    else if (bytes === 0) throw protocolError("a window grows by nothing");
+    else if (id !== 0) stream?.adjustWindow(bytes);
+    else if (bytes === 0) throw protocolError("a window increment must not be 0");
     else {
-      this.sender.widen(bytes);
+      this.sender.adjustWindow(bytes);
       assertWindow(this.sender.window);
     }
   }
 
   private onSettings(flags: number, id: number, payload: Uint8Array): void {
-    const isAnswer = (flags & FLAG.ACK) !== 0;
-    assertSize(payload.length % 6 === 0 && !(isAnswer && payload.length > 0));
-    if (id !== 0) throw protocolError("settings are of the whole connection");
+    const isAck = (flags & FLAG.ACK) !== 0;
+    assertSize(payload.length % 6 === 0 && !(isAck && payload.length > 0));
+    if (id !== 0) throw protocolError("SETTINGS must use stream 0");
     this.hasSettings = true;
-    if (isAnswer) return;
+    if (isAck) return;
     this.countIdleFrame();
     for (let at = 0; at < payload.length; at += 6) {
       this.applySetting(uint32(payload, at) >>> 16, uint32(payload, at + 2));
@@ -287,39 +288,39 @@ export class Http2Connection {
     }
   }
 
-  /** Open streams change by the difference; what was sent already stays counted. */
+  /** Adjusts the window of each open stream by the difference (section 6.9.2). */
   private resizeWindows(window: number): void {
     assertWindow(window);
     const change = window - this.streamWindow;
     for (const stream of this.streams.values()) {
       if (!stream.isClosed) assertWindow(stream.sendWindow + change);
-      stream.widen(change);
+      stream.adjustWindow(change);
     }
     this.streamWindow = window;
   }
 
   private onPing(flags: number, id: number, payload: Uint8Array): void {
     assertSize(payload.length === 8);
-    if (id !== 0) throw protocolError("pings are of the whole connection");
+    if (id !== 0) throw protocolError("PING must use stream 0");
     if ((flags & FLAG.ACK) !== 0) return;
     this.countIdleFrame();
-    this.sender.answerPing(payload);
+    this.sender.acknowledgePing(payload);
   }
 
   private countIdleFrame(): void {
     const { sender } = this;
-    if (sender.framesSinceAnswer === 0) this.idleSinceMs = performance.now();
-    if (++sender.framesSinceAnswer <= IDLE_FRAMES_MAX) return;
-    // Go's client pings less often if it is told so in these words.
+    if (sender.framesSinceResponse === 0) this.idleSinceMs = performance.now();
+    if (++sender.framesSinceResponse <= IDLE_FRAMES_MAX) return;
+    // On this exact message, Go's client increases its ping interval.
     if (performance.now() - this.idleSinceMs < 1000) {
       throw new ConnectionError(ERROR.ENHANCE_YOUR_CALM, "too_many_pings");
     }
-    sender.framesSinceAnswer = 0;
+    sender.framesSinceResponse = 0;
   }
 }
 
-function assertSize(isRight: boolean): void {
-  if (!isRight) throw new ConnectionError(ERROR.FRAME_SIZE_ERROR, "a frame has the wrong size");
+function assertSize(isValid: boolean): void {
+  if (!isValid) throw new ConnectionError(ERROR.FRAME_SIZE_ERROR, "a frame has the wrong size");
 }
 
 function assertWindow(bytes: number): void {

@@ -1,4 +1,4 @@
-/** Cuts the bytes of a connection into frames, and joins header blocks. Source: RFC 9113. */
+/** Splits a connection's bytes into frames, and reassembles header blocks (RFC 9113). */
 import {
   ERROR,
   type ErrorCode,
@@ -9,7 +9,7 @@ import {
   NO_BYTES,
 } from "./frames";
 
-/** The client breaks the protocol, so nothing it sends can be understood any more. */
+/** A protocol violation that closes the whole connection. */
 export class ConnectionError extends Error {
   constructor(
     readonly code: ErrorCode,
@@ -22,10 +22,10 @@ export class ConnectionError extends Error {
 export const protocolError = (message: string): ConnectionError =>
   new ConnectionError(ERROR.PROTOCOL_ERROR, message);
 
-/** A whole header block comes as one frame of type HEADERS. */
+/** Receives each frame. A reassembled header block arrives as one HEADERS frame. */
 export type OnFrame = (type: number, flags: number, stream: number, payload: Uint8Array) => void;
 
-/** A compressed header block, with the headers of its frames. */
+/** The maximum size of a compressed header block, including its frame headers. */
 export const HEADER_BLOCK_BYTES_MAX = 32_768;
 
 interface HeaderBlock {
@@ -42,7 +42,7 @@ export class FrameReader {
 
   constructor(private readonly onFrame: OnFrame) {}
 
-  /** **Errors**: `ConnectionError`, and what `onFrame` throws. */
+  /** Throws `ConnectionError`, and passes on errors from `onFrame`. */
   read(received: Uint8Array): void {
     const bytes = this.rest.length === 0 ? received : Buffer.concat([this.rest, received]);
     let at = 0;
@@ -63,8 +63,8 @@ export class FrameReader {
 
   private take(type: number, flags: number, stream: number, payload: Uint8Array): void {
     const { block } = this;
-    const goesOn = type === FRAME.CONTINUATION && block?.stream === stream;
-    if (!goesOn && (block !== null || type === FRAME.CONTINUATION)) {
+    const isContinuation = type === FRAME.CONTINUATION && block?.stream === stream;
+    if (!isContinuation && (block !== null || type === FRAME.CONTINUATION)) {
       throw protocolError("the parts of a header block must follow each other");
     }
     if (type === FRAME.HEADERS && (flags & FLAG.END_HEADERS) === 0) {
@@ -87,7 +87,7 @@ export class FrameReader {
   }
 }
 
-/** What a frame of type HEADERS or DATA says, without padding and priority; DATA has none. */
+/** Strips the padding from a HEADERS or DATA payload, and the priority from HEADERS. */
 export function withoutPadding(flags: number, payload: Uint8Array): Uint8Array {
   if ((flags & (FLAG.PADDED | FLAG.PRIORITY)) === 0) return payload;
   const isPadded = (flags & FLAG.PADDED) !== 0;

@@ -1,10 +1,10 @@
-/** The frames of HTTP/2 as they are written. Source: RFC 9113, sections 4 and 6. */
+/** HTTP/2 frame constants and serialization. Source: RFC 9113, sections 4 and 6. */
 
 export const PREFACE = new TextEncoder().encode("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 export const FRAME_HEADER_BYTES = 9;
-/** What every receiver accepts, and the most that is accepted here. */
+/** The payload size that every receiver must accept, and the largest that this server accepts. */
 export const FRAME_BYTES_MAX = 16_384;
-/** Of streams and connections, until somebody says otherwise. */
+/** The initial flow-control window of streams and connections. */
 export const DEFAULT_WINDOW = 65_535;
 export const WINDOW_MAX = 2 ** 31 - 1;
 export const NO_BYTES = new Uint8Array(0);
@@ -46,14 +46,14 @@ export const ERROR = {
 } as const;
 export type ErrorCode = (typeof ERROR)[keyof typeof ERROR];
 
-const FIRST_BYTES = 1024;
-const KEPT_BYTES_MAX = 65_536;
-/** So few bytes are copied sooner than the runtime's own copy begins. */
-const COPIED_SINGLY_MAX = 64;
+const INITIAL_BYTES = 1024;
+const RETAINED_BYTES_MAX = 65_536;
+/** Up to this size, a loop copies bytes faster than `Uint8Array.set`. */
+const LOOP_COPY_BYTES_MAX = 64;
 
-/** Frames that wait for the next write of a connection. */
+/** Buffers frames for the next write on a connection. */
 export class FrameBuffer {
-  private bytes = new Uint8Array(FIRST_BYTES);
+  private bytes = new Uint8Array(INITIAL_BYTES);
   private start = 0;
   private end = 0;
 
@@ -61,21 +61,21 @@ export class FrameBuffer {
     return this.end - this.start;
   }
 
-  /** What is to be written; valid until the next change. */
+  /** Returns the unwritten bytes. The view is valid until the buffer changes. */
   view(): Uint8Array {
     return this.bytes.subarray(this.start, this.end);
   }
 
-  /** Forgets what was written. An idle connection keeps little memory. */
+  /** Discards `count` written bytes. An empty buffer shrinks, so idle connections stay small. */
   written(count: number): void {
     this.start += count;
     if (this.start < this.end) return;
     this.start = 0;
     this.end = 0;
-    if (this.bytes.length > KEPT_BYTES_MAX) this.bytes = new Uint8Array(FIRST_BYTES);
+    if (this.bytes.length > RETAINED_BYTES_MAX) this.bytes = new Uint8Array(INITIAL_BYTES);
   }
 
-  /** A frame of one or two parts. */
+  /** Appends a frame whose payload is `payload` followed by `rest`. */
   frame(type: number, flags: number, stream: number, payload: Uint8Array, rest?: Uint8Array): void {
     const length = payload.length + (rest?.length ?? 0);
     this.header(type, flags, stream, length);
@@ -97,13 +97,13 @@ export class FrameBuffer {
     this.uint32(code);
   }
 
-  /** Lets the other side send `bytes` more; stream 0 is the whole connection. */
+  /** Lets the peer send `bytes` more. Stream 0 refers to the whole connection. */
   windowUpdate(stream: number, bytes: number): void {
     this.header(FRAME.WINDOW_UPDATE, 0, stream, 4);
     this.uint32(bytes);
   }
 
-  /** `last` is the last stream that was taken up: what came behind it may be sent elsewhere. */
+  /** `last` is the last accepted stream. The client may retry later streams elsewhere. */
   goAway(last: number, code: ErrorCode, reason: string): void {
     const text = new TextEncoder().encode(reason);
     this.header(FRAME.GOAWAY, 0, 0, 8 + text.length);
@@ -112,7 +112,7 @@ export class FrameBuffer {
     this.append(text);
   }
 
-  /** Makes room for the payload, too. */
+  /** Writes a frame header, and reserves space for the payload. */
   private header(type: number, flags: number, stream: number, length: number): void {
     this.reserve(FRAME_HEADER_BYTES + length);
     const { bytes } = this;
@@ -133,7 +133,7 @@ export class FrameBuffer {
 
   private append(bytes: Uint8Array): void {
     const { end, bytes: target } = this;
-    if (bytes.length > COPIED_SINGLY_MAX) target.set(bytes, end);
+    if (bytes.length > LOOP_COPY_BYTES_MAX) target.set(bytes, end);
     else for (let at = 0; at < bytes.length; at++) target[end + at] = bytes[at] ?? 0;
     this.end += bytes.length;
   }

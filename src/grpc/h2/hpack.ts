@@ -1,22 +1,22 @@
-/** Header fields as HTTP/2 compresses them. Source: RFC 7541. */
+/** HPACK, the header compression of HTTP/2. Source: RFC 7541. */
 import { decodeHuffman } from "./huffman";
 
 export interface HeaderField {
   readonly name: string;
-  /** A character a byte. */
+  /** A Latin-1 string, with one character per byte. */
   readonly value: string;
 }
 
-/** The compressed fields can't be read, so nothing behind them on this connection can either. */
+/** A header block is invalid. This is fatal for the connection, because blocks share a table. */
 export class CompressionError extends Error {
   override readonly name = "CompressionError";
 }
 
-/** Bytes that a field counts besides its name and value. */
+/** The overhead that is added to the size of each field (section 4.1). */
 const FIELD_OVERHEAD = 32;
 const sizeOf = ({ name, value }: HeaderField) => name.length + value.length + FIELD_OVERHEAD;
 
-/** What each side may assume until the other one says otherwise. */
+/** The default size of the dynamic table. */
 const TABLE_BYTES = 4096;
 
 /** Source: RFC 7541, appendix A. */
@@ -95,16 +95,16 @@ function areEqual(one: Uint8Array, other: Uint8Array): boolean {
   return true;
 }
 
-interface ReadBlock {
+interface DecodedBlock {
   readonly block: Uint8Array;
   readonly fields: readonly HeaderField[] | null;
 }
 
-/** Reads header blocks of one connection, in order: each may refer to fields of earlier ones. */
+/** Decodes the header blocks of one connection in order, because they share a dynamic table. */
 export class HeaderDecoder {
-  /** The last block, if the table is still as it was then: the same bytes mean the same fields. */
-  private last: ReadBlock | null = null;
-  /** Newest last. */
+  /** Caches the last block while the table is unchanged, since equal bytes decode equally. */
+  private last: DecodedBlock | null = null;
+  /** The dynamic table, with the newest entry last. */
   private readonly dynamic: HeaderField[] = [];
   private dynamicBytes = 0;
   private bytesMax = TABLE_BYTES;
@@ -112,9 +112,8 @@ export class HeaderDecoder {
   private at = 0;
 
   /**
-   * The fields of a block; null if they have more than `listBytesMax`. The table is kept up to date
-   * even then. Equal calls follow each other often, and get the same list.
-   * **Errors**: `CompressionError`.
+   * Decodes a block. Returns null if its fields exceed `listBytesMax`, but still updates the table.
+   * Consecutive identical blocks return the same array. Throws `CompressionError`.
    */
   decode(block: Uint8Array, listBytesMax: number): readonly HeaderField[] | null {
     if (this.last !== null && areEqual(this.last.block, block)) return this.last.fields;
@@ -138,15 +137,15 @@ export class HeaderDecoder {
     return bytes <= listBytesMax ? fields : null;
   }
 
-  /** null after a change of the table's size, which may only stand at the start of a block. */
+  /** Reads one field. Returns null for a table size update, which must start the block. */
   private next(isAtStart: boolean): HeaderField | null {
     const first = this.block[this.at] ?? 0;
     if (first >= 0x80) return this.indexed(this.integer(0x7f));
-    if (first >= 0x40) return this.remember(this.literal(0x3f));
+    if (first >= 0x40) return this.addToTable(this.literal(0x3f));
     if (first < 0x20) return this.literal(0x0f);
     const bytesMax = this.integer(0x1f);
     if (!isAtStart || bytesMax > TABLE_BYTES) {
-      throw new CompressionError("an unexpected change of the table's size");
+      throw new CompressionError("invalid dynamic table size update");
     }
     this.bytesMax = bytesMax;
     this.evict();
@@ -168,7 +167,7 @@ export class HeaderDecoder {
     return { name, value: this.text() };
   }
 
-  private remember(field: HeaderField): HeaderField {
+  private addToTable(field: HeaderField): HeaderField {
     this.dynamic.push(field);
     this.dynamicBytes += sizeOf(field);
     this.evict();
@@ -185,7 +184,7 @@ export class HeaderDecoder {
     }
   }
 
-  /** An integer that begins in the low bits of a byte, which `mask` covers. */
+  /** Reads an integer whose prefix is the bits of the first byte that `mask` selects. */
   private integer(mask: number): number {
     let value = this.byte() & mask;
     if (value < mask) return value;
@@ -212,14 +211,14 @@ export class HeaderDecoder {
     if (!isCompressed)
       return Buffer.from(bytes.buffer, bytes.byteOffset, length).toString("latin1");
     const text = decodeHuffman(bytes);
-    if (text === null) throw new CompressionError("a text is not in the Huffman code");
+    if (text === null) throw new CompressionError("invalid Huffman code");
     return text;
   }
 }
 
 /**
- * Fields that refer to the static table alone, so that nothing depends on what was sent before: the
- * block of an answer that is always the same is encoded once.
+ * Encodes fields with the static table only. The result does not depend on earlier blocks, so
+ * constant headers can be encoded once.
  */
 export function encodeHeaders(fields: readonly HeaderField[]): Uint8Array {
   return Uint8Array.from(fields.flatMap(encodeField));
@@ -236,7 +235,7 @@ function encodeField({ name, value }: HeaderField): readonly number[] {
   ];
 }
 
-/** `flags` are the high bits of the first byte, which `mask` leaves free. */
+/** Encodes an integer. `flags` are the bits of the first byte outside `mask`. */
 function integerBytes(value: number, mask: number, flags = 0): readonly number[] {
   if (value < mask) return [flags | value];
   const bytes = [flags | mask];
@@ -250,5 +249,5 @@ const textBytes = (text: string): readonly number[] => [
   ...Buffer.from(text, "latin1"),
 ];
 
-/** Stands before a connection's first block: its sender keeps no table of its own. */
+/** Sets the dynamic table size to 0. It precedes the first block on a connection. */
 export const NO_TABLE = Uint8Array.of(0x20);

@@ -104,7 +104,7 @@ class HttpExchange implements StreamHandler {
       const { done, value } = await reader.read();
       if (done) return;
       stream.data(value);
-      await stream.room();
+      await stream.whenWritable();
     }
     await cancel();
   }

@@ -3,8 +3,8 @@
 const END_OF_STRING = 256;
 
 /**
- * Bits of each symbol's code, by symbol; the last one is the end of a string. The code is
- * canonical: within one length the codes ascend with the symbols, so the lengths say all.
+ * The code length in bits of each symbol. The last symbol is end-of-string. The code is canonical,
+ * so the lengths determine the codes.
  */
 const LENGTHS = `
   13 23 28 28 28 28 28 28 28 24 30 28 28 30 28 28 28 28 28 28 28 28 30 28 28 28 28 28 28 28 28 28
@@ -21,7 +21,7 @@ const LENGTHS = `
   .split(/\s+/)
   .map(Number);
 
-/** Code and bits of each symbol. */
+/** The code and its length for each symbol. */
 export const HUFFMAN_CODES: readonly (readonly [code: number, bits: number])[] = canonicalCodes();
 
 function canonicalCodes() {
@@ -35,12 +35,12 @@ function canonicalCodes() {
 }
 
 /**
- * The code as a tree. At 2 × node + bit stands the next node, or the complement of the symbol that
- * is complete.
+ * The decoding tree. Index `2 * node + bit` holds the next node, or the bitwise complement of a
+ * symbol at a leaf.
  */
-const tree = plantTree();
+const tree = buildTree();
 
-function plantTree(): Int16Array {
+function buildTree(): Int16Array {
   const nodes = new Int16Array(2 * HUFFMAN_CODES.length);
   let newest = 0;
   for (const [symbol, [code, bits]] of HUFFMAN_CODES.entries()) {
@@ -55,11 +55,11 @@ function plantTree(): Int16Array {
   return nodes;
 }
 
-/** The text that `bytes` stand for, a character a byte; null if they are no such code. */
+/** Decodes `bytes` to a Latin-1 string. Returns null if they are not valid Huffman code. */
 export function decodeHuffman(bytes: Uint8Array): string | null {
   let text = "";
   let node = 0;
-  /** Bits since the last symbol, and how many of them were ones: the end is padded with ones. */
+  /** Counts the bits since the last symbol, and the ones among them, to validate the padding. */
   let bits = 0;
   let ones = 0;
   for (const byte of bytes) {

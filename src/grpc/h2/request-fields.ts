@@ -2,14 +2,14 @@
 import type { HeaderField } from "./hpack";
 
 /**
- * By lower-case name, with `:path` and its like. Of several values the first counts:
- * Python's client sends its token twice.
+ * Headers by lower-case name, including pseudo-headers such as `:path`. The first value of a
+ * repeated header wins, because Python's etcd client sends its token twice.
  */
 export type RequestFields = ReadonlyMap<string, string>;
 
 const PSEUDO_FIELDS = new Set([":method", ":scheme", ":authority", ":path"]);
 const REQUIRED = [":method", ":scheme", ":path"];
-/** They speak of a connection of HTTP/1.1. */
+/** Connection-specific headers of HTTP/1.1, which HTTP/2 forbids. */
 const FORBIDDEN = new Set([
   "connection",
   "proxy-connection",
@@ -20,7 +20,7 @@ const FORBIDDEN = new Set([
 const NAME = /^[!#-'*+.^-z|~\d-]+$/;
 const INVALID_IN_VALUE = /[\0\r\n]/;
 
-/** null where the request is malformed. */
+/** Validates the headers of a request. Returns null if they are malformed. */
 export function requestFields(fields: readonly HeaderField[]): RequestFields | null {
   const request = new Map<string, string>();
   let hasRegular = false;

@@ -1,10 +1,10 @@
-/** The sending half of a connection: frames of all its streams, gathered into one write a turn. */
+/** The sending half of a connection. It batches the frames of all streams into one write. */
 import { DEFAULT_WINDOW, FLAG, FRAME, FrameBuffer, NO_BYTES } from "./frames";
 import { NO_TABLE } from "./hpack";
 
-/** What a connection is written to. */
+/** The socket of a connection. */
 export interface Transport {
-  /** Takes what it can and answers how many bytes that was. After less, it calls for the rest. */
+  /** Returns how many bytes were written. After a partial write, it must call `drained` later. */
   write(bytes: Uint8Array): number;
   /** Closes the connection without losing what was written. Called once. */
   end(): void;
@@ -18,28 +18,28 @@ interface FrameSource {
   readonly isStarved: boolean;
 }
 
-/** Data moves from the streams into the next write as long as that has fewer bytes. */
+/** Stream data is added to the next write until the write has this size. */
 const WRITE_BYTES = 262_144;
 
 /**
- * How long a ping waits for its answer. Go's clients send one after each answer, but none while an
- * earlier one waits: answered at once, they would send hundreds more.
+ * How long the acknowledgement of a ping is delayed. Go's clients ping after each response unless a
+ * ping is outstanding, so an immediate acknowledgement would cause hundreds more.
  */
 export const PING_ANSWER_MS = 200;
 
-/** While more waits for a client to read it, no further answers are made for it. */
+/** No further responses are produced while this many bytes are queued for the client. */
 export const UNREAD_BYTES_MAX = 16_777_216;
-/** As much of it counts for one stream, so that a single large answer holds up no other call. */
+/** The most that one stream counts toward that limit, so that it cannot block other calls. */
 export const UNREAD_OF_STREAM_MAX = UNREAD_BYTES_MAX / 2;
 
 export class Sender {
-  /** Frames in the order in which they are sent. Whoever adds one calls `schedule`. */
+  /** The outgoing frames, in order. Call `schedule` after adding one. */
   readonly out = new FrameBuffer();
-  /** What the client still takes on this connection. */
+  /** The send window of the connection. */
   window = DEFAULT_WINDOW;
-  /** Frames of the client that ask for nothing, since something was last answered. */
-  framesSinceAnswer = 0;
-  /** What the streams have queued, each up to `UNREAD_OF_STREAM_MAX`. */
+  /** Control and empty frames received since the last response. */
+  framesSinceResponse = 0;
+  /** Bytes queued by all streams. Each stream counts up to `UNREAD_OF_STREAM_MAX`. */
   private unreadBytes = 0;
   /** Calls that wait until the client has read more. */
   private readonly waiting: (() => void)[] = [];
@@ -61,7 +61,7 @@ export class Sender {
     queueMicrotask(this.flush);
   }
 
-  answerPing(payload: Uint8Array): void {
+  acknowledgePing(payload: Uint8Array): void {
     this.pings.push(payload);
     if (this.pings.length > 1) return;
     setTimeout(() => {
@@ -70,7 +70,7 @@ export class Sender {
     }, PING_ANSWER_MS);
   }
 
-  /** `stream` has something to send, and perhaps the window for it. */
+  /** Schedules a stream that has something to send. */
   add(stream: FrameSource): void {
     const isNext = this.ready.size === 0 && this.out.length < WRITE_BYTES;
     if (!isNext || this.take(stream)) this.ready.add(stream);
@@ -85,7 +85,7 @@ export class Sender {
   headers(stream: number, block: Uint8Array, flags = 0): void {
     const before = this.hasSentHeaders ? NO_BYTES : NO_TABLE;
     this.hasSentHeaders = true;
-    this.framesSinceAnswer = 0;
+    this.framesSinceResponse = 0;
     this.out.frame(FRAME.HEADERS, FLAG.END_HEADERS | flags, stream, before, block);
     this.schedule();
   }
@@ -93,10 +93,10 @@ export class Sender {
   data(stream: number, bytes: Uint8Array, flags = 0): void {
     this.out.frame(FRAME.DATA, flags, stream, bytes);
     this.window -= bytes.length;
-    this.framesSinceAnswer = 0;
+    this.framesSinceResponse = 0;
   }
 
-  widen(bytes: number): void {
+  adjustWindow(bytes: number): void {
     this.window += bytes;
     if (this.starved.size === 0) return;
     for (const stream of this.starved) this.ready.add(stream);
@@ -104,7 +104,7 @@ export class Sender {
     this.schedule();
   }
 
-  /** The queues of streams grow by `bytes`, or shrink. */
+  /** Adjusts the count of queued bytes. `bytes` is negative when a queue shrinks. */
   countUnread(bytes: number): void {
     this.unreadBytes += bytes;
     if (bytes < 0) this.resumeNext();
@@ -114,7 +114,7 @@ export class Sender {
     return this.unreadBytes >= UNREAD_BYTES_MAX;
   }
 
-  /** Resolves when the client has read enough for another answer; null where it has already. */
+  /** Resolves when another response may be produced. Returns null if there is no need to wait. */
   whenRead(): Promise<void> | null {
     if (!this.isUnread) return null;
     return new Promise((resolve) => {
@@ -122,18 +122,18 @@ export class Sender {
     });
   }
 
-  /** One for each frame that is sent and each call that ends, so that none is forgotten. */
+  /** Resumes one waiting call. It runs for each frame sent and each call ended, so none starves. */
   resumeNext(): void {
     if (!this.isUnread) this.waiting.shift()?.();
   }
 
-  /** The transport has room again. */
+  /** Called when the transport is writable again. */
   drained(): void {
     this.isFull = false;
     this.flush();
   }
 
-  /** Closes behind the frames that wait; what the streams still have is dropped. */
+  /** Closes the transport after the buffered frames. Data still queued in streams is dropped. */
   end(): void {
     this.isEnding = true;
     this.ready.clear();
@@ -155,7 +155,7 @@ export class Sender {
     this.transport.end();
   };
 
-  /** Takes a frame from each stream in turn. One with more of them moves behind the others. */
+  /** Takes one frame from each stream, round-robin. */
   private fill(): void {
     for (const stream of this.ready) {
       if (this.out.length >= WRITE_BYTES) return;
@@ -164,7 +164,7 @@ export class Sender {
     }
   }
 
-  /** Takes a frame from `stream`; false if it has no other one that can be sent. */
+  /** Takes a frame from `stream`. Returns whether it can send another. */
   private take(stream: FrameSource): boolean {
     const hasMore = stream.writeNext();
     if (!hasMore && stream.isStarved) this.starved.add(stream);

@@ -1,53 +1,53 @@
-/** One stream of a connection: a request of the client, and what is answered to it. */
+/** An HTTP/2 stream, which carries one request and its response. */
 import { DEFAULT_WINDOW, ERROR, type ErrorCode, FLAG, FRAME_BYTES_MAX, WINDOW_MAX } from "./frames";
 import { type Sender, UNREAD_OF_STREAM_MAX } from "./sender";
 
-/** What happens to a stream. */
+/** Receives the events of a stream. */
 export interface StreamHandler {
-  /** A part of the request's body; `isLast` where the client has said all. */
+  /** Receives a chunk of the request body. `isLast` is true for the final chunk. */
   onData(bytes: Uint8Array, isLast: boolean): void;
-  /** The connection ends as soon as its streams do. */
+  /** The connection is shutting down, and closes once its streams have finished. */
   onDrain(): void;
-  /** The client took the request back, or is gone. Nothing is called after it. */
+  /** The client has reset the stream or disconnected. This is the last event. */
   onClose(): void;
 }
 
-/** A producer goes on when less than this waits to be sent on its stream. */
+/** A producer may continue while less than this is queued on its stream. */
 export const QUEUED_BYTES_MAX = 65_536;
 
 export class Http2Stream {
   hasClientEnded = false;
-  /** Then its client may take it back freely: many watches end at once. */
-  hasAnswered = false;
+  /** Whether headers were sent. Later resets are not rate-limited: many watches may end at once. */
+  hasResponded = false;
   isClosed = false;
   handler: StreamHandler | null = null;
-  /** What the client may still send. */
+  /** How many bytes the client may still send. */
   receiveWindow = DEFAULT_WINDOW;
 
-  /** Parts of the answer's body that wait for the client's windows. */
+  /** Chunks of the response body that wait for a flow-control window. */
   private readonly queue: Uint8Array[] = [];
   private queuedBytes = 0;
-  /** How much of the queue's first part is sent. */
+  /** How many bytes of the first chunk were sent. */
   private sentOfFirst = 0;
   private trailers: Uint8Array | null = null;
-  private onRoom: (() => void) | null = null;
+  private onWritable: (() => void) | null = null;
 
   constructor(
     readonly id: number,
     private readonly sender: Sender,
-    /** What the client still takes; less than 0 after it has reduced its settings. */
+    /** The send window. It can be negative after the client has reduced its initial window. */
     public sendWindow: number,
-    private readonly forget: (stream: Http2Stream) => void,
+    private readonly removeStream: (stream: Http2Stream) => void,
   ) {}
 
   /** Sends a block of header fields. */
   headers(block: Uint8Array): void {
     if (this.isClosed) return;
-    this.hasAnswered = true;
+    this.hasResponded = true;
     this.sender.headers(this.id, block);
   }
 
-  /** Sends a part of the answer's body. `bytes` is kept until it is sent. */
+  /** Queues a chunk of the response body. `bytes` is not copied. */
   data(bytes: Uint8Array): void {
     if (this.isClosed || bytes.length === 0) return;
     this.queue.push(bytes);
@@ -56,17 +56,17 @@ export class Http2Stream {
   }
 
   /**
-   * Ends the answer behind its data, with `trailers` unless they are empty. Every call comes to
-   * this: a stream counts until then, even if the client takes it back before.
+   * Ends the response after its data, with `trailers` unless they are empty. Every call must reach
+   * this method, because the stream counts toward the limit until then, even after a reset.
    */
   end(trailers: Uint8Array): void {
     this.sender.resumeNext();
     this.trailers = trailers;
-    if (this.isClosed) this.forget(this);
+    if (this.isClosed) this.removeStream(this);
     else this.sender.add(this);
   }
 
-  /** Ends it before its time. With a code, the client is told so. */
+  /** Closes the stream early. With a code, sends RST_STREAM to the client. */
   abort(code: ErrorCode | null): void {
     if (this.isClosed) return;
     if (code !== null) {
@@ -75,8 +75,8 @@ export class Http2Stream {
     }
     this.close();
     this.handler?.onClose();
-    // Its call has ended, but not all of the answer was sent.
-    if (this.trailers !== null) this.forget(this);
+    // The call has already finished, so `end` will not be called again to remove the stream.
+    if (this.trailers !== null) this.removeStream(this);
   }
 
   /** See `Sender.whenRead`. */
@@ -84,16 +84,16 @@ export class Http2Stream {
     return this.sender.whenRead();
   }
 
-  /** Resolves when there is room for more data, or nobody left who waits for it. */
-  room(): Promise<void> | null {
-    const hasRoom = this.queuedBytes < QUEUED_BYTES_MAX && !this.sender.isUnread;
-    if (hasRoom || this.queuedBytes === 0) return null;
+  /** Resolves when the stream is writable or closed. Returns null if there is no need to wait. */
+  whenWritable(): Promise<void> | null {
+    const isWritable = this.queuedBytes < QUEUED_BYTES_MAX && !this.sender.isUnread;
+    if (isWritable || this.queuedBytes === 0) return null;
     return new Promise((resolve) => {
-      this.onRoom = resolve;
+      this.onWritable = resolve;
     });
   }
 
-  /** Lets the client send `bytes` from here on. Small changes wait until they are worth a frame. */
+  /** Raises the receive window to `bytes`. Small increases are skipped to save frames. */
   allow(bytes: number): void {
     const more = bytes - this.receiveWindow;
     if (this.isClosed || this.hasClientEnded || more < DEFAULT_WINDOW / 2) return;
@@ -102,19 +102,19 @@ export class Http2Stream {
     this.sender.schedule();
   }
 
-  /** The client takes `bytes` more, or less where its settings say so. */
-  widen(bytes: number): void {
+  /** Adjusts the send window. `bytes` is negative if the client has reduced its initial window. */
+  adjustWindow(bytes: number): void {
     this.sendWindow += bytes;
     if (this.sendWindow > WINDOW_MAX) this.abort(ERROR.FLOW_CONTROL_ERROR);
     if (this.queue.length > 0) this.sender.add(this);
   }
 
-  /** Whether it is the connection's window that it waits for. */
+  /** Whether the stream is blocked by the connection's window rather than its own. */
   get isStarved(): boolean {
     return this.queue.length > 0 && this.sendWindow > 0;
   }
 
-  /** Writes the next frame, if there is one and the window for it. True if others follow. */
+  /** Writes the next frame if the windows allow it. Returns whether more frames follow. */
   writeNext(): boolean {
     const first = this.queue[0];
     if (first === undefined) {
@@ -134,17 +134,17 @@ export class Http2Stream {
       this.queue.shift();
       this.sentOfFirst = 0;
     }
-    if (this.queuedBytes < QUEUED_BYTES_MAX) this.announceRoom();
+    if (this.queuedBytes < QUEUED_BYTES_MAX) this.notifyWritable();
     return this.queue.length > 0 || this.trailers !== null;
   }
 
   private writeEnd(trailers: Uint8Array): void {
     if (trailers.length === 0) this.sender.data(this.id, trailers, FLAG.END_STREAM);
     else this.sender.headers(this.id, trailers, FLAG.END_STREAM);
-    // A client that is still sending is told that nobody listens any more.
+    // Reset the stream so that a client that is still sending stops (RFC 9113, section 8.1).
     if (!this.hasClientEnded) this.sender.out.reset(this.id, ERROR.NO_ERROR);
     this.close();
-    this.forget(this);
+    this.removeStream(this);
   }
 
   /** Drops what isn't sent yet. */
@@ -153,7 +153,7 @@ export class Http2Stream {
     this.queue.length = 0;
     this.count(-this.queuedBytes);
     this.sender.remove(this);
-    this.announceRoom();
+    this.notifyWritable();
   }
 
   private count(bytes: number): void {
@@ -162,8 +162,8 @@ export class Http2Stream {
     this.sender.countUnread(Math.min(this.queuedBytes, UNREAD_OF_STREAM_MAX) - before);
   }
 
-  private announceRoom(): void {
-    this.onRoom?.();
-    this.onRoom = null;
+  private notifyWritable(): void {
+    this.onWritable?.();
+    this.onWritable = null;
   }
 }

@@ -21,7 +21,7 @@ import {
 } from "./sessions";
 import { type ReportFailedSignIns, SignInLog } from "./sign-in-log";
 
-/** What identifies a caller. The first member that is present counts. */
+/** The credentials of a caller. The first field that is present takes precedence. */
 export interface Credentials {
   /** The result of an earlier authentication. Never set it from a client's input. */
   readonly account?: AccountId;
@@ -41,20 +41,20 @@ export interface AuthenticatorOptions {
   readonly onFailedSignIns?: ReportFailedSignIns;
 }
 
-/** Fits the secrets of all accounts, and as many of removed accounts. */
+/** Large enough for the secrets of all accounts, plus as many removed ones. */
 const VERIFIED_MAX = 2 * ACCOUNTS_MAX;
 /** Longer than any valid name with its password. */
 const LOGIN_LENGTH_MAX = 4_096;
 const UNREADABLE = "Authorization must be Bearer with a token, or Basic with name and password";
-const NOT_VALID = "this token or password is not valid, or no more: sign in with another";
+const NOT_VALID = "the token or password is not valid; it may have expired or been revoked";
 
 export class Authenticator {
   readonly #node: NodeHandle;
   readonly #clock: Clock;
   readonly #cryptography: Cryptography;
   /**
-   * Verified tokens and logins, so that none is hashed for each request. An entry cannot outlive
-   * its secret, because an account with another secret has another number.
+   * Caches verified tokens and logins, so that they are not hashed for each request. An entry
+   * cannot outlive its secret, because changing the secret gives the account a new ID.
    */
   readonly #verified = new Map<string, AccountId>();
   readonly #sessions: ActiveSessions;
@@ -73,16 +73,16 @@ export class Authenticator {
   }
 
   /**
-   * Returns the caller's account without waiting, or `NOBODY` if it has none and needs none.
+   * Returns the caller's account without waiting, or `NO_ACCOUNT` if it has none and needs none.
    * Returns null if only `authenticate` can decide.
    */
   identify(credentials: Credentials): AccountId | null {
     if (credentials.account !== undefined) return credentials.account;
     const { access } = this.#node;
     if (access.index === 0) return NOBODY;
-    const account = this.#accountOf(credentials);
+    const account = this.#findAccount(credentials);
     if (account !== undefined && !isExpired(account, this.#clock)) return account.id;
-    // Accounts can be handed out before authentication is turned on.
+    // Accounts can be created and used before authentication is turned on.
     return access.isEnabled || this.#isEarlyLogin(credentials.token) ? null : NOBODY;
   }
 
@@ -94,21 +94,21 @@ export class Authenticator {
     if (this.#isEarlyLogin(credentials.token)) await this.#signIn(credentials.token);
     const account = this.identify(credentials);
     if (account !== null) return account;
-    if (!credentials.token && !credentials.certificate) throw refusalOf(credentials);
+    if (!credentials.token && !credentials.certificate) throw authenticationError(credentials);
     return this.authenticateAfterCatchUp(credentials);
   }
 
-  /** Like `authenticate`, but catches up even if this node believes that no account is needed. */
+  /** Like `authenticate`, but catches up even if authentication is off in the local state. */
   async authenticateAfterCatchUp(credentials: Credentials): Promise<AccountId> {
-    // A node that is cut off still serves the accounts that it knows.
+    // A partitioned node still serves the accounts in its local state.
     const failure = await catchUp(this.#node);
     await this.#signIn(credentials.token).catch((error) => Promise.reject(failure ?? error));
     const account = this.identify(credentials);
-    // That an outdated state lacks an account proves nothing.
+    // A missing account proves nothing if the local state may be outdated.
     if (failure !== null && (account === null || account === NOBODY)) throw failure;
     if (account !== null) return account;
     this.#recordRefusal(credentials);
-    throw refusalOf(credentials);
+    throw authenticationError(credentials);
   }
 
   /** Exchanges a password for an expiring token. Returns null while authentication is off. */
@@ -135,7 +135,7 @@ export class Authenticator {
   async #signIn(token: Credentials["token"]): Promise<void> {
     const login = readLogin(token);
     if (!token || login === null) return;
-    // A program that starts opens many connections at once.
+    // Concurrent checks of one login are shared, because a client may open many connections.
     const signingIn = this.#signingIn.get(token) ?? this.#verify(login, token);
     this.#signingIn.set(token, signingIn);
     await signingIn.finally(() => this.#signingIn.delete(token));
@@ -157,12 +157,12 @@ export class Authenticator {
 
   async #verify(login: Login, token: string): Promise<void> {
     const account = this.#node.access.named(login.name);
-    const isRight = await this.#passwords.check(login, account).catch((error) => {
+    const isCorrect = await this.#passwords.check(login, account).catch((error) => {
       this.#failures.record(account?.name ?? null, "too many attempts");
       throw error;
     });
     if (account === undefined) this.#failures.record(null, "unknown account");
-    else if (!isRight) this.#failures.record(account.name, "wrong password");
+    else if (!isCorrect) this.#failures.record(account.name, "wrong password");
     else this.#remember(token, account);
   }
 
@@ -172,7 +172,7 @@ export class Authenticator {
     if (!token) {
       if (certificate) this.#failures.record(null, "unknown account");
     } else if (isSessionToken(token)) {
-      // It is routine that a session expires: its client signs in again.
+      // An expired session is routine and not logged: its client signs in again.
       if (this.#readSession(token) === null)
         this.#failures.record(null, "invalid or expired token");
     } else if (readLogin(token) === null) {
@@ -182,8 +182,8 @@ export class Authenticator {
   }
 
   /**
-   * Whether `token` is an unchecked login while no account is needed yet. It is checked early,
-   * because enabling accounts refuses all requests under way that have none.
+   * Whether `token` is an unchecked login while authentication is off. It is checked anyway,
+   * because turning authentication on rejects all in-flight requests that have no account.
    */
   #isEarlyLogin(token: Credentials["token"]): boolean {
     const { access } = this.#node;
@@ -195,7 +195,7 @@ export class Authenticator {
     );
   }
 
-  #accountOf({ certificate, token }: Credentials): Account | undefined {
+  #findAccount({ certificate, token }: Credentials): Account | undefined {
     const { access } = this.#node;
     if (!token) {
       const named = certificate ? access.named(certificate) : undefined;
@@ -215,7 +215,7 @@ export class Authenticator {
   }
 }
 
-function refusalOf({ isUnreadable, token }: Credentials) {
+function authenticationError({ isUnreadable, token }: Credentials) {
   if (isUnreadable) return unauthenticated(UNREADABLE);
   return unauthenticated(token ? NOT_VALID : undefined);
 }

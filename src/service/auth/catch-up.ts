@@ -9,15 +9,15 @@ export const catchUpTimeoutMs = (node: NodeHandle): number =>
   node.status.readTimeoutMs(CATCH_UP_MS);
 
 /**
- * Waits until this node knows every account and right that was committed before the call. Resolves
- * to null, or to the reason why it could not catch up.
+ * Waits until this node has applied every account change that was committed before the call.
+ * Resolves to null, or to the error that prevented it.
  */
 export const catchUp = (
   node: NodeHandle,
   timeoutMs = catchUpTimeoutMs(node),
 ): Promise<RequestError | null> =>
   new Promise((resolve) =>
-    node.execute({ kind: "catchUp" }, { account: NOBODY, timeoutMs }, (end) =>
-      resolve(end instanceof RequestError ? beforeWrite(end) : null),
+    node.execute({ kind: "catchUp" }, { account: NOBODY, timeoutMs }, (result) =>
+      resolve(result instanceof RequestError ? beforeWrite(result) : null),
     ),
   );

@@ -18,7 +18,7 @@ import { sleep } from "../sleep";
 
 /** The minimum duration of a failed check, which limits the rate of checks for one name. */
 const FAILURE_MS = 100;
-/** After a wrong password, hashing pauses this many times as long as it took: a third of a core. */
+/** After a wrong password, hashing pauses this many times as long, to use at most 1/3 of a core. */
 const PAUSE_FACTOR = 2;
 const WAIT_MS_MAX = 5_000;
 export const WAITING_PER_NAME_MAX = 64;
@@ -29,7 +29,7 @@ const CACHED_MAX = 2 * ACCOUNTS_MAX;
 interface Attempt {
   readonly password: string;
   readonly account: Account | undefined;
-  /** A fast hash of the name, the account's number and the password. */
+  /** A fast hash of the name, the account ID and the password. */
   readonly digest: string;
   readonly sinceMs: number;
   readonly result: Deferred<boolean>;
@@ -39,8 +39,8 @@ const tooMany = () => overloaded("too many sign-in attempts at once", null);
 
 export class PasswordChecker {
   readonly #digestKey: Uint8Array;
-  /** The digest of each account's password, once seen. A new password has a new account number. */
-  readonly #right = new Map<AccountId, string>();
+  /** The digest of each account's verified password. A new password gets a new account ID. */
+  readonly #correct = new Map<AccountId, string>();
   readonly #wrong = new Set<string>();
   readonly #queues = new Map<string, Attempt[]>();
   /** One hash runs at a time, because it takes a core and 19 MiB. */
@@ -55,14 +55,14 @@ export class PasswordChecker {
 
   /** Whether `check` has rejected this login for this account. */
   isKnownWrong(login: Login, account: Account | undefined): boolean {
-    return this.#wrong.has(this.#digestOf(login, account));
+    return this.#wrong.has(this.#digest(login, account));
   }
 
-  /** `account` is the one with the login's name, if any. **Errors**: `overloaded`. */
+  /** `account` is the account with the login's name, if any. Throws `overloaded`. */
   async check(login: Login, account: Account | undefined): Promise<boolean> {
     const { name, password } = login;
-    const digest = this.#digestOf(login, account);
-    if (account !== undefined && this.#right.get(account.id) === digest) return true;
+    const digest = this.#digest(login, account);
+    if (account !== undefined && this.#correct.get(account.id) === digest) return true;
     if (this.#wrong.has(digest)) return false;
     const running = this.#queues.get(name);
     if (!running && !account && this.#queues.size >= QUEUES_MAX) throw tooMany();
@@ -89,8 +89,8 @@ export class PasswordChecker {
     const { account, digest } = attempt;
     const startMs = this.clock.nowMs();
     if (account !== undefined && (await this.#matches(attempt, account))) {
-      if (this.#right.size >= CACHED_MAX) this.#right.clear();
-      this.#right.set(account.id, digest);
+      if (this.#correct.size >= CACHED_MAX) this.#correct.clear();
+      this.#correct.set(account.id, digest);
       return true;
     }
     await sleep(this.clock, Math.max(0, startMs + FAILURE_MS - this.clock.nowMs()));
@@ -100,23 +100,23 @@ export class PasswordChecker {
   }
 
   async #matches({ digest, password }: Attempt, { id, proof }: Account): Promise<boolean> {
-    const right = this.#right.get(id);
-    if (right !== undefined) return right === digest;
+    const correctDigest = this.#correct.get(id);
+    if (correctDigest !== undefined) return correctDigest === digest;
     const isPossible = password !== "" && password.length <= PASSWORD_LENGTH_MAX;
     if (proof.kind !== "password" || !isPossible) return false;
     const hashed = this.#hashing.then(async () => {
       const startMs = this.clock.nowMs();
-      const isRight = await this.cryptography.verifyPassword(password, proof.hash);
-      return { isRight, pauseMs: isRight ? 0 : PAUSE_FACTOR * (this.clock.nowMs() - startMs) };
+      const isCorrect = await this.cryptography.verifyPassword(password, proof.hash);
+      return { isCorrect, pauseMs: isCorrect ? 0 : PAUSE_FACTOR * (this.clock.nowMs() - startMs) };
     });
     // The caller gets the error; the next hash only waits.
     this.#hashing = hashed
       .then(({ pauseMs }) => (pauseMs > 0 ? sleep(this.clock, pauseMs) : undefined))
       .catch(() => {});
-    return (await hashed).isRight;
+    return (await hashed).isCorrect;
   }
 
-  #digestOf({ name, password }: Login, account: Account | undefined): string {
+  #digest({ name, password }: Login, account: Account | undefined): string {
     return hmacSha256(this.#digestKey, `${account?.id}:${name}:${password}`);
   }
 }

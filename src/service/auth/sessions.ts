@@ -1,10 +1,10 @@
 /**
- * The tokens that etcd clients get for a password.
+ * The session tokens that etcd clients get for a password.
  *
- * A token is an account number and an expiry time, signed by the node that checked the password.
- * Each node generates a key pair when it starts and announces the public key in its greeting. So
- * every member can verify a token, signing in writes nothing to the log, and a backup is of no use
- * for making or reading one. A new password revokes tokens, because it changes the account number.
+ * A token is an account ID and an expiry time, signed by the node that checked the password. Each
+ * node generates a key pair at startup and announces the public key in its handshake. Every member
+ * can therefore verify a token, signing in writes nothing to the log, and a backup cannot be used
+ * to forge one. A new password revokes tokens, because it changes the account ID.
  */
 import type { Cryptography } from "../../base/cryptography";
 import { type AccountId, accountId } from "../../model/types";
@@ -14,13 +14,13 @@ export const SESSION_TTL_MS = 5 * 60_000;
 const SESSIONS_MAX = 10_000;
 
 const PREFIX = "balsa_session.";
-const FORM = /^(balsa_session\.([1-9]\d{0,14})\.(\d{1,15}))\.([\w-]{86})$/;
+const TOKEN_FORMAT = /^(balsa_session\.([1-9]\d{0,14})\.(\d{1,15}))\.([\w-]{86})$/;
 
 export const isSessionToken = (token: string): boolean => token.startsWith(PREFIX);
 
 export interface Session {
   readonly id: AccountId;
-  /** **Units**: ms since the epoch. */
+  /** In milliseconds since the epoch. */
   readonly expiresMs: number;
 }
 
@@ -35,7 +35,7 @@ export function readSession(
   token: string,
   peerKeys: readonly (string | null)[],
 ): Session | null {
-  const [, claim, id, expiresMs, signature] = FORM.exec(token) ?? [];
+  const [, claim, id, expiresMs, signature] = TOKEN_FORMAT.exec(token) ?? [];
   if (claim === undefined || signature === undefined) return null;
   const isSigned = [cryptography.publicKey, ...peerKeys].some(
     (key) => key !== null && cryptography.verify(key, claim, signature),

@@ -36,11 +36,11 @@ export const accountHandlers: Handlers<
 > = {
   signIn: (caller, login) => caller.environment.authenticator.startSession(login),
 
-  ownAccount: async ({ account }) => (account === undefined ? null : infoOf(account)),
+  ownAccount: async ({ account }) => (account === undefined ? null : toAccountInfo(account)),
 
   async accounts(caller, request, timeoutMs) {
     const { accounts, isEnabled } = await caller.execute(request, timeoutMs);
-    return { isEnabled, accounts: accounts.map(infoOf) };
+    return { isEnabled, accounts: accounts.map(toAccountInfo) };
   },
 
   access: async (caller, request, timeoutMs) =>
@@ -48,7 +48,7 @@ export const accountHandlers: Handlers<
 
   enableAuth: (caller, { administrator: name }) =>
     update<{ administrator: NewAccount | null }>(caller, async (access) => {
-      if (access.isEnabled) throw refused("access_conflict", "accounts are needed already");
+      if (access.isEnabled) throw refused("access_conflict", "authentication is already on");
       if (access.accounts.some(isAdministrator)) {
         return [{ ...access, isEnabled: true }, { administrator: null }];
       }
@@ -63,12 +63,12 @@ export const accountHandlers: Handlers<
 
   setRights: (caller, { name, rights }) =>
     update(caller, async (access) => {
-      const account = { ...find(access, name), ...checked(rights) };
+      const account = { ...find(access, name), ...normalizeRights(rights) };
       const accounts = access.accounts.map((other) => (other.name === name ? account : other));
-      return [{ ...access, accounts }, { account: infoOf(account) }];
+      return [{ ...access, accounts }, { account: toAccountInfo(account) }];
     }),
 
-  /** The account gets a new number, which invalidates everything that the old password allowed. */
+  /** The account gets a new ID, which invalidates all sessions of the old password. */
   setPassword(caller, { name, password }) {
     let proof: Proof | undefined;
     return update(caller, async (access) => {
@@ -77,10 +77,10 @@ export const accountHandlers: Handlers<
         const detail = `account ${name} signs in with a ${old.proof.kind}, not with a password`;
         throw refused("access_conflict", detail);
       }
-      proof ??= await proofOf(caller, { kind: "password", password }, null);
+      proof ??= await createProof(caller, { kind: "password", password }, null);
       const account = { ...old, id: accountId(access.lastId + 1), proof };
       const accounts = [...access.accounts.filter((other) => other !== old), account];
-      return [{ ...access, accounts, lastId: account.id }, { account: infoOf(account) }];
+      return [{ ...access, accounts, lastId: account.id }, { account: toAccountInfo(account) }];
     });
   },
 
@@ -101,31 +101,31 @@ async function update<Response>(
     const { basis, ...before } = await caller
       .execute(ACCOUNTS, timeoutMs)
       .catch((error) => Promise.reject(error instanceof RequestError ? beforeWrite(error) : error));
-    // The errors of `change` reveal which accounts exist.
+    // Authorize first, because the errors of `change` reveal which accounts exist.
     const refusal = caller.refusal(ACCOUNTS);
     if (refusal !== null) throw refusal;
     const [access, response] = await change(before);
     assertAcceptable(access, before);
     const command = { op: "access", idempotencyKey: caller.uniqueId(), basis, access } as const;
     const result = await caller.execute({ kind: "access", command }, timeoutMs);
-    const isOvertaken = result.kind === "refused" && result.reason === "accessChanged";
-    if (isOvertaken && tries < TRIES_MAX) continue;
+    const hasConflict = result.kind === "refused" && result.reason === "accessChanged";
+    if (hasConflict && tries < TRIES_MAX) continue;
     return { ...response, revision: decidedAs("accessChanged", result).revision };
   }
 }
 
 function assertAcceptable({ accounts, isEnabled }: Access, before: Access): void {
   if (isEnabled && !accounts.some(isAdministrator)) {
-    throw refused("access_conflict", "nobody could administer the cluster any more");
+    throw refused("access_conflict", "this change would leave no administrator");
   }
-  const actual = prefixBytesOf(accounts);
-  const limit = Math.max(ACCOUNT_PREFIX_BYTES_MAX, prefixBytesOf(before.accounts));
+  const actual = totalPrefixBytes(accounts);
+  const limit = Math.max(ACCOUNT_PREFIX_BYTES_MAX, totalPrefixBytes(before.accounts));
   if (actual <= limit) return;
-  throw refused("too_large", "the accounts have too many and long prefixes", { actual, limit });
+  throw refused("too_large", "the accounts' prefixes are too large in total", { actual, limit });
 }
 
 export const PASSWORD_RULE = `a password has 1 to ${PASSWORD_LENGTH_MAX} characters`;
-/** No URL can name `.` and `..`: such accounts could never be removed. */
+/** `.` and `..` are excluded because URLs normalize them, so they could never be removed. */
 export const ACCOUNT_NAME_PATTERN = `^(?!\\.{1,2}$)[A-Za-z0-9_.@-]{1,${ACCOUNT_NAME_MAX}}$`;
 export const ACCOUNT_NAME_RULE =
   `an account's name has 1 to ${ACCOUNT_NAME_MAX} characters: ` +
@@ -135,43 +135,47 @@ const nameForm = new RegExp(ACCOUNT_NAME_PATTERN);
 async function add(
   caller: Caller,
   access: Access,
-  wanted: { readonly name: string; readonly rights: Rights; readonly proof: NewProof },
+  requested: { readonly name: string; readonly rights: Rights; readonly proof: NewProof },
 ) {
   const { clock, cryptography } = caller.environment;
-  const { name, rights } = wanted;
+  const { name, rights } = requested;
   const { accounts, lastId } = access;
   if (!nameForm.test(name)) throw invalidRequest(ACCOUNT_NAME_RULE);
   if (accounts.some((account) => account.name === name)) {
-    throw refused("access_conflict", `there is an account ${name} already`);
+    throw refused("access_conflict", `account ${name} already exists`);
   }
   if (accounts.length >= ACCOUNTS_MAX) {
     throw refused("too_large", `a cluster has at most ${ACCOUNTS_MAX} accounts`);
   }
-  const token = wanted.proof.kind === "token" ? makeToken(cryptography) : null;
+  const token = requested.proof.kind === "token" ? makeToken(cryptography) : null;
   const id = accountId(lastId + 1);
   const account: Account = {
     id,
     name,
-    ...checked(rights),
-    proof: await proofOf(caller, wanted.proof, token),
+    ...normalizeRights(rights),
+    proof: await createProof(caller, requested.proof, token),
   };
   if (isExpired(account, clock)) {
-    throw invalidRequest("the token would have expired already: compare the clocks");
+    throw invalidRequest("the token's expiry is in the past; check the clocks");
   }
   const added = { ...access, accounts: [...accounts, account], lastId: id };
-  return [added, { account: infoOf(account), token }] as const;
+  return [added, { account: toAccountInfo(account), token }] as const;
 }
 
-async function proofOf(caller: Caller, wanted: NewProof, token: string | null): Promise<Proof> {
-  switch (wanted.kind) {
+async function createProof(
+  caller: Caller,
+  requested: NewProof,
+  token: string | null,
+): Promise<Proof> {
+  switch (requested.kind) {
     case "token":
-      return { kind: "token", hash: hashOfToken(token ?? ""), expiresMs: wanted.expiresMs };
+      return { kind: "token", hash: hashOfToken(token ?? ""), expiresMs: requested.expiresMs };
     case "password": {
-      const { length } = wanted.password;
+      const { length } = requested.password;
       if (length > 0 && length <= PASSWORD_LENGTH_MAX) {
         return {
           kind: "password",
-          hash: await caller.environment.cryptography.hashPassword(wanted.password),
+          hash: await caller.environment.cryptography.hashPassword(requested.password),
         };
       }
       throw invalidRequest(PASSWORD_RULE);
@@ -181,8 +185,8 @@ async function proofOf(caller: Caller, wanted: NewProof, token: string | null): 
   }
 }
 
-/** Drops unknown members and duplicate prefixes. */
-function checked({ cluster, read, write }: Rights): Rights {
+/** Validates rights, and drops unknown fields and duplicate prefixes. */
+function normalizeRights({ cluster, read, write }: Rights): Rights {
   if (Math.max(read.length, write.length) > ACCOUNT_PREFIXES_MAX) {
     throw invalidRequest(`an account has at most ${ACCOUNT_PREFIXES_MAX} prefixes of each kind`);
   }
@@ -190,7 +194,7 @@ function checked({ cluster, read, write }: Rights): Rights {
   return { cluster, read: [...new Set(read)], write: [...new Set(write)] };
 }
 
-const prefixBytesOf = (accounts: readonly Account[]): number =>
+const totalPrefixBytes = (accounts: readonly Account[]): number =>
   accounts
     .flatMap(({ read, write }) => [...read, ...write])
     .reduce((bytes, { length }) => bytes + length, 0);
@@ -201,7 +205,7 @@ function find({ accounts }: Access, name: string): Account {
   throw notFound(`there is no account ${name}`);
 }
 
-const infoOf = ({ cluster, name, proof, read, write }: Account): AccountInfo => ({
+const toAccountInfo = ({ cluster, name, proof, read, write }: Account): AccountInfo => ({
   name,
   kind: proof.kind,
   expiresMs: proof.kind === "token" ? proof.expiresMs : null,

@@ -15,7 +15,7 @@ export const keyHandlers: Handlers<"txn" | "compact" | "watch"> = {
       }
       result.release?.();
       if (result.kind !== "txn") throw errorOf(result);
-      throw refused("too_large", `the answer would have more than ${resultsBytesMax} bytes`);
+      throw refused("too_large", `the results would exceed ${resultsBytesMax} bytes`);
     }),
 
   compact: async (caller, request, timeoutMs) =>
@@ -38,9 +38,10 @@ export const keyHandlers: Handlers<"txn" | "compact" | "watch"> = {
     );
     const { revision } = node.status.vitals();
     // A revision that the cluster has not reached must come from another cluster.
-    const isForeign = !allowsFuture && from !== null && from > revision + 1;
+    const isFromOtherCluster = !allowsFuture && from !== null && from > revision + 1;
     // Opening the watch may have caught up with a change of the accounts.
-    const refusal = caller.refusal(request) ?? (isForeign ? invalidRevision(from, revision) : null);
+    const refusal =
+      caller.refusal(request) ?? (isFromOtherCluster ? invalidRevision(from, revision) : null);
     if (refusal !== null) {
       watch.cancel();
       throw refusal;

@@ -48,9 +48,9 @@ export const leaseHandlers: Handlers<"grant" | "revoke" | "renew" | "lease" | "l
 };
 
 export const leaseNotFound = (id: LeaseId) =>
-  refused("lease_not_found", `there is no lease ${id}; it may have ended`);
+  refused("lease_not_found", `there is no lease ${id}; it may have expired`);
 
-/** Renewals of many accounts share an entry, so the log cannot check their rights. */
+/** Checks rights here, because renewals of many accounts are batched into one log entry. */
 async function renew(
   caller: Caller,
   request: RequestOf<"renew">,
@@ -58,7 +58,7 @@ async function renew(
 ): Promise<readonly number[]> {
   const { leases } = request.command;
   if (!caller.environment.node.access.isEnabled) {
-    // This node may not know yet that authentication is on. The log then refuses the entry.
+    // If authentication is on but this node has not applied that yet, the entry is rejected.
     const ttlsMs = await caller.execute(request, timeoutMs, ANONYMOUS);
     if (ttlsMs.length === leases.length) return ttlsMs;
   }

@@ -12,8 +12,8 @@ import { assertKeySize } from "../validation";
 import { leaseNotFound } from "./leases";
 import { isLockEntry, type LockQueue, queueOf, spanOfLock, writeEntry } from "./lock-queue";
 
-/** Errors that no retry changes. */
-const FINAL: readonly RequestErrorCode[] = ["lock_held", "forbidden"];
+/** Errors that a retry cannot fix. */
+const FINAL_ERRORS: readonly RequestErrorCode[] = ["lock_held", "forbidden"];
 
 export class LockAttempt {
   readonly #caller: Caller;
@@ -22,10 +22,10 @@ export class LockAttempt {
   readonly #signal: AbortSignal;
   readonly #startMs: number;
   /**
-   * Whether its key is in the queue, so that the lease may get the lock: the token with which this
-   * request has made it, or "found" where another one with the same lease has.
+   * Whether the lease has an entry in the queue, and so may get the lock. It is the entry's token
+   * if this request created it, or "found" if another request with the same lease did.
    */
-  #place: "none" | "found" | Revision = "none";
+  #entry: "none" | "found" | Revision = "none";
 
   constructor(caller: Caller, request: LockRequest) {
     this.#caller = caller;
@@ -36,74 +36,75 @@ export class LockAttempt {
 
   /** Throws `lock_held`, `lease_not_found`, or the errors of a write. */
   async run(): Promise<HeldLock> {
-    const { idempotencyKey, lease: wanted, name } = this.#request;
-    const isNew = "ttlMs" in wanted;
+    const { idempotencyKey, lease: requestedLease, name } = this.#request;
+    const isNew = "ttlMs" in requestedLease;
     const lease = isNew
-      ? await this.#grant(wanted.ttlMs)
-      : await this.#renew(wanted.id, { isUrgent: true });
+      ? await this.#grant(requestedLease.ttlMs)
+      : await this.#renew(requestedLease.id, { isUrgent: true });
     const key = `${name}/${lease.id.toString(16)}` as Key;
     assertKeySize(key.length);
     try {
-      return { key, lease, token: await this.#compete(key, lease) };
+      return { key, lease, token: await this.#acquire(key, lease) };
     } catch (error) {
-      const isFinal = error instanceof RequestError && FINAL.includes(error.code);
-      // Otherwise a retry finds its place again.
+      const isFinal = error instanceof RequestError && FINAL_ERRORS.includes(error.code);
+      // Otherwise the entry stays, so that a retry keeps its position in the queue.
       const givesUp = isFinal || idempotencyKey === null;
       const hasLeft = givesUp && (await this.#giveUp(key, isNew ? lease : null));
-      throw hasLeft || this.#place === "none" ? error : withPlaceKept(error);
+      throw hasLeft || this.#entry === "none" ? error : withUnknownOutcome(error);
     }
   }
 
-  get #leftMs(): number {
+  get #remainingMs(): number {
     return Math.max(
       0,
       this.#startMs + this.#request.waitMs - this.#caller.environment.clock.nowMs(),
     );
   }
 
-  async #compete(key: Key, lease: GrantedLease): Promise<Revision> {
+  async #acquire(key: Key, lease: GrantedLease): Promise<Revision> {
     const { idempotencyKey, name, waitMs } = this.#request;
     const signal = this.#signal;
-    // A retry is then told that the first try has made the key. With a new lease the grant says so.
+    // A shared key tells a retry that the first attempt created the entry. With a new lease, the
+    // grant uses the key instead.
     const sharedKey = waitMs > 0 && "id" in this.#request.lease ? idempotencyKey : null;
-    const entered = await this.#enter(key, lease, sharedKey);
-    // Another try may have given the place up since, so only the queue tells.
+    const entered = await this.#enqueue(key, lease, sharedKey);
+    // A cached result may be outdated, because another attempt may have left the queue since.
     let token = sharedKey === null ? entered : null;
     while (token === null && !signal.aborted) {
       const queue = await queueOf(this.#caller, name);
       const own = queue.entries.find((one) => one.key === key);
-      if (own?.token !== this.#place) this.#place = own === undefined ? "none" : "found";
+      if (own?.token !== this.#entry) this.#entry = own === undefined ? "none" : "found";
       const data = queue.others.find((one) => one.key === key);
       if (data !== undefined) throw blockedBy(data, "has the name of this lease's lock entry");
-      const before = predecessorIn(queue, own);
+      const before = findPredecessor(queue, own);
       if (own === undefined && (before === undefined || sharedKey !== null)) {
-        token = await this.#enter(key, lease, null);
+        token = await this.#enqueue(key, lease, null);
       } else if (own === undefined && waitMs > 0) {
-        throw refused("lease_not_found", "its place in the queue has ended with its lease");
+        throw refused("lease_not_found", "the lease expired while waiting for the lock");
       } else if (own === undefined) {
-        throw heldIn(queue);
+        throw lockUnavailable(queue);
       } else if (before === undefined) {
-        // From here on its client renews the new lease, and has its whole time for it. One that
-        // existed is renewed by its client all along, which need not wait here.
+        // The client takes over renewing a new lease here, so give it the full TTL. The client has
+        // been renewing an existing lease all along, so that needs no extra round trip.
         if ("ttlMs" in this.#request.lease) {
           await this.#renew(lease.id, { isUrgent: true });
         }
         token = own.token;
-      } else if (this.#leftMs === 0 || !isLockEntry(before)) {
-        if (await this.#stopWaiting({ before, own })) throw heldIn(queue, own);
+      } else if (this.#remainingMs === 0 || !isLockEntry(before)) {
+        if (await this.#stopWaiting({ before, own })) throw lockUnavailable(queue, own);
       } else {
-        await this.#untilChanged([before.key, key], { from: revision(queue.revision + 1), lease });
+        await this.#waitForChange([before.key, key], { from: revision(queue.revision + 1), lease });
       }
     }
     if (token !== null && !signal.aborted) return token;
-    throw invalidRequest("the connection broke before the lock was there");
+    throw invalidRequest("the connection closed before the lock was acquired");
   }
 
   /**
-   * Takes a place in the queue, unless it is there. Returns the token if the queue was empty.
-   * `sharedKey` is the client's idempotency key, if its retries share this transaction.
+   * Creates the queue entry unless it exists. Returns the token if the queue was empty. `sharedKey`
+   * is the client's idempotency key, if its retries share this transaction.
    */
-  async #enter(
+  async #enqueue(
     key: Key,
     { id: lease }: GrantedLease,
     sharedKey: string | null,
@@ -130,34 +131,34 @@ export class LockAttempt {
     const result = await writeEntry(this.#caller, ifAbsent, sharedKey);
     const { revision: token, succeeded: wasAbsent } = result;
     const wasEmpty = wasAbsent && result.nested[0]?.succeeded === true;
-    if (wasEmpty || (wasAbsent && waitMs > 0)) this.#place = token;
-    else if (!wasAbsent && this.#place === "none") this.#place = "found";
+    if (wasEmpty || (wasAbsent && waitMs > 0)) this.#entry = token;
+    else if (!wasAbsent && this.#entry === "none") this.#entry = "found";
     return wasEmpty ? token : null;
   }
 
   /**
-   * Leaves the queue with a lease that goes on. Returns false where the queue has changed, because
-   * another try may have been told by now that the lease has the lock.
+   * Removes the entry of a lease that outlives this request. Returns false if the queue has
+   * changed, because another attempt may already have reported that the lease holds the lock.
    */
   async #stopWaiting({ before, own }: Record<"before" | "own", LockEntry>): Promise<boolean> {
-    if ("ttlMs" in this.#request.lease || this.#place === "found") return true;
-    const isAsMade = { end: null, target: "create", relation: "equal" } as const;
+    if ("ttlMs" in this.#request.lease || this.#entry === "found") return true;
+    const isUnchanged = { end: null, target: "create", relation: "equal" } as const;
     const txn: Txn = {
-      compares: [before, own].map(({ key, token }) => ({ ...isAsMade, key, operand: token })),
+      compares: [before, own].map(({ key, token }) => ({ ...isUnchanged, key, operand: token })),
       success: [{ op: "delete", key: own.key, end: null, wantsPrevious: false }],
       failure: [],
     };
     if (!(await writeEntry(this.#caller, txn)).succeeded) return false;
-    this.#place = "none";
+    this.#entry = "none";
     return true;
   }
 
   /**
-   * Waits until one of `keys` has changed since `from`, or the wait is over. Renews only a lease
-   * that this request granted, which its client does not know yet. Any other must expire when its
-   * owner dies, and an open connection does not prove that the owner is alive.
+   * Waits until one of `keys` has changed since `from`, or the wait times out. Renews only a lease
+   * that this request granted, because the client does not have its ID yet. Any other lease must
+   * expire when its owner dies, and an open connection does not prove that the owner is alive.
    */
-  async #untilChanged(
+  async #waitForChange(
     keys: readonly Key[],
     { from, lease }: { readonly from: Revision; readonly lease: GrantedLease },
   ): Promise<void> {
@@ -174,14 +175,14 @@ export class LockAttempt {
       },
     });
     const end = AbortSignal.any([this.#signal, changed.signal]);
-    const ended = sleep(clock, this.#leftMs, end);
+    const ended = sleep(clock, this.#remainingMs, end);
     try {
-      while (!end.aborted && this.#leftMs > 0) {
-        const restMs = Math.min(this.#leftMs, lease.ttlMs / 3);
+      while (!end.aborted && this.#remainingMs > 0) {
+        const restMs = Math.min(this.#remainingMs, lease.ttlMs / 3);
         await sleep(clock, restMs, end);
-        if (end.aborted || this.#leftMs === 0) break;
+        if (end.aborted || this.#remainingMs === 0) break;
         if ("id" in this.#request.lease) continue;
-        // A client that gets the lock during a renewal does not wait for its end.
+        // Do not delay a client that gets the lock while a renewal is in flight.
         await Promise.race([ended, this.#renew(lease.id, { isUrgent: false })]);
       }
     } finally {
@@ -191,14 +192,14 @@ export class LockAttempt {
   }
 
   /**
-   * The key ends with a `lease` of its own. Returns whether the key is gone. One that another
-   * request made with the client's lease stays, because that request may still be waiting.
+   * Removes the queue entry, by revoking `lease` if this request granted it. Returns whether the
+   * entry is gone. An entry that another request created stays, because it may still be waiting.
    */
   async #giveUp(key: Key, lease: GrantedLease | null): Promise<boolean> {
     try {
       if (lease !== null) await this.#revoke(lease.id);
-      else if (typeof this.#place === "number") await writeEntry(this.#caller, deleteTxn(key));
-      return lease !== null || this.#place !== "found";
+      else if (typeof this.#entry === "number") await writeEntry(this.#caller, deleteTxn(key));
+      return lease !== null || this.#entry !== "found";
     } catch {
       return false;
     }
@@ -224,8 +225,8 @@ export class LockAttempt {
   }
 }
 
-/** The same error of a request whose key is still there, and may get the lock without a caller. */
-function withPlaceKept(error: unknown): unknown {
+/** Marks the outcome as unknown, because the entry is still queued and may get the lock later. */
+function withUnknownOutcome(error: unknown): unknown {
   if (!(error instanceof RequestError) || error.code === "lease_not_found") return error;
   return new RequestError(error.code, { ...error.facts, outcome: "unknown" });
 }
@@ -234,22 +235,22 @@ function withPlaceKept(error: unknown): unknown {
  * The key that keeps `own` from holding the lock: the entry just before it, or else an older leased
  * key that is not an entry. That may be the lock of an etcd client with a recipe of its own.
  */
-function predecessorIn({ entries, others }: LockQueue, own?: LockEntry): LockEntry | undefined {
+function findPredecessor({ entries, others }: LockQueue, own?: LockEntry): LockEntry | undefined {
   const entry = own === undefined ? entries.at(-1) : entries[entries.indexOf(own) - 1];
   const newest = own?.token ?? Number.POSITIVE_INFINITY;
   return entry ?? others.find(({ lease, token }) => lease !== undefined && token < newest);
 }
 
 /** The error for a lock that is not free. */
-function heldIn(queue: LockQueue, own?: LockEntry): RequestError {
+function lockUnavailable(queue: LockQueue, own?: LockEntry): RequestError {
   const [first] = queue.entries;
   if (first !== undefined && first !== own) return heldBy(first);
-  const leased = predecessorIn(queue, own);
+  const leased = findPredecessor(queue, own);
   assert(leased !== undefined, "a lock that is not free has a key before its own");
   return blockedBy(leased, "has a lease, so it may be another client's lock");
 }
 
-/** Data may stay forever, so a request does not wait for it. */
+/** The error for an ordinary key that blocks the lock. It may stay forever, so nothing waits. */
 function blockedBy({ key, token }: LockEntry, reason: string): RequestError {
   const shown = textOfKey(key) ?? `created at revision ${token}`;
   const detail = `the key ${shown} is not a lock entry but ${reason}; use another lock name`;

@@ -1,4 +1,4 @@
-/** The keys under a lock's name: which of them are lock entries, and in which order they queue. */
+/** Reads and writes the queue of a lock: the entries under its name, ordered by creation. */
 import type { LockEntry } from "../../model/service-request";
 import { type KeySpan, type Operation, spanOfPrefix, type Txn } from "../../model/txn";
 import type { Key, KeyValue, Revision } from "../../model/types";

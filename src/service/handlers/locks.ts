@@ -22,7 +22,7 @@ export const lockHandlers: Handlers<
 
   lockQueue: async (caller, { name }) => (await entriesOf(caller, name)).entries,
 
-  unlock: (caller, request) => changeEntry(caller, request, deleteOf),
+  unlock: (caller, request) => changeEntry(caller, request, deleteOperation),
 
   async unlockKey(caller, { key }) {
     const [, sign, digits] = /\/(-?)([1-9a-f][0-9a-f]{0,15})$/.exec(key) ?? [];
@@ -30,7 +30,7 @@ export const lockHandlers: Handlers<
     const lease = leaseId(BigInt.asUintN(64, BigInt(`0x${digits}`) * (sign ? -1n : 1n)));
     const result = await writeEntry(caller, {
       compares: [{ key, end: null, target: "lease", relation: "equal", operand: lease }],
-      success: [deleteOf(key)],
+      success: [deleteOperation(key)],
       failure: [],
     });
     return result.revision;
@@ -75,7 +75,12 @@ export const lockHandlers: Handlers<
   },
 };
 
-const deleteOf = (key: Key): Operation => ({ op: "delete", key, end: null, wantsPrevious: false });
+const deleteOperation = (key: Key): Operation => ({
+  op: "delete",
+  key,
+  end: null,
+  wantsPrevious: false,
+});
 
 /** Runs an operation on the key of the holder or waiter with `token`. Throws `not_found`. */
 async function changeEntry(
@@ -99,5 +104,4 @@ async function changeEntry(
   return result.revision;
 }
 
-const noSuchToken = (token: Revision) =>
-  notFound(`nobody holds this with the token ${token}, or waits for it`);
+const noSuchToken = (token: Revision) => notFound(`no holder or waiter has the token ${token}`);

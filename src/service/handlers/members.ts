@@ -5,7 +5,7 @@ import { invalidRequest, membershipConflict, notFound } from "../../model/errors
 import type { Address, LogIndex, NodeId } from "../../model/types";
 import type { Caller, Handlers } from "../caller";
 
-/** Enough for what a node knows without querying others. */
+/** A timeout too short to query other nodes, so the response uses only local state. */
 const LOCAL_VIEW_TIMEOUT_MS = 1;
 const MEMBERS = { kind: "members" } as const;
 
@@ -17,7 +17,7 @@ export const memberHandlers: Handlers<
   transferLeadership: (caller, request, timeoutMs) =>
     caller.execute(request, timeoutMs, caller.operatorId),
 
-  member: async (caller, { id }, timeoutMs) => memberOf(await caller.run(MEMBERS, timeoutMs), id),
+  member: async (caller, { id }, timeoutMs) => findMember(await caller.run(MEMBERS, timeoutMs), id),
 
   async addMember(caller, request, timeoutMs) {
     const { id, stays, waits } = request;
@@ -41,14 +41,14 @@ export const memberHandlers: Handlers<
     return { member: await memberAfter(caller, index, added, timeLeftMs()), isSettled };
   },
 
-  /** Two changes would be two entries, and a failure of the second would have no true outcome. */
+  /** Accepts one change only, because two would need two log entries and could half succeed. */
   async updateMember(caller, { id, learner, peerAddress: address }, timeoutMs) {
     if ((address === undefined) === (learner === undefined)) {
       throw invalidRequest("one change at a time: the body has either peer_address or learner");
     }
     const peerAddress = address === undefined ? null : readPeerAddress(address);
     const timeLeftMs = countdown(caller, timeoutMs);
-    const before = memberOf(await caller.run(MEMBERS, LOCAL_VIEW_TIMEOUT_MS), id);
+    const before = findMember(await caller.run(MEMBERS, LOCAL_VIEW_TIMEOUT_MS), id);
     if (learner) {
       assertStaysLearner(before);
       return before;
@@ -93,7 +93,7 @@ function readPeerAddress(text: string): Address {
   throw invalidRequest(`peer_address ${JSON.stringify(text)} ${read}`);
 }
 
-function memberOf({ members, removed }: Members, id: NodeId): MemberStatus {
+function findMember({ members, removed }: Members, id: NodeId): MemberStatus {
   const member = members.find((other) => other.id === id);
   if (member) return member;
   throw notFound(`node ${id} ${removed.includes(id) ? "was removed" : "is not a member"}`);

@@ -4,7 +4,7 @@ import { testApi } from "../asking";
 const { ask } = testApi();
 const PAGE_TYPE = "text/html; charset=utf-8";
 
-/** The files that the document names. */
+/** Returns the files that the HTML document refers to. */
 async function filesOf() {
   const { text } = await ask("GET", "/");
   const find = (pattern: RegExp) => pattern.exec(text)?.[1] ?? "";
@@ -17,12 +17,12 @@ async function filesOf() {
   };
 }
 let files: Awaited<ReturnType<typeof filesOf>>;
-// Here and not while the file is loaded, for which there is no time limit: the page is built.
+// The dashboard is built here, because there is no timeout while the test file loads.
 beforeAll(async () => {
   files = await filesOf();
 });
 
-test("the page is a document that names files of this node, and nothing else", async () => {
+test("the dashboard's HTML refers only to files on this node", async () => {
   const page = await ask("GET", "/");
   expect(page.status).toBe(200);
   expect(page.headers.get("content-type")).toBe(PAGE_TYPE);
@@ -34,7 +34,7 @@ test("the page is a document that names files of this node, and nothing else", a
   expect(page.text).not.toMatch(/<script(?![^>]* src=)|<style| style=| on[a-z]+=/);
 });
 
-test("the browser is told to ask the members alone, and to run files alone", async () => {
+test("the content security policy allows only members and script files", async () => {
   const apiAddresses = ["10.0.0.2:8082", "kv.example:8082", "[::1]:8083", 'x"><script>:1'];
   const { ask } = testApi({ apiAddresses });
   const { headers, text } = await ask("GET", "/");
@@ -47,7 +47,7 @@ test("the browser is told to ask the members alone, and to run files alone", asy
   expect(headers.get("x-content-type-options")).toBe("nosniff");
 });
 
-test("each file has its type, and may be kept for good under a name of its content", async () => {
+test("each asset has its content type, a hashed name and an immutable cache header", async () => {
   const types = {
     script: "text/javascript; charset=utf-8",
     style: "text/css; charset=utf-8",
@@ -65,7 +65,7 @@ test("each file has its type, and may be kept for good under a name of its conte
   }
 });
 
-test("what the browser holds already is not sent again", async () => {
+test("responds with 304 if the browser's copy is current", async () => {
   for (const path of ["/", files.script]) {
     const first = await ask("GET", path);
     const tag = first.headers.get("etag") ?? "";
@@ -78,7 +78,7 @@ test("what the browser holds already is not sent again", async () => {
   expect((await ask("GET", "/")).headers.get("cache-control")).toBe("no-cache");
 });
 
-test("a file goes compressed to whom takes that, under a tag of its own", async () => {
+test("sends a gzipped asset with its own ETag if the client accepts gzip", async () => {
   const plain = await ask("GET", files.script);
   const packed = await ask("GET", files.script, { headers: { "accept-encoding": "br, gzip" } });
   expect(packed.headers.get("content-encoding")).toBe("gzip");
@@ -87,7 +87,7 @@ test("a file goes compressed to whom takes that, under a tag of its own", async 
   expect(Bun.gunzipSync(new Uint8Array(packed.bytes))).toEqual(new Uint8Array(plain.bytes));
 });
 
-test("HEAD answers as GET does, without a body", async () => {
+test("HEAD returns the headers of GET without a body", async () => {
   for (const path of ["/", files.style]) {
     const got = await ask("GET", path);
     const head = await ask("HEAD", path);
@@ -99,7 +99,7 @@ test("HEAD answers as GET does, without a body", async () => {
   }
 });
 
-test("a file of another version is not there, nor is anything else", async () => {
+test("responds with 404 for unknown assets, including those of another version", async () => {
   for (const name of ["page-0000000000000000.js", "..%2Fdocument.ts", "page.tsx"]) {
     expect((await ask("GET", `/dashboard/${name}`)).status).toBe(404);
   }
@@ -107,10 +107,10 @@ test("a file of another version is not there, nor is anything else", async () =>
   expect((await ask("GET", "/?theme=dark")).status).toBe(400);
 });
 
-/** Names of namespaces and of documents in messages: text that nobody asks for anything. */
+/** URLs that appear only as namespaces or in messages, and are never requested. */
 const NAMED_ONLY = ["www.w3.org", "www.eclipse.org", "github.com"];
 
-test("no byte of the page asks another host", async () => {
+test("the dashboard's files refer to no external host", async () => {
   const style = (await ask("GET", files.style)).text;
   expect(style).not.toMatch(/@import|url\(/);
   for (const path of [files.script, files.worker, files.streams]) {
