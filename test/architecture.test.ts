@@ -1,6 +1,6 @@
 /**
- * The rules of the house, checked over every file. No exceptions list: a rule that hurts is changed
- * here, for everyone, with its reason. Below, each rule is shown to fail on a small bad sample.
+ * Architecture rules, checked on every file. There is no list of exceptions. Each rule also has a
+ * test that shows it rejecting a small bad sample.
  */
 import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
@@ -71,7 +71,7 @@ describe("architecture rules", () => {
   });
 });
 
-/** How often `rule` objects to `text` at `path`. */
+/** Counts the violations of `rule` in `text` at `path`. */
 const objections = (rule: Rule, path: string, text: string) => rule(parseSource(path, text)).length;
 
 describe("import layering", () => {

@@ -12,7 +12,7 @@ interface Params {
   readonly timeoutMs: number;
 }
 
-/** A client has a node take a snapshot. */
+/** A client requests a snapshot. */
 export const snapshot: ActionKind<Params> = {
   name: "snapshot",
   group: "command",
@@ -25,7 +25,7 @@ export const snapshot: ActionKind<Params> = {
   },
 };
 
-/** What the node tells of holds all that it had applied when it was asked. */
+/** Checks that the snapshot covers everything that the node had applied at the request. */
 export function takeSnapshot({ cluster }: Run, node: SimulatedNode, timeoutMs: number): void {
   const owed = node.running?.actor.appliedIndex ?? 0;
   let isAnswered = false;

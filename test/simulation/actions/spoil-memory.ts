@@ -11,7 +11,7 @@ interface Params {
   readonly downMs: number;
 }
 
-/** So long that what a transaction compares it with differs from it before its last byte. */
+/** Long enough that a compared value differs from it before the last byte. */
 const LENGTH_MIN = 4;
 
 /** A bit flips in a value in a node's memory: it must stop, and is started again. */

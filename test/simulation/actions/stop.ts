@@ -2,14 +2,14 @@ import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params {
   readonly node: Target;
-  /** How long it may serve on while another node takes over. */
+  /** How long the node may keep serving during the transfer. */
   readonly leavingMs: number;
   readonly downMs: number;
 }
 
 /**
- * SIGTERM: a node transfers leadership, tells everyone who waits what can be told, and is gone,
- * here before it could close its files.
+ * Simulates SIGTERM. The node transfers leadership, completes pending requests and exits before it
+ * closes its files.
  */
 export const stop: ActionKind<Params> = {
   name: "stop",
@@ -24,7 +24,7 @@ export const stop: ActionKind<Params> = {
     const { life, running } = victim;
     if (!running || life.isPaused) return;
     const { actor } = running;
-    // Both promise an end that comes after this life's.
+    // Both promises would settle only after the process has exited.
     const ignore = () => {};
     life.run(() => void actor.handOver().catch(ignore));
     run.cluster.clock.schedule(

@@ -7,7 +7,7 @@ interface Params {
   readonly who: "ofAnotherCluster" | "removed" | "itself" | "ofAnotherProtocol";
 }
 
-/** Somebody who does not belong here greets a node. Nobody must let them in (I18). */
+/** A node from outside the cluster sends a handshake, which must be rejected (I18). */
 export const stranger: ActionKind<Params> = {
   name: "stranger",
   group: "fault",

@@ -20,12 +20,12 @@ interface Names {
   readonly isPrefix: boolean;
 }
 
-/** "seen" stands for the revision that some client was last told of. */
+/** "seen" stands for the revision that a client last observed. */
 type CompareDraft = Names &
   Pick<Compare, "target" | "relation"> & { readonly operand: number | string };
 type OperationDraft =
   | (Names & { readonly op: "get"; readonly limit: number; readonly only: "keys" | "count" | null })
-  /** Reads at a part of the revisions that there are. */
+  /** Reads at a fraction of the existing revisions. */
   | (Names & { readonly op: "getPast"; readonly part: number })
   | { readonly op: "set"; readonly name: string; readonly keepsValue: boolean }
   | (Names & { readonly op: "delete" })
@@ -44,7 +44,7 @@ interface Params {
   readonly timeoutMs: number;
 }
 
-/** Keys that only transactions write: what keeps a value has no place in a search for an order. */
+/** Keys that only transactions write. The checker cannot model puts that keep a value. */
 const OWN_KEYS = ["own", "own-1"] as const;
 const DEPTH_MAX = 3;
 
@@ -66,14 +66,14 @@ export const transact: ActionKind<Params> = {
       return;
     }
     if (!run.past.isKeptOn(target)) return;
-    // Two that write no value of their own look alike: only a retry key tells them apart.
+    // Transactions without a unique value are distinguished only by their idempotency key.
     const isUnique = JSON.stringify(draft).includes('"keepsValue":false');
     const idempotencyKey = isKeyed || !isUnique ? `retry-${id}` : null;
     run.clients.write(id, target, { op: "txn", idempotencyKey, ...txn }, timeoutMs);
   },
 };
 
-/** Draws a transaction in which no path writes a key twice: no client may ask for that. */
+/** Draws a valid transaction, in which no path writes a key twice. */
 class Draft {
   readonly #random: Seeded;
   readonly #names: readonly string[];
@@ -139,7 +139,7 @@ class Draft {
 const isNamed = (name: string, { isPrefix, name: wanted }: Names): boolean =>
   isPrefix ? name.startsWith(wanted) : name === wanted;
 
-/** Makes of a draft what a client asks, by what it knows at that moment. */
+/** Converts a draft to a request, using the revisions that the client has observed. */
 export class Translation {
   readonly #run: Run;
   readonly #id: number;

@@ -17,7 +17,7 @@ interface Params {
 /** Never reached. Units: messages. */
 const MUCH_ROOM = 1_000_000;
 
-/** A client begins to watch some keys, and goes on until the end. */
+/** A client watches some keys until the end of the run. */
 export const watch: ActionKind<Params> = {
   name: "watch",
   group: "coordination",

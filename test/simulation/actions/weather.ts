@@ -6,7 +6,7 @@ interface Params {
   readonly ms: number;
 }
 
-/** For a while the network delays, drops, repeats and reorders as never before. */
+/** The network's delay, loss, duplication and reordering increase for a while. */
 export const weather: ActionKind<Params> = {
   name: "weather",
   group: "fault",

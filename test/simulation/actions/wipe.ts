@@ -5,7 +5,7 @@ interface Params {
   readonly downMs: number;
 }
 
-/** A node comes back under its old name on an empty disk: it must not be taken for itself. */
+/** A node restarts with its old ID on an empty disk, and must be rejected. */
 export const wipe: ActionKind<Params> = {
   name: "wipe",
   group: "fault",

@@ -1,4 +1,4 @@
-/** Bugs of accounts: a right that has ended goes on somewhere. */
+/** Authorization bugs in which a revoked right remains in effect. */
 
 import { accountOf, decodeCommandIn } from "../../../src/codec/entries";
 import { AccessTable, mayTransact, NO_ACCESS } from "../../../src/model/access";
@@ -17,9 +17,9 @@ import { type Mutant, replace } from "./mutant";
 import { clockOf } from "./parts";
 import type { Script, Stage } from "./script";
 
-/** An order of the log that is none: two judge a command differently. */
+/** The invariant that fails when the model and a node authorize a command differently. */
 const ORDER = "I14 I15";
-/** How many orders of what a node finds when it wakes are tried. */
+/** Number of event orders to try when the paused node resumes. */
 const SEEDS_MAX = 20;
 
 /** The administrator gives a client these rights to keys; null for none at all. */
@@ -35,11 +35,10 @@ const act = ({ run }: Stage, node: SimulatedNode, kind: DeedKind, other = "acl/b
   run.cluster.run(10);
 };
 
-/** Units: ms. */
 const REMEMBERED_MS = 1000;
 const ALL = { read: ["acl/"], write: ["acl/"] };
 
-/** A client asks a node that sleeps while the rights change, and has not heard of it. */
+/** A client sends a request to a node that was paused while the rights changed. */
 const askingSleeper = (kind: DeedKind, after: RightsWish["rights"]): Script => ({
   seedsMax: SEEDS_MAX,
   play(stage) {
@@ -94,7 +93,7 @@ const firstKeyOnly = <Part extends object>(part: Part): Part =>
 
 type Right<Request> = (rights: Rights, request: Request) => boolean;
 
-/** A state machine that carries some commands out without asking who may. */
+/** A projection that executes some commands without authorizing them. */
 const sparing =
   (isSpared: (command: Command, account: Account) => boolean): NonNullable<Mutant["ports"]> =>
   (ran) => ({
@@ -117,7 +116,7 @@ const sparing =
 export const accountMutants: readonly Mutant[] = [
   {
     id: "A1",
-    bug: "Rights are judged by the node that is asked, and no more where a write is applied.",
+    bug: "Writes are authorized on the receiving node, but not when they are applied.",
     source: "ours: what an account in each command is for",
     caughtBy: [RIGHTS, ORDER],
     ports: sparing(({ op }) => op !== "access"),
@@ -150,7 +149,7 @@ export const accountMutants: readonly Mutant[] = [
   },
   {
     id: "A3",
-    bug: "A watch goes on whose account has lost the right to its keys.",
+    bug: "A watch stays open after its account loses the right to its keys.",
     source: "ours: streams end within a second",
     caughtBy: [RIGHTS],
     ports: (ran) => ({
@@ -175,7 +174,7 @@ export const accountMutants: readonly Mutant[] = [
   },
   {
     id: "A4",
-    bug: "A transaction tells whether its conditions hold to who may only change its keys.",
+    bug: "A transaction reveals its conditions' result to an account without read access.",
     source: "ours: what a condition reads",
     caughtBy: [RIGHTS, ORDER],
     ports: sparing(
@@ -186,7 +185,7 @@ export const accountMutants: readonly Mutant[] = [
   },
   {
     id: "A5",
-    bug: "A node remembers rights for a while, and goes by them when it answers a read.",
+    bug: "A node authorizes reads with cached rights.",
     source: "ours: a read is judged again when its answer is there",
     caughtBy: [RIGHTS],
     ports: (ran) => ({
@@ -215,7 +214,7 @@ export const accountMutants: readonly Mutant[] = [
   },
   {
     id: "A6",
-    bug: "A node asks the leader in its own name, and no more in that of its client.",
+    bug: "A node forwards a request under its own identity instead of the client's.",
     source: "ours: a forwarded request carries its identity",
     caughtBy: [RIGHTS],
     ports: (ran) => ({

@@ -8,7 +8,7 @@ const STATE_MARKS = 37;
 
 export const statesNeverCompared: Mutant = {
   id: "C1",
-  bug: "Nobody compares the states of the members: one that went wrong serves on.",
+  bug: "Members never compare their states, so a diverged node keeps serving.",
   source: "etcd-io/etcd#13766",
   caughtBy: ["I20 a wrong copy is noticed"],
   ports: (ran) => ({

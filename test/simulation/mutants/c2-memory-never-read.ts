@@ -5,7 +5,7 @@ import { wrongCopy } from "./wrong-copy";
 
 export const memoryNeverRead: Mutant = {
   id: "C2",
-  bug: "A bit that flips in memory, in a value that nobody writes, is served for good.",
+  bug: "A bit flip in memory, in a value that is never rewritten, goes undetected.",
   source: "cockroachdb/pebble#6175",
   caughtBy: ["I20 a wrong copy is noticed"],
   ports: (ran) => ({

@@ -3,7 +3,7 @@ import { countOwnDisk, receiveReply } from "../../../src/machines/raft/leader";
 import type { RaftContext, RaftUpdate } from "../../../src/machines/raft/types";
 import { type Mutant, ruleOn } from "./mutant";
 
-/** A leader that also commits by another rule, wherever it looks what is committed. */
+/** Adds a second commit rule wherever the leader advances its commit index. */
 export const committingBy = (
   advance: (context: RaftContext) => RaftUpdate,
 ): NonNullable<Mutant["actions"]> => ({

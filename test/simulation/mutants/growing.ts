@@ -1,4 +1,4 @@
-/** How a calm cluster gets another member, in a script. */
+/** Script helpers that add a member to a healthy cluster. */
 import { configurationOf } from "../../../src/machines/raft/context";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Simulation } from "../../../src/simulation/simulation";
@@ -6,7 +6,7 @@ import type { Simulation } from "../../../src/simulation/simulation";
 /** Long enough for disks to be bound, and for a learner to be seen to keep up. Units: ms. */
 const SETTLING_MS = 2000;
 
-/** A learner that stays one, bound to its disk and with all that the leader has. */
+/** Adds a permanent learner and waits until it is bound and has caught up. */
 export function addLearner(kit: Simulation): SimulatedNode {
   kit.leader();
   kit.run(SETTLING_MS);
@@ -16,7 +16,7 @@ export function addLearner(kit: Simulation): SimulatedNode {
   return learner;
 }
 
-/** Who leads, as its own log has it. */
+/** Returns the leader's latest configuration. */
 export function configurationAtLeader(kit: Simulation) {
   const context = kit.leader().running?.actor.raft.context;
   if (context === undefined) throw new Error("a leader runs");

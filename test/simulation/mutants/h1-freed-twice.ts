@@ -6,7 +6,7 @@ import { compactHistory, put, remove, transact } from "./transacting";
 
 export const freedTwice: Mutant = {
   id: "H1",
-  bug: "A key that is set again takes a freed tombstone for its past, which is freed once more.",
+  bug: "A recreated key links to a freed tombstone, which is then freed twice.",
   source: "ours: a tombstone that a snapshot still needs",
   caughtBy: ["I8", "I13", "I19"],
   ports: (ran) => ({

@@ -6,7 +6,7 @@ import { compactHistory, put, transact } from "./transacting";
 
 export const freedAsSnapshotsAllow: Mutant = {
   id: "H2",
-  bug: "A node frees nothing while it writes a snapshot, and no longer holds what the others hold.",
+  bug: "A node frees no history while it writes a snapshot, so its state diverges.",
   source: "ours: what is freed must follow from the log alone",
   caughtBy: ["I8", "I13", "I19"],
   ports: (ran) => ({

@@ -4,7 +4,7 @@ import type { Mutant } from "./mutant";
 
 export const releasedUnderAPin: Mutant = {
   id: "H3",
-  bug: "What is compacted is released at once, though a snapshot of it is still being written.",
+  bug: "Compacted history is released while a snapshot of it is still being written.",
   source: "ours: what pins are for",
   caughtBy: ["I13", "I19"],
   ports: (ran) => ({

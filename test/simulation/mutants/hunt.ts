@@ -1,4 +1,4 @@
-/** Looks for a mutant: by its script, or in random clusters. */
+/** Tries to catch a mutant with its script or with random scenarios. */
 import { InvariantViolation } from "../../../src/simulation/violation";
 import { drawScenario } from "../draw-scenario";
 import { Run } from "../run";
@@ -6,7 +6,7 @@ import { type Mutant, type Runs, recipeOf, whilePatched } from "./mutant";
 import { playScript } from "./script";
 
 export interface Hunt {
-  /** What was broken; null when nothing was. */
+  /** The violation, or null if the mutant survived. */
   readonly violation: InvariantViolation | null;
   /** How many seeds it took. */
   readonly seeds: number;
@@ -33,6 +33,6 @@ export function hunt(mutant: Mutant, seedsMax: number): Hunt {
   return { violation: null, seeds: last, runs };
 }
 
-/** Whether it was caught by what should catch it. */
+/** Whether the expected invariant caught the mutant. */
 export const isCaught = ({ caughtBy }: Mutant, { violation }: Hunt): boolean =>
   violation !== null && caughtBy.some((name) => violation.invariant.startsWith(name));

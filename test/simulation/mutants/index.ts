@@ -1,7 +1,4 @@
-/**
- * Every bug of the catalogue (reliability): as a mutant, or with the reason why there is none yet,
- * or why there cannot be one. A new mutant is a file and a line here.
- */
+/** The registry of known bugs. Each is a mutant or has a reason for not being one. */
 
 import { accountMutants } from "./accounts";
 import { statesNeverCompared } from "./c1-states-never-compared";

@@ -3,7 +3,7 @@ import type { LogEntry } from "../../../src/model/types";
 import { overriding } from "../../../src/simulation/overriding";
 import type { Mutant } from "./mutant";
 
-/** The same command, of another time. */
+/** Returns the entry with a different timestamp. */
 function dated(entry: LogEntry, timeMs: number): LogEntry {
   if (entry.kind !== "command") return entry;
   const command = entry.record.subarray(COMMAND_OVERHEAD_BYTES);
@@ -12,7 +12,7 @@ function dated(entry: LogEntry, timeMs: number): LogEntry {
 
 export const entriesByWallClock: Mutant = {
   id: "L1",
-  bug: "Entries are dated by the leader's wall clock: when it is set, retried writes apply twice.",
+  bug: "Entries use the leader's wall clock, so a clock jump applies retried writes twice.",
   source: "etcd-io/etcd#7565",
   caughtBy: ["I14 cluster time"],
   ports: (ran) => ({

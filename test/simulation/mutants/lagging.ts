@@ -1,8 +1,8 @@
-/** How a node comes to lack what the leader's log no longer holds. */
+/** Script helpers that make a node lag behind the leader's truncated log. */
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Simulation } from "../../../src/simulation/simulation";
 
-/** Writes, and has the leader take a snapshot, until its log is cut behind what was written. */
+/** Writes and takes snapshots until the leader has truncated the written entries. */
 export function compact(kit: Simulation, leader: SimulatedNode): void {
   for (const round of ["first", "second"]) {
     for (let count = 0; count < 3; count++) {
@@ -12,14 +12,14 @@ export function compact(kit: Simulation, leader: SimulatedNode): void {
   }
 }
 
-/** One that is cut off while all this happens. */
+/** Isolates a node while the leader truncates its log. */
 export function leaveBehind(kit: Simulation): { leader: SimulatedNode; laggard: SimulatedNode } {
   const leader = kit.leader();
   kit.run(1000);
   const [laggard] = kit.others(leader);
   if (laggard === undefined) throw new Error("three nodes");
   kit.isolate(laggard);
-  // For one that was heard of late the leader would keep what it needs.
+  // Wait, because the leader retains entries for recently active followers.
   kit.run(1000);
   compact(kit, leader);
   return { leader, laggard };

@@ -1,4 +1,4 @@
-/** Bugs of leases: they end too early, or long after whoever held them has died. */
+/** Bugs in which leases expire too early or too late. */
 
 import { encodeCommand } from "../../../src/codec/commands";
 import { decodeCommandIn, encodeEntry } from "../../../src/codec/entries";
@@ -25,7 +25,7 @@ function hold({ kit, run }: Stage, wish: Partial<LeaseWish>): void {
 export const leaseMutants: readonly Mutant[] = [
   {
     id: "L2",
-    bug: "A renewal is answered before it is committed: it is lost with its leader.",
+    bug: "A renewal is acknowledged before it is committed, and is lost with the leader.",
     source: "ours: etcd renews in the leader's memory",
     caughtBy: [LEASES],
     ports: (ran) => ({
@@ -52,7 +52,7 @@ export const leaseMutants: readonly Mutant[] = [
   },
   {
     id: "L3",
-    bug: "A lease ends that was renewed after the leader had found that its time was up.",
+    bug: "A lease expires although it was renewed after the leader proposed the expiry.",
     source: "ours: what the time in the log decides",
     caughtBy: [LEASES, "I14 I15"],
     ports: (ran) => ({
@@ -67,7 +67,7 @@ export const leaseMutants: readonly Mutant[] = [
           }
         })(limits),
     }),
-    // The renewal is in the log, and not committed yet, when the leader looks.
+    // The renewal is appended but uncommitted when the leader checks for expiry.
     script: {
       seedsMax: 1,
       play(stage) {
@@ -81,7 +81,7 @@ export const leaseMutants: readonly Mutant[] = [
   },
   {
     id: "L4",
-    bug: "A new leader gives every lease its whole time again.",
+    bug: "A new leader resets every lease to its full TTL.",
     source: "etcd: what its lessor does",
     caughtBy: [NOT_ENDED],
     ports: (ran) => ({
@@ -115,7 +115,7 @@ export const leaseMutants: readonly Mutant[] = [
   },
   {
     id: "L5",
-    bug: "Time goes on though nobody leads: leases end that nobody could renew.",
+    bug: "Cluster time advances without a leader, expiring leases that cannot be renewed.",
     source: "ours: an hour without a majority ends no lease",
     caughtBy: ["I14 cluster time"],
     ports: (ran) => ({
@@ -139,7 +139,7 @@ export const leaseMutants: readonly Mutant[] = [
       seedsMax: 1,
       play({ kit }) {
         const old = kit.leader();
-        // From then on a leader tells the time.
+        // From then on, the leader sends the cluster time.
         kit.until(() => (old.running?.projection.level ?? 0) >= HISTORY_LEVEL);
         kit.set("key", "before").wait();
         kit.run(500);
@@ -151,7 +151,7 @@ export const leaseMutants: readonly Mutant[] = [
   },
   {
     id: "L6",
-    bug: "The greatest time heard counts: a leader that was cut off moves everybody's time ahead.",
+    bug: "Nodes adopt the highest time received, so an isolated leader moves time ahead.",
     source: "ours: time is what the present leader says",
     caughtBy: ["I14 cluster time"],
     ports: (ran) => ({
@@ -164,7 +164,7 @@ export const leaseMutants: readonly Mutant[] = [
         };
       },
     }),
-    // It counts on until it notices. Meanwhile the others have no leader, and no time passes there.
+    // The isolated leader's time advances, while the leaderless majority's does not.
     script: {
       seedsMax: 1,
       play({ kit }) {

@@ -1,7 +1,6 @@
 /**
- * Two nodes are left. One has the longer log and an old term; the other a higher term, from an
- * election that nobody heard of, and a shorter log. Only the first can be elected, and only after
- * it has learnt the term.
+ * Two nodes remain. One has the longer log and an old term. The other has a shorter log and a
+ * higher term from a failed election. Only the first can win, and it must adopt that term first.
  */
 import { demandProgress } from "../liveness";
 import type { Script } from "./script";

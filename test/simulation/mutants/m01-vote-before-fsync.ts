@@ -3,7 +3,7 @@ import type { Mutant } from "./mutant";
 
 export const voteBeforeFsync: Mutant = {
   id: "M01",
-  bug: "Votes leave before term and vote are on disk.",
+  bug: "A vote is sent before the term and vote are durable.",
   source: "valkey-io/valkey#3887, robustmq/robustmq#2039",
   caughtBy: ["I2"],
   ports: (ran) => ({

@@ -5,7 +5,7 @@ import { type Mutant, ruleOn } from "./mutant";
 
 export const stalePreVotesIgnored: Mutant = {
   id: "M06",
-  bug: "A pre-vote of an old term is not answered, so that its sender never learns the new one.",
+  bug: "A pre-vote for an old term gets no reply, so its sender never gets the new term.",
   source: "etcd-io/etcd#8243, canonical/raft#279",
   caughtBy: ["L progress"],
   actions: {

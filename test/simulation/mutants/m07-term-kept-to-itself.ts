@@ -5,7 +5,7 @@ import { type Mutant, ruleOn } from "./mutant";
 
 export const termKeptToItself: Mutant = {
   id: "M07",
-  bug: "The denial of a pre-vote names the asker's term, so that a higher one never spreads.",
+  bug: "A pre-vote rejection echoes the sender's term, so a higher term never spreads.",
   source: "databendlabs/openraft#1796, etcd-io/etcd#8501",
   caughtBy: ["L progress"],
   actions: {

@@ -3,7 +3,7 @@ import { type Mutant, rule } from "./mutant";
 
 export const leaderNeverForgotten: Mutant = {
   id: "M08",
-  bug: "Whoever campaigns still honours the leader it has lost, and hears no challenge.",
+  bug: "A candidate keeps its lost leader's lease and ignores other candidates.",
   source: "etcd-io/etcd#8334, tikv/raft-rs#84",
   caughtBy: ["L progress"],
   actions: {

@@ -4,7 +4,7 @@ import { stableTerms } from "./stable-terms";
 
 export const removedHeard: Mutant = {
   id: "M10",
-  bug: "A server that was removed is let in and heard, and disturbs those who go on.",
+  bug: "A removed server is still accepted and disrupts the cluster.",
   source: "logcabin/logcabin#56, hashicorp/raft#524",
   caughtBy: ["I18", "L stable terms", "L departures"],
   guards: {

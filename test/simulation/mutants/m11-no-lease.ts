@@ -3,7 +3,7 @@ import { stableTerms } from "./stable-terms";
 
 export const noLease: Mutant = {
   id: "M11",
-  bug: "Followers that hear a leader still vote for others: two who cannot meet depose each other.",
+  bug: "Followers with a live leader grant votes, so two nodes keep deposing each other.",
   source: "blog.cloudflare.com/a-byzantine-failure-in-the-real-world",
   caughtBy: ["L stable terms"],
   guards: { isWithinLease: () => false },

@@ -5,7 +5,7 @@ import { stableTerms } from "./stable-terms";
 
 export const noPreVote: Mutant = {
   id: "M12",
-  bug: "A node that hears nobody campaigns for ever, and each time enters a new term.",
+  bug: "A node that receives no messages campaigns forever and keeps raising the term.",
   source: "tigerbeetle.com/blog/2023-07-06-simulation-testing-for-liveness",
   caughtBy: ["I2 campaign", "L stable terms"],
   actions: {
@@ -15,7 +15,7 @@ export const noPreVote: Mutant = {
       return { context: { ...begun, election: { granted, transfer: false } } };
     }),
   },
-  // It can speak and hears nothing; its links do not notice.
+  // The node can send but not receive, and its links do not detect that.
   script: {
     seedsMax: 3,
     play(stage) {

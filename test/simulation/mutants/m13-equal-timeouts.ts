@@ -10,7 +10,7 @@ export const equalTimeouts: Mutant = {
       context: { electionDelayMs: timing.electionTimeoutMs },
     })),
   },
-  // On equal machines; whoever draws a time of its own is elected at the first attempt.
+  // With randomized timeouts, the first election succeeds even on identical machines.
   script: {
     seedsMax: 2,
     play({ kit, run }) {

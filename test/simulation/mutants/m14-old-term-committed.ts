@@ -20,7 +20,7 @@ export const oldTermCommitted: Mutant = {
     if (commitIndex <= context.commitIndex) return nothing;
     return { context: { commitIndex }, effects: [{ type: "applyCommitted", commitIndex }] };
   }),
-  // More than fits one message is left over from a term whose leader has died.
+  // A dead leader leaves more uncommitted entries than fit in one message.
   script: {
     seedsMax: 10,
     play({ kit }) {

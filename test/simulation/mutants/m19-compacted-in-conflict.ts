@@ -4,7 +4,7 @@ import { type Mutant, ruleOn } from "./mutant";
 
 export const compactedInConflict: Mutant = {
   id: "M19",
-  bug: "An entry that was compacted is taken for one in conflict, and replaced.",
+  bug: "A compacted entry is treated as a conflict and replaced.",
   source: "databendlabs/openraft#511",
   caughtBy: ["I8", "I11", "I19"],
   actions: {

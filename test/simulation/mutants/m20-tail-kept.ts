@@ -4,7 +4,7 @@ import type { Mutant } from "./mutant";
 
 export const tailKept: Mutant = {
   id: "M20",
-  bug: "A conflict is overwritten, and what lies behind it stays.",
+  bug: "A conflicting entry is overwritten, but the entries after it remain.",
   source: "mofa-org/mofa#1150",
   caughtBy: ["I5"],
   ports: (ran) => ({
@@ -20,7 +20,7 @@ export const tailKept: Mutant = {
         },
       }),
   }),
-  // The old leader has more entries that nobody else has than its successor writes.
+  // The old leader has more unreplicated entries than its successor writes.
   script: {
     seedsMax: 3,
     play({ kit }) {

@@ -3,7 +3,7 @@ import { type Mutant, ruleOn } from "./mutant";
 
 export const chunksCounted: Mutant = {
   id: "M22s",
-  bug: "An answer to a snapshot's chunk, late or early, counts as if all of it were installed.",
+  bug: "A reply to any snapshot chunk is treated as a completed install.",
   source: "openraft@cecb5de8, openraft@fbbf37b1, etcd-io/raft@91ff7cd",
   caughtBy: ["I16"],
   actions: {

@@ -4,10 +4,10 @@ import { type Mutant, ruleOn } from "./mutant";
 
 export const idUsedAgain: Mutant = {
   id: "M23",
-  bug: "An id that was removed is given again: what it acknowledged before counts as before.",
+  bug: "A removed node's ID is reused, and its old acknowledgments still count.",
   source: "tikv/raft-rs#571, drmingdrmer/raft-rejoin-bug",
   caughtBy: ["I12", "I16"],
-  // Nobody remembers who was removed.
+  // Removed IDs are not recorded.
   actions: {
     changeMembers: ruleOn(["member.changeRequested"], (context, event) =>
       changeMembers(withoutTombstones(context), event),

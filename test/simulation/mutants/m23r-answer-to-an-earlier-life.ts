@@ -6,7 +6,7 @@ const SLOW_SYNC_MS = 300;
 
 export const answerToAnEarlierLife: Mutant = {
   id: "M23r",
-  bug: "Requests are numbered from 1 in each life: an answer to an earlier one passes for another.",
+  bug: "Request IDs restart at 1 after a reboot, so an old response matches a new request.",
   source: "ours: what every test let pass",
   caughtBy: ["I14 I15", "I11"],
   ports: (ran) => ({
@@ -36,7 +36,7 @@ export const answerToAnEarlierLife: Mutant = {
       };
     },
   }),
-  // A node forwards a write, starts anew, and forwards another before the first is decided.
+  // A node forwards a write, restarts, and forwards another before the first commits.
   script: {
     seedsMax: 3,
     play({ kit, run, write }) {

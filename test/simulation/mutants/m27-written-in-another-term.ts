@@ -5,7 +5,7 @@ import { type Mutant, rule } from "./mutant";
 
 export const writtenInAnotherTerm: Mutant = {
   id: "M27",
-  bug: "Work that a leader had under way is written under the term that has deposed it.",
+  bug: "A deposed leader writes its pending entries under the new term.",
   source: "hashicorp/raft#695, camunda/camunda#5360, camunda/camunda#6346, redpanda#3003",
   caughtBy: ["I4", "I8", "I1"],
   actions: {

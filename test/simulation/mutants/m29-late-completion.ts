@@ -3,7 +3,7 @@ import { type Mutant, ruleOn } from "./mutant";
 
 export const lateCompletion: Mutant = {
   id: "M29",
-  bug: "A late completion of overwritten entries marks those in their place as durable.",
+  bug: "A late sync of overwritten entries marks their replacements as durable.",
   source: "etcd-io/raft testdata/async_storage_writes_append_aba_race.txt, openraft@2af491fb",
   caughtBy: ["I11", "I10", "I16", "I7"],
   actions: {

@@ -4,7 +4,7 @@ import type { Mutant } from "./mutant";
 
 export const configurationLeftOut: Mutant = {
   id: "M35",
-  bug: "The configuration is left out of a snapshot: whoever restores it goes by the founders'.",
+  bug: "A snapshot omits the configuration, so a restore uses the initial one.",
   source: "etcd-io/raft@e515a67, @bd3c759",
   caughtBy: ["I13"],
   ports: (ran) => ({

@@ -5,7 +5,7 @@ const DAY_MS = 86_400_000;
 
 export const timeKept: Mutant = {
   id: "M37t",
-  bug: "A node goes by its own time after it has installed a snapshot: as a leader it goes back.",
+  bug: "A node ignores an installed snapshot's time, so time goes back when it leads.",
   source: "ours: what every test let pass",
   caughtBy: ["I8", "I14"],
   ports: (ran) => ({

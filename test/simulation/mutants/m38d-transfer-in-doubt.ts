@@ -3,7 +3,7 @@ import { type Mutant, rule } from "./mutant";
 
 export const transferInDoubt: Mutant = {
   id: "M38d",
-  bug: "Leadership is transferred before all that was written is committed: clients stay in doubt.",
+  bug: "Leadership is transferred with uncommitted writes, whose outcome is then unknown.",
   source: "ours: what every test let pass",
   caughtBy: ["I14 planned transfer"],
   actions: {

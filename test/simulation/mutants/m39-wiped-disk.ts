@@ -5,7 +5,7 @@ import type { Mutant } from "./mutant";
 
 export const wipedDisk: Mutant = {
   id: "M39",
-  bug: "A node on a wiped disk votes under its old name, its votes and entries forgotten.",
+  bug: "A wiped node votes under its old ID, without its earlier votes and entries.",
   source: "databendlabs/openraft#2002, restatedev/restate#2415",
   caughtBy: ["I6", "I2", "I11", "I16 trusted disks", "I18"],
   // Every disk passes for the first one of its node.

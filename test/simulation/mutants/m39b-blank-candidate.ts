@@ -3,7 +3,7 @@ import type { Mutant } from "./mutant";
 
 export const blankCandidate: Mutant = {
   id: "M39b",
-  bug: "A founder without a log votes for itself beside logs it has met; a wiped one joins it.",
+  bug: "A blank founder campaigns although it has seen nodes with logs, and a wiped one votes.",
   source: "databendlabs/openraft#2002, ours",
   caughtBy: ["I1", "I5", "I6"],
   guards: {
@@ -14,7 +14,7 @@ export const blankCandidate: Mutant = {
       return granted?.has(context.id) === true && votes >= majority(voters.length);
     },
   },
-  // One of three was away from birth, one is wiped: the third has met both, and says nothing.
+  // One node never joined and one is wiped. The third has seen both, but is silent.
   script: {
     seedsMax: 5,
     play({ kit, run }) {

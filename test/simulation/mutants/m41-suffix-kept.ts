@@ -4,7 +4,7 @@ import { type Mutant, ruleOn } from "./mutant";
 
 export const suffixKept: Mutant = {
   id: "M41",
-  bug: "Entries behind an installed snapshot are kept although the log before them is another.",
+  bug: "Entries after an installed snapshot are kept although the log conflicts with it.",
   source: "hashicorp/raft#697, databendlabs/openraft#559",
   caughtBy: ["I5", "I9", "I10", "I11", "L"],
   actions: {
@@ -17,7 +17,7 @@ export const suffixKept: Mutant = {
       return { context: { ...honest.context, generation, log }, effects };
     }),
   },
-  // What an old leader has appended in vain reaches beyond the snapshot that it is sent.
+  // An old leader's uncommitted entries extend beyond the snapshot that it receives.
   script: {
     seedsMax: 3,
     play({ kit }) {

@@ -5,7 +5,7 @@ const isSnapshot = (name: string): boolean => name.startsWith("snapshot-");
 
 export const publishedUnsynced: Mutant = {
   id: "M43",
-  bug: "A snapshot gets its name before its bytes are on disk, and the log is cut behind it.",
+  bug: "A snapshot is published before it is synced, and the log is truncated up to it.",
   source: "ClickHouse/ClickHouse#111339, hashicorp/consul#3362",
   caughtBy: ["I13", "I17"],
   ports: (ran) => ({

@@ -3,7 +3,7 @@ import { type Mutant, ruleOn } from "./mutant";
 
 export const cutToTheNewest: Mutant = {
   id: "M43o",
-  bug: "The log is cut behind the newest snapshot: the older one could not stand in for it.",
+  bug: "The log is truncated up to the newest snapshot, so the older one is unusable.",
   source: "ours: what every test let pass",
   caughtBy: ["I17 older snapshot"],
   actions: {

@@ -3,7 +3,7 @@ import type { OpenedStore } from "../../../src/store/directory/open-store";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import type { Mutant } from "./mutant";
 
-/** Applies what the log holds of the snapshot's entries upon the state that holds them already. */
+/** Reapplies the log entries that the snapshot already contains. */
 function applyAgain({ projection, recovered, store }: OpenedStore): boolean {
   const { base, snapshot } = recovered;
   if (snapshot === null || base.index >= snapshot.info.lastIndex) return false;

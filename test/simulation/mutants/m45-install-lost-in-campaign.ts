@@ -17,7 +17,7 @@ export const installLostInCampaign: Mutant = {
       context.election === null &&
       isAwaited(context, event.snapshot),
   },
-  // The leader is lost to the node that has all of its snapshot, but not on disk yet.
+  // The node loses its leader after receiving the whole snapshot, but before syncing it.
   script: {
     seedsMax: 1,
     play({ kit, run }) {

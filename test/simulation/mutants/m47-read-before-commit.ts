@@ -13,7 +13,7 @@ export const readBeforeCommit: Mutant = {
       withTruth(context, requestRead(withoutFirstIndex(context), event)),
     ),
   },
-  // The heir holds an answered write and does not know that it is committed.
+  // The next leader has an acknowledged write but has not seen it committed.
   script: {
     seedsMax: 20,
     // A round is answered before the disk has the term's first entry.

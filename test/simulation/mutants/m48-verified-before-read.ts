@@ -3,7 +3,7 @@ import { type Mutant, ruleOn } from "./mutant";
 
 export const verifiedBeforeRead: Mutant = {
   id: "M48",
-  bug: "A read is answered by a leadership that was verified before the read came.",
+  bug: "A read relies on a leadership check from before it arrived.",
   source: "hashicorp/raft#603, rqlite/rqlite#1950",
   caughtBy: ["I14 I15"],
   actions: {
@@ -14,7 +14,7 @@ export const verifiedBeforeRead: Mutant = {
       return { effects: [{ type: "confirmRead", read: event.read, readIndex }] };
     }),
   },
-  // The leader sleeps through its own fall, and is asked as it wakes.
+  // The leader is deposed while paused, and receives a read as it resumes.
   script: {
     seedsMax: 20,
     play({ kit, read }) {

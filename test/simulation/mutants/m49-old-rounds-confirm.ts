@@ -14,7 +14,7 @@ export const oldRoundsConfirm: Mutant = {
       return receiveReply(context, { ...event, message: { ...event.message, round } });
     }),
   },
-  // The old leader hears nothing but the answers to what it sent while it still led.
+  // The old leader receives only replies to heartbeats from before it was deposed.
   script: {
     seedsMax: 40,
     play({ kit, run, read }) {

@@ -3,7 +3,7 @@ import { type Mutant, ruleOn } from "./mutant";
 
 export const declinedYetAppended: Mutant = {
   id: "M51",
-  bug: "A write that was declined, and is offered elsewhere, stands in the log all the same.",
+  bug: "A rejected write is appended anyway, and is also retried elsewhere.",
   source: "jepsen.io jetcd-0.8.2, CurvineIO/curvine#676",
   caughtBy: ["I14 I15"],
   actions: {

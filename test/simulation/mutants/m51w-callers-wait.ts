@@ -3,7 +3,7 @@ import { type Mutant, rule } from "./mutant";
 
 export const callersWait: Mutant = {
   id: "M51w",
-  bug: "A leader that steps down lets those wait who had written, until their time is up.",
+  bug: "A leader that steps down leaves pending writes waiting until they time out.",
   source: "ours: what every test let pass",
   caughtBy: ["L told at once"],
   actions: {

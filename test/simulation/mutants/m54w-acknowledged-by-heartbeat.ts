@@ -5,7 +5,7 @@ import { type Mutant, ruleOn } from "./mutant";
 
 export const acknowledgedByHeartbeat: Mutant = {
   id: "M54w",
-  bug: "A follower does not say that entries are durable before the next heartbeat asks it.",
+  bug: "A follower acknowledges durable entries only at the next heartbeat.",
   source: "ours: what every test let pass",
   caughtBy: ["L promptness"],
   actions: { acknowledgeDurable: ruleOn(["log.durable"], noteDurable) },

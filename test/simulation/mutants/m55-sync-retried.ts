@@ -4,7 +4,7 @@ import { filesThrough, fileWith } from "./wrapped-files";
 
 export const syncRetried: Mutant = {
   id: "M55",
-  bug: "A sync that failed is tried again, succeeds, and is believed.",
+  bug: "A failed sync is retried, and the retry's success is trusted.",
   source: "cockroachdb/cockroach#37102, tikv/raft-engine#131",
   caughtBy: ["I11", "I16", "I7", "I17", "I2", "I3"],
   ports: (ran) => ({

@@ -23,7 +23,7 @@ function damageOf(files: FileSystem): Damage | null {
   return null;
 }
 
-/** What stands there, but for all that lies behind the damage. */
+/** Returns the file's bytes without anything after the damage. */
 function without(damage: Damage, name: string, position: number, bytes: Uint8Array): Uint8Array {
   if (name === damage.name && position === 0) {
     return bytes.map((byte, at) => (at < damage.offset ? byte : 0));
@@ -53,7 +53,7 @@ export const damageTrimmed: Mutant = {
       return { ...seen, list: () => files.list().filter(isKept) };
     },
   }),
-  // The bit is in the newest segment, where nothing but the mark tells damage from a torn tail.
+  // In the newest segment, only the mark distinguishes corruption from a torn tail.
   script: {
     seedsMax: 1,
     play({ kit, run }) {

@@ -5,7 +5,7 @@ import type { Mutant } from "./mutant";
 import { MARKED_MS } from "./tail-lost";
 import { filesThrough, fileWith, isZeros, ShiftedFile } from "./wrapped-files";
 
-/** Zeros over something that is there are a tail being trimmed: here it stays. */
+/** Drops the zero writes that would trim a torn tail. */
 function untrimmed(real: File, ran: () => void): File {
   const behind = new ShiftedFile(real);
   return fileWith(behind.file, {
@@ -21,7 +21,7 @@ function untrimmed(real: File, ran: () => void): File {
 
 export const tailNotTrimmed: Mutant = {
   id: "M57",
-  bug: "A torn tail is passed over at a start and stays: appends go on behind it, out of reach.",
+  bug: "A torn tail is not trimmed at startup, so later appends are unreadable.",
   source: "amelielabs/amelie#17, etcd-io/etcd#6515",
   caughtBy: ["I17", "I19"],
   ports: (ran) => ({

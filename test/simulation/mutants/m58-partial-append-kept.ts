@@ -32,7 +32,7 @@ function appending(real: File, ran: () => void): File {
 
 export const partialAppendKept: Mutant = {
   id: "M58",
-  bug: "What a full disk took of a refused append stays in the log, and appends go on behind it.",
+  bug: "A partial append on a full disk stays in the log, and later appends follow it.",
   source: "timeplus-io/proton#1229, hashicorp/raft-wal#32",
   caughtBy: ["I17", "I19"],
   ports: (ran) => ({

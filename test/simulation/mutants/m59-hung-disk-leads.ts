@@ -3,7 +3,7 @@ import type { Mutant } from "./mutant";
 
 export const hungDiskLeads: Mutant = {
   id: "M59",
-  bug: "A leader whose disk hangs still counts itself when it looks for a majority.",
+  bug: "A leader whose disk hangs still counts itself in the quorum check.",
   source: "hashicorp/raft#503, tarantool/tarantool#12292",
   caughtBy: ["L leadership"],
   guards: {
@@ -15,7 +15,7 @@ export const hungDiskLeads: Mutant = {
       return heard.length >= majority(voters.length);
     },
   },
-  // The two others are whole and hear each other; one of them hears the leader, too.
+  // The other two nodes are healthy and connected. One also reaches the leader.
   script: {
     seedsMax: 1,
     play({ kit, run }) {

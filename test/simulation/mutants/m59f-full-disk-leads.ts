@@ -3,7 +3,7 @@ import type { Mutant } from "./mutant";
 
 export const fullDiskLeads: Mutant = {
   id: "M59f",
-  bug: "A leader whose disk is full leads on, though all others have room.",
+  bug: "A leader with a full disk keeps leading although the others have free space.",
   source: "ours: what promise 6 lacked until it was tried",
   caughtBy: ["L room"],
   guards: { shouldLeaveFullDisk: () => false },

@@ -10,7 +10,7 @@ export const learnerCampaigns: Mutant = {
   source: "hashicorp/raft#398",
   caughtBy: ["I2 campaign"],
   guards: { mayCampaign: () => true },
-  // Leader after leader is gone, and all others hear of it at once.
+  // Leaders die repeatedly, and all other nodes detect it at the same time.
   script: {
     seedsMax: 3,
     play({ kit }) {

@@ -35,7 +35,7 @@ export const unawareOfPromotion: Mutant = {
       if (second === undefined) throw new Error("two nodes and a learner");
       kit.cut(leader, third);
       kit.promote(third, { on: leader }).wait();
-      // The other must know that it is committed, or it would go by the two of before.
+      // The other node must see the promotion committed, or it would use the old voters.
       kit.set("key", "1").wait();
       kit.losePower(leader);
       demandProgress(run, [second, third]);

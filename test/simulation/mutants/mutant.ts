@@ -1,7 +1,7 @@
 /**
- * A mutant: the product with one known bug put in, by name, from outside. It is plain data, so that
- * the registry can count how often each of its overrides ran: `.provide` under a wrong name is
- * silent.
+ * A mutant is the product with one known bug injected by overriding named parts. It is plain data
+ * so that the registry can count each override's calls, because `.provide` silently ignores a wrong
+ * name.
  */
 import { raftMachine } from "../../../src/machines/raft/raft.machine";
 import { action, actionOn } from "../../../src/machines/raft/setup";
@@ -9,12 +9,12 @@ import type { RaftContext, RaftEvent, RaftUpdate } from "../../../src/machines/r
 import type { NodeRecipe } from "../../../src/simulation/node";
 import type { Script } from "./script";
 
-/** Told each time an override is used. */
+/** Called each time an override runs. */
 type Ran = () => void;
 type BoundAction = ReturnType<typeof action>;
 type EventOf<T extends RaftEvent["type"]> = Extract<RaftEvent, { readonly type: T }>;
 
-/** What a guard is asked with. */
+/** The arguments of a guard. */
 export interface Asked {
   readonly context: RaftContext;
   readonly event: RaftEvent;
@@ -33,20 +33,20 @@ export type Ports = Pick<
 >;
 
 export interface Mutant {
-  /** Its number in the catalogue of bugs, as "M14"; a letter behind it tells two forms apart. */
+  /** The bug's ID, such as "M14". A letter suffix marks a variant. */
   readonly id: string;
   /** What is wrong, in a sentence. */
   readonly bug: string;
-  /** Who shipped it. */
+  /** Where the bug occurred or was described. */
   readonly source: string;
-  /** Beginnings of the names of invariants; one of them is what it breaks. */
+  /** Name prefixes of the invariants that are expected to catch it. */
   readonly caughtBy: readonly string[];
   readonly actions?: Readonly<Record<string, (ran: Ran) => BoundAction>>;
   readonly guards?: Readonly<Record<string, (asked: Asked) => boolean>>;
   readonly ports?: (ran: Ran) => Ports;
   /** Changes to code that no recipe reaches, such as the client. See `replace`. */
   readonly patches?: (ran: Ran) => readonly Restore[];
-  /** The story in which it shows, for which random search would look too long. */
+  /** A scripted scenario, for bugs that random search would take too long to find. */
   readonly script?: Script;
 }
 
@@ -75,7 +75,7 @@ export function whilePatched(mutant: Mutant, runs: Runs, work: () => void): void
   }
 }
 
-/** Another rule under the name of one that needs no event. */
+/** Overrides a rule that takes no event. */
 export const rule =
   (consequence: (context: RaftContext) => RaftUpdate) =>
   (ran: Ran): BoundAction =>
@@ -84,7 +84,7 @@ export const rule =
       return consequence(context);
     });
 
-/** Another rule under the name of one on these events. */
+/** Overrides a rule for these event types. */
 export const ruleOn =
   <T extends RaftEvent["type"]>(
     types: readonly T[],
@@ -99,7 +99,7 @@ export const ruleOn =
 /** How often each override of a mutant was used. */
 export type Runs = Map<string, number>;
 
-/** The recipe of a node with this bug; `runs` counts. */
+/** Returns the node settings that inject this bug. `runs` counts the overrides' calls. */
 export function recipeOf(mutant: Mutant, runs: Runs): Partial<NodeRecipe> {
   const count = (name: string) => () => runs.set(name, (runs.get(name) ?? 0) + 1);
   for (const name of overridesOf(mutant)) runs.set(name, 0);
@@ -121,7 +121,7 @@ export function recipeOf(mutant: Mutant, runs: Runs): Partial<NodeRecipe> {
   return { machine: raftMachine.provide(implementations), ...mutant.ports?.(count("ports")) };
 }
 
-/** Everything that must have run. */
+/** Returns the names of all overrides, each of which must run. */
 export const overridesOf = ({ actions, guards, patches, ports }: Mutant): readonly string[] => [
   ...Object.keys(actions ?? {}),
   ...Object.keys(guards ?? {}),

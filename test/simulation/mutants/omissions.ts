@@ -1,7 +1,7 @@
 /**
- * What notices when a rule of the Raft machine is left out, or when a question of the chart always
- * gets the same answer. Every rule has an entry: the checks that notice, or why nobody can. Many
- * rules are missed in any random cluster, the others in a script with the situation they are for.
+ * For each rule of the Raft machine, lists the checks that fail if it is omitted, or the reason why
+ * none can. Guards are tested by making them constant. Some omissions are caught by any random
+ * scenario, and others need a script.
  */
 import { nothing } from "../../../src/machines/raft/context";
 import { calmNetwork } from "../../../src/simulation/network";
@@ -12,7 +12,7 @@ import { compact, leaveBehind } from "./lagging";
 import { type Mutant, rule } from "./mutant";
 import type { Script, Stage } from "./script";
 
-/** Where the rule is missed: checks by the beginnings of their names. */
+/** Name prefixes of the checks that detect the omission. */
 interface Noticed {
   readonly caughtBy: readonly string[];
   readonly script?: Script;
@@ -51,7 +51,7 @@ function threeOf({ kit }: Stage) {
   return { leader, near, far };
 }
 
-// Nobody waits out an election timeout for one that left in good order.
+// A graceful stop must not cost an election timeout.
 const passedOn = shown("L leadership", (stage) => {
   const { kit } = stage;
   const { leader } = threeOf(stage);
@@ -67,14 +67,14 @@ const steppedDown = shown("L check-quorum", (stage) => {
 });
 
 const progress = noticed("L progress");
-// The time that ends leases goes on with each heartbeat.
+// Each heartbeat advances the cluster time that expires leases.
 const beating = noticed("L progress", "L leases", "L freshness");
 
 export const omissions: Readonly<Record<string, Noticed | string>> = {
   deliver: progress,
   supersedeTerm: noticed("I1"),
   adoptTerm: noticed("I6", "I1", "I3"),
-  // A leader that slept hears of its successor by those who still hear it.
+  // A resumed leader gets the new term from its followers' replies.
   answerWithOwnTerm: shown("L leadership", (stage) => {
     const { kit } = stage;
     const { leader } = threeOf(stage);
@@ -116,7 +116,7 @@ export const omissions: Readonly<Record<string, Noticed | string>> = {
 
   notePeerMet: noticed("I18", "L bindings"),
   notePeerLost: noticed("I18 reached peers"),
-  // Two of three are full: a set is refused, and not left in doubt.
+  // With two of three disks full, a set must get a definite rejection.
   noteFilled: shown("L room", (stage) => {
     const { kit } = stage;
     const { far, leader, near } = threeOf(stage);
@@ -193,7 +193,7 @@ export const omissions: Readonly<Record<string, Noticed | string>> = {
   assertSoleLeader: "it is reached only where another promise is broken already",
 };
 
-/** Questions of the chart that get the same answer whatever the case. */
+/** Guards that are replaced by a constant. */
 export const fixedAnswers: Readonly<Record<string, Noticed & { readonly answer: boolean }>> = {
   hasLeft: { answer: false, ...passedOn, caughtBy: ["I19 removal"] },
   hasHeardQuorum: { answer: true, ...steppedDown },
@@ -224,7 +224,7 @@ export const fixedAnswers: Readonly<Record<string, Noticed & { readonly answer: 
   },
 };
 
-/** The product without one of its rules, or with one such question. */
+/** One mutant per omitted rule or constant guard. */
 export const omitted: readonly Mutant[] = [
   ...Object.entries(omissions).flatMap(([name, noticed]) =>
     typeof noticed === "string"

@@ -1,4 +1,4 @@
-/** The parts of a node, which nobody but a mutant touches. */
+/** Access to a node's internals, for mutants only. */
 import type { Clock } from "../../../src/actors/clock";
 import type { Renewals } from "../../../src/actors/leases/renewals";
 import type { NodeActor } from "../../../src/actors/node.actor";

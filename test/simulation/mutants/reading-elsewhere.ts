@@ -5,7 +5,7 @@ import { KvProjection } from "../../../src/store/kv/kv-projection";
 import type { TxnDecision } from "../../../src/store/kv/txn-results";
 import type { Mutant } from "./mutant";
 
-/** Has what transactions read answered from another revision, or from before the transaction. */
+/** Makes transactions read at the wrong revision. */
 export const readingAt =
   (choose: (decision: TxnDecision, current: Revision) => number): NonNullable<Mutant["ports"]> =>
   (ran) => ({

@@ -1,4 +1,4 @@
-/** A story told to a calm cluster, with every invariant looking on. */
+/** Runs a scripted scenario on a healthy cluster, with all invariants. */
 
 import { keyOfText } from "../../../src/model/key";
 import { nodeId } from "../../../src/model/types";
@@ -9,21 +9,21 @@ import type { WriteCall } from "../../../src/simulation/write-call";
 import { Run } from "../run";
 import type { Scenario, Setup, SnapshotSetup } from "../scenario";
 
-/** What a script works with: the kit, and the run for what the kit does not know. */
+/** A script's access to the test kit and the underlying run. */
 export interface Stage {
   readonly kit: Simulation;
   readonly run: Run;
-  /** A client's read, whose answer is held against the order of the log. */
+  /** Sends a read and checks it against the log order. */
   read(node: SimulatedNode): void;
-  /** A client's write, without a retry key, whose answer is held against it too. */
+  /** Sends a write without an idempotency key and checks it against the log order. */
   write(node: SimulatedNode, text: string): void;
-  /** Lets time pass until it is so. Errors: it is not within `ms`, which breaks `promise`. */
+  /** Advances time until the condition holds. Violates `promise` if that takes over `ms`. */
   demand(promise: string, isSo: () => boolean, ms: number): void;
 }
 
 export interface Script {
   readonly setup?: Partial<Setup>;
-  /** How many seeds it may need to hit the moment; 1 where it leaves nothing to chance. */
+  /** Number of seeds needed to hit the right timing, or 1 if the script is deterministic. */
   readonly seedsMax: number;
   play(stage: Stage): void;
 }
@@ -31,7 +31,7 @@ export interface Script {
 /** How long a client waits. Units: ms. */
 const CLIENT_TIMEOUT_MS = 2000;
 
-/** No snapshot but those that the script asks for, and each in one chunk. */
+/** Takes snapshots only on request, each in one chunk. */
 const onRequest: SnapshotSetup = {
   entries: 1_000_000,
   intervalMs: 3_600_000,

@@ -1,4 +1,4 @@
-/** Nobody is elected anew while a leader that a majority can hear is there. */
+/** Checks that no election happens while a majority can reach the leader. */
 import type { Stage } from "./script";
 
 /** Errors: `InvariantViolation`. */

@@ -9,7 +9,7 @@ import { put, transact } from "./transacting";
 
 export const refusedAfterAWrite: Mutant = {
   id: "T3",
-  bug: "A transaction is refused at its second operation, when the first has been carried out.",
+  bug: "A transaction is rejected at its second operation after the first was applied.",
   source: "ours: what all or nothing means",
   caughtBy: ["I14 I15", "I15 the past"],
   ports: (ran) => ({

@@ -4,7 +4,7 @@ import { get, put, transact } from "./transacting";
 
 export const replayReadsThePresent: Mutant = {
   id: "T4",
-  bug: "Who asks again what a transaction has read is told the present state.",
+  bug: "A retried transaction returns the current state instead of its original reads.",
   source: "ours: remembered answers hold no values",
   caughtBy: ["I14 I15"],
   ports: readingAt((_, current) => current),

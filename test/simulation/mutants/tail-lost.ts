@@ -1,6 +1,6 @@
 /**
- * A write is on two of three nodes; one of them loses its log's tail, the other dies. Nobody who is
- * left may lead.
+ * A write is on two of three nodes. One loses its log tail and the other dies, so no remaining node
+ * may become the leader.
  */
 import type { Script } from "./script";
 

@@ -1,4 +1,4 @@
-/** Transactions in a script: on one key, each answered before the next. */
+/** Script helpers for sequential transactions on one key. */
 
 import type { Command } from "../../../src/model/command";
 import { keyOfText } from "../../../src/model/key";
@@ -10,7 +10,7 @@ const KEY = keyOfText("key");
 /** How long a client waits. Units: ms. */
 const TIMEOUT_MS = 500;
 
-/** Its text; null keeps the present one, and there must be one. */
+/** A put. A null text keeps the current value, which must exist. */
 export const put = (text: string | null, key: Key = KEY): Operation => ({
   op: "put",
   key,
@@ -26,7 +26,7 @@ export const get: Operation = {
 };
 export const remove: Operation = { op: "delete", key: KEY, end: null, wantsPrevious: false };
 
-/** Asks the leader; the answer is held against the order of the log, and so is a second one. */
+/** Sends a transaction to the leader, and checks its response and that of a retry. */
 export function transact(stage: Stage, success: readonly Operation[]): { askAgain(): void } {
   const { run } = stage;
   const id = run.clients.history.operations.length + 1000;
@@ -40,7 +40,7 @@ export function transact(stage: Stage, success: readonly Operation[]): { askAgai
   };
 }
 
-/** Forgets the past. */
+/** Compacts the history. */
 export const compactHistory = (stage: Stage): void =>
   write(stage, 0, { op: "compact", idempotencyKey: null, revision: stage.run.past.revisionAt(1) });
 

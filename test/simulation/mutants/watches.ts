@@ -32,7 +32,7 @@ const watchesWith =
     },
   });
 
-/** Has something else told than what the node tells. */
+/** Alters the messages that a node sends to watchers. */
 const telling = (
   wrap: (sink: WatchSink, watching: Watching) => WatchSink,
 ): NonNullable<Mutant["ports"]> =>
@@ -50,7 +50,7 @@ const everything: WatchWish = {
   restMs: 1,
 };
 
-/** A client watches a node, the leader unless it is said, and has begun. */
+/** Starts a watch on a node, by default the leader, and waits until it is established. */
 function watch({ kit, run }: Stage, wish: Partial<WatchWish>, node?: SimulatedNode): void {
   const place = node ?? kit.leader();
   kit.until(() => run.past.isKeptOn(place));
@@ -68,7 +68,7 @@ const caughtBy = [WATCHES];
 export const watchMutants: readonly Mutant[] = [
   {
     id: "W1",
-    bug: "Progress up to a revision is told before the changes of that revision.",
+    bug: "Progress for a revision is sent before that revision's changes.",
     source: "etcd-io/etcd#15220",
     caughtBy,
     ports: telling((sink, { ran }) => (message) => {
@@ -84,7 +84,7 @@ export const watchMutants: readonly Mutant[] = [
   },
   {
     id: "W2",
-    bug: "A watch goes on with the latest revision when its node has installed a snapshot.",
+    bug: "A watch skips to the latest revision when its node installs a snapshot.",
     source: "etcd-io/etcd#15271",
     caughtBy,
     ports: watchesWith(({ present, ran, watches }) => {
@@ -128,7 +128,7 @@ export const watchMutants: readonly Mutant[] = [
   },
   {
     id: "W3",
-    bug: "A delete at the very revision up to which history is compacted is not told.",
+    bug: "A delete at exactly the compaction revision is not sent.",
     source: "etcd-io/etcd#19179",
     caughtBy,
     ports: watchesWith(({ changes, ran }) => {
@@ -151,7 +151,7 @@ export const watchMutants: readonly Mutant[] = [
   },
   {
     id: "W4",
-    bug: "A revision that is too long for one message is told in parts that look whole.",
+    bug: "A revision too large for one message is split into parts that appear complete.",
     source: "ours: what a revision that is told whole is for",
     caughtBy,
     ports: telling((sink, { ran }) => (message) => {
@@ -173,7 +173,7 @@ export const watchMutants: readonly Mutant[] = [
   },
   {
     id: "W5",
-    bug: "Changes are dropped while a client has no room for them.",
+    bug: "Changes are dropped under backpressure.",
     source: "etcd-io/etcd#17529",
     caughtBy,
     ports: watchesWith(({ ran, watches }) => {
@@ -199,7 +199,7 @@ export const watchMutants: readonly Mutant[] = [
   },
   {
     id: "W6",
-    bug: "A watch that is to begin with a future revision is told earlier ones.",
+    bug: "A watch that starts at a future revision receives earlier ones.",
     source: "etcd-io/etcd#20221",
     caughtBy,
     ports: watchesWith(({ present, ran, watches }) => {
@@ -217,7 +217,7 @@ export const watchMutants: readonly Mutant[] = [
   },
   {
     id: "W7",
-    bug: "What a change has replaced is missing at the revision up to which history is compacted.",
+    bug: "The previous value is missing at the compaction revision.",
     source: "ours: previous values that kube-apiserver insists on",
     caughtBy,
     ports: watchesWith(({ changes, ran }) => {
@@ -237,7 +237,7 @@ export const watchMutants: readonly Mutant[] = [
   },
   {
     id: "W8",
-    bug: "A compaction ends a watch whose keys have not changed for long.",
+    bug: "A compaction cancels an up-to-date watch whose keys have not changed recently.",
     source: "ours: a watch that has kept up needs no history",
     caughtBy,
     ports: telling((sink, { changes, ran, watches }) => {
@@ -261,7 +261,7 @@ export const watchMutants: readonly Mutant[] = [
       watch(stage, { spans: [{ key: keyOfText("quiet"), end: null }] });
       for (const text of ["first", "second", "third"]) transact(stage, [put(text)]);
       compactHistory(stage);
-      // Until it is told again that it has missed nothing.
+      // Wait for the next progress notification.
       stage.kit.run(2000);
     }),
   },

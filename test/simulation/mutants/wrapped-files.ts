@@ -1,7 +1,7 @@
-/** A way to the disk that changes what is done to single files. */
+/** File system wrappers that alter operations on individual files. */
 import type { File, FileSystem } from "../../../src/store/ports";
 
-/** The same disk, each of its opened files seen through `wrap`. */
+/** Applies `wrap` to every opened file. */
 export const filesThrough = (
   files: FileSystem,
   wrap: (file: File, name: string) => File,
@@ -17,7 +17,7 @@ export const filesThrough = (
   open: (name, options) => wrap(files.open(name, options), name),
 });
 
-/** The same file but for what `changes` says. */
+/** Returns the file with some methods overridden. */
 export const fileWith = (file: File, changes: Partial<File>): File => ({
   size: () => file.size(),
   read: (position, length) => file.read(position, length),
@@ -28,7 +28,7 @@ export const fileWith = (file: File, changes: Partial<File>): File => ({
   ...changes,
 });
 
-/** A file whose writer leaves some bytes alone and goes on behind them, as `O_APPEND` does. */
+/** A file that skips some bytes and shifts later writes past them, as `O_APPEND` would. */
 export class ShiftedFile {
   /** To be used in the place of the real one. */
   readonly file: File;
@@ -47,7 +47,7 @@ export class ShiftedFile {
     return position >= this.#from ? position + this.#by : position;
   }
 
-  /** From now on `count` bytes, at the writer's `position`, are passed over. */
+  /** Skips `count` bytes at the writer's `position` from now on. */
   passOver(position: number, count: number): void {
     this.#from = Math.min(this.#from, position);
     this.#by += count;

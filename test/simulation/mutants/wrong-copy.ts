@@ -1,4 +1,4 @@
-/** One of three nodes goes wrong; before long nobody must be served by it. */
+/** One of three nodes diverges and must soon stop serving. */
 import type { Running } from "../../../src/simulation/node";
 import type { Script } from "./script";
 
