@@ -75,7 +75,7 @@ async function timeChanges(cluster: HttpCluster): Promise<void> {
   });
   if (delays.length < CHANGES) throw new Error("changes are missing");
   const [p50, p99] = [0.5, 0.99].map((part) => written(quantile(delays, part)));
-  say(`a change reaches a watcher on another node ${p50} after its answer, p99 ${p99}`);
+  say(`a change reaches a watcher on another node ${p50} after its response, p99 ${p99}`);
 }
 
 /** Compares the CPU cost of sets with and without many watches on other keys. */
@@ -264,7 +264,7 @@ async function measureExpiryDelay(cluster: HttpCluster): Promise<void> {
     if (lateMs.length === DEAD_LEASES) break;
   }
   const [least, most] = [Math.min(...lateMs), Math.max(...lateMs)].map(written);
-  say(`a lease that is not renewed ends ${written(median(lateMs))} late (${least} to ${most})`);
+  say(`a lease that is not renewed expires ${written(median(lateMs))} late (${least} to ${most})`);
 }
 
 await lab.withCluster("balsa", {}, async (cluster) => {

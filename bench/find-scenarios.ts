@@ -9,11 +9,11 @@ export async function findScenarios(): Promise<readonly Scenario[]> {
   const scenarios = await Promise.all(
     paths.map(async (path) => {
       const module: { readonly default?: Scenario } = await import(join(folder, path));
-      if (module.default === undefined) throw new Error(`${path} has no scenario as its default`);
+      if (module.default === undefined) throw new Error(`${path} has no default export`);
       return module.default;
     }),
   );
   const names = new Set(scenarios.map(({ name }) => name));
-  if (names.size < scenarios.length) throw new Error("two scenarios have one name");
+  if (names.size < scenarios.length) throw new Error("two scenarios have the same name");
   return scenarios.sort((left, right) => left.place - right.place);
 }

@@ -42,7 +42,7 @@ export function readFlags(words: readonly string[], known: readonly string[]): B
     throw new Error(`there is no scenario ${unknown}; there are ${known.join(", ")}`);
   }
   if (values.against !== undefined && only !== null) {
-    throw new Error("--against has loads of its own: leave out --only");
+    throw new Error("--against cannot be combined with --only");
   }
   return {
     only,
@@ -59,6 +59,6 @@ function readCount(flag: string, word: string | undefined): number | null {
   if (word === undefined) return null;
   const count = Number(word);
   if (!Number.isSafeInteger(count) || count < 1)
-    throw new Error(`${flag} takes a whole number from 1`);
+    throw new Error(`${flag} must be a positive integer`);
   return count;
 }

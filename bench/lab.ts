@@ -136,7 +136,7 @@ export class Lab {
       return { report, elections: (await peer.term()) - term };
     });
     const { broken, clientCpuSeconds, refused, requests, seconds } = report;
-    if (requests === 0) this.complain(`${what} ${peer.name}: nothing was answered`);
+    if (requests === 0) this.complain(`${what} ${peer.name}: no request succeeded`);
     const failed = refused + broken;
     if (failed > 0) this.complain(`${what} ${peer.name}: ${failed} requests failed`);
     if (elections > 0) this.complain(`${what} ${peer.name}: ${elections} elections`);

@@ -35,7 +35,7 @@ export function factsInWords(facts: Facts): string {
   const programs = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
   const memory = `${Math.round(memoryBytes / GIB)} GiB`;
   const machine = `${cores} cores (${processor}), ${memory}, ${fileSystem}`;
-  const thoroughness = isQuick ? `, quickly: worth little` : `, ${rounds} rounds`;
+  const thoroughness = isQuick ? `, quick run: not reliable` : `, ${rounds} rounds`;
   const day = facts.startedAt.slice(0, 10);
   return (
     `Measured ${day} at revision ${facts.revision}${thoroughness}; ${machine}, ` +
@@ -73,7 +73,7 @@ function section(scenario: Scenario, results: Results): readonly string[] {
 export function resultsInMarkdown(results: Results, scenarios: readonly Scenario[]): string {
   const sections = scenarios.flatMap((scenario) => section(scenario, results));
   const isQuick = Object.values(results).some(({ facts }) => facts.isQuick);
-  const caution = isQuick ? ["Quick rounds are among these results: they decide nothing."] : [];
+  const caution = isQuick ? ["Some results come from quick runs and are not reliable."] : [];
   return ["### Targets", ...caution, verdictTable(results), ...sections].join("\n\n");
 }
 
@@ -81,7 +81,7 @@ export function resultsInMarkdown(results: Results, scenarios: readonly Scenario
 export function withResults(page: string, text: string): string {
   const start = page.indexOf(OPENING);
   const end = page.indexOf(CLOSING);
-  if (start < 0 || end < start) throw new Error("the page has no place for results");
+  if (start < 0 || end < start) throw new Error("the page has no result markers");
   return `${page.slice(0, start)}${OPENING}\n\n${text}\n\n${page.slice(end)}`;
 }
 

@@ -44,7 +44,7 @@ export async function undisturbed<Result>(
       if (outcome.status === "rejected") throw outcome.reason;
       return outcome.value;
     }
-    say(`the machine stood still for ${Math.round(longestPauseMs)} ms: once more`);
+    say(`the machine stalled for ${Math.round(longestPauseMs)} ms; retrying`);
   }
-  throw new Error(`the machine stood still ${TRIES_MAX} times`);
+  throw new Error(`the machine stalled ${TRIES_MAX} times`);
 }

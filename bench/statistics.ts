@@ -17,6 +17,6 @@ export function slope(points: readonly (readonly [x: number, y: number])[]): num
   const mean = (at: 0 | 1) => points.reduce((sum, point) => sum + point[at], 0) / points.length;
   const [x, y] = [mean(0), mean(1)];
   const spread = points.reduce((sum, point) => sum + (point[0] - x) ** 2, 0);
-  if (!(spread > 0)) throw new Error("a line through fewer than two places");
+  if (!(spread > 0)) throw new Error("a slope needs two distinct x values");
   return points.reduce((sum, point) => sum + (point[0] - x) * (point[1] - y), 0) / spread;
 }

@@ -17,7 +17,7 @@ export function withCharts(page: string): string {
   return Object.entries(charts).reduce((text, [name, machine]) => {
     const start = text.indexOf(opening(name));
     const end = text.indexOf(CLOSING, start);
-    if (start < 0 || end < 0) throw new Error(`the page has no place for the chart ${name}`);
+    if (start < 0 || end < 0) throw new Error(`the page has no markers for the chart ${name}`);
     return text.slice(0, start) + sectionOf(name, machine) + text.slice(end);
   }, page);
 }
@@ -34,7 +34,7 @@ if (import.meta.main) {
   const drawn = withCharts(page);
   if (process.argv.includes("--write")) await Bun.write(readmePath, drawn);
   else if (page !== drawn) {
-    console.error(`${readmePath} has drifted from the charts: npm run chart`);
+    console.error(`${readmePath} is out of date; run npm run chart`);
     process.exitCode = 1;
   }
 }

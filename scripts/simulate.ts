@@ -38,13 +38,13 @@ function exitWithUsage(reason: string): never {
 function wholeOf(name: string, text: string): number {
   const value = Number(text);
   if (!Number.isSafeInteger(value) || value < 1)
-    exitWithUsage(`--${name} takes a whole number from 1`);
+    exitWithUsage(`--${name} must be a positive integer`);
   return value;
 }
 
 const { mutant } = values;
 if (mutant !== undefined && !mutants.some(({ id }) => id === mutant)) {
-  exitWithUsage(`there is no mutant ${mutant}`);
+  exitWithUsage(`unknown mutant ${mutant}`);
 }
 
 async function main(): Promise<boolean> {

@@ -52,9 +52,9 @@ const microseconds = (nanoseconds: number | null) =>
 /** Describes whether the confidence interval shows a change. */
 function describeChange({ failure, ratio }: Comparison): string {
   if (failure !== null) return `not timed: ${failure}`;
-  if (ratio === null) return "one round tells nothing";
+  if (ratio === null) return "needs more than one round";
   if (ratio.high < 1) return "faster";
-  return ratio.low > 1 ? "slower" : "the same, as far as this tells";
+  return ratio.low > 1 ? "slower" : "no significant change";
 }
 
 /** Formats the comparison. The base columns appear only if there is a base revision. */

@@ -32,7 +32,7 @@ const { values } = parseArgs({
 });
 const rounds = Number(values.rounds ?? (values.quick ? 1 : ROUNDS_DEFAULT));
 if (!Number.isSafeInteger(rounds) || rounds < 1) {
-  console.error("--rounds takes a whole number from 1");
+  console.error("--rounds must be a positive integer");
   process.exit(2);
 }
 

@@ -21,7 +21,7 @@ export interface WriteRate {
 /** Writes to the leader of `nodes` for `ms`. Throws if there is no leader. */
 export async function measureWrites(nodes: readonly NodeActor[], ms: number): Promise<WriteRate> {
   const leader = nodes.find(({ raft }) => raft.isServing);
-  if (leader === undefined) throw new Error("nobody leads: the machine is too busy to measure");
+  if (leader === undefined) throw new Error("no leader: the machine is too busy to measure");
   const cpu = process.cpuUsage();
   const startMs = performance.now();
   const endMs = startMs + ms;

@@ -17,7 +17,7 @@ export function replay(what: Replayed, mutant: string | undefined): boolean {
     recipe: { ...mutantRecipe(mutant), ...trace.recipe },
     watch: trace.watch,
   });
-  const end = violation ? `${violation.invariant}: ${violation.detail}` : "every promise was kept";
+  const end = violation ? `${violation.invariant}: ${violation.detail}` : "all invariants held";
   console.log(`\n${end}\n${events} events in ${atMs} ms of virtual time, trace ${hash}`);
   return violation === null;
 }

@@ -44,7 +44,8 @@ export async function search(options: SearchOptions): Promise<boolean> {
   const missed = tried.length < MARKED_SEEDS ? [] : unreached(tried);
   if (missed.length > 0) console.log(`never reached: ${missed.join("; ")}`);
   const isWhole = tried.length === seeds && codes.every((code) => code === 0);
-  if (!isWhole) console.log(`only ${tried.length} of ${seeds} seeds came to an end: see above`);
+  if (!isWhole)
+    console.log(`only ${tried.length} of ${seeds} seeds completed; see the errors above`);
   return isWhole && failures.length === 0 && missed.length === 0;
 }
 

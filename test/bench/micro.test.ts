@@ -43,10 +43,10 @@ describe("comparing revisions", () => {
     expect(verdictOf([1000, 1005, 1010], [2000, 2010, 2025])).toContain("| slower ");
   });
   test("reports no change if the confidence interval includes 1", () => {
-    expect(verdictOf([1000, 1500, 1200], [1100, 1400, 1000])).toContain("the same, as far");
+    expect(verdictOf([1000, 1500, 1200], [1100, 1400, 1000])).toContain("no significant change");
   });
   test("draws no conclusion from one round", () => {
-    expect(verdictOf([1000], [2000])).toContain("one round tells nothing");
+    expect(verdictOf([1000], [2000])).toContain("needs more than one round");
   });
   test("skips a benchmark that fails on one side", () => {
     const both: readonly MicroRun[] = [

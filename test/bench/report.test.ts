@@ -53,21 +53,21 @@ describe("a report", () => {
     const told = resultsInMarkdown(results, scenarios);
     expect(told).toContain("![Sets](results/set-bars-ratePerSecond.svg)");
     expect(told).toContain("<sub>Measured 2030-01-02 at revision abc1234, 3 rounds; 2 cores");
-    expect(told).not.toContain("decide nothing");
+    expect(told).not.toContain("are not reliable");
   });
   test("flags results from a quick run", () => {
     const quick = { ...facts, isQuick: true };
-    expect(factsInWords(quick)).toContain("quickly: worth little");
+    expect(factsInWords(quick)).toContain("quick run: not reliable");
     const { set } = results;
     const told = resultsInMarkdown({ set: { measurements: [], ...set, facts: quick } }, scenarios);
-    expect(told).toContain("they decide nothing");
+    expect(told).toContain("are not reliable");
   });
   test("replaces the previous report in a page", () => {
     const before = "a\n<!-- results -->\nold\n<!-- end of results -->\nb";
     expect(withResults(before, "new")).toBe(
       "a\n<!-- results -->\n\nnew\n\n<!-- end of results -->\nb",
     );
-    expect(() => withResults("no marks", "new")).toThrow("no place");
+    expect(() => withResults("no marks", "new")).toThrow("no result markers");
   });
 });
 

@@ -28,8 +28,8 @@ test("a stalled measurement is repeated, whether or not it failed", async () => 
   });
   expect(await result).toBe(3);
   expect(said).toEqual([
-    `the machine stood still for ${STANDSTILL_MS} ms: once more`,
-    "the machine stood still for 90000 ms: once more",
+    `the machine stalled for ${STANDSTILL_MS} ms; retrying`,
+    "the machine stalled for 90000 ms; retrying",
   ]);
 });
 
@@ -42,7 +42,7 @@ test("an error without a stall is rethrown", () => {
 
 test("gives up if the machine stalls on every attempt", () => {
   const { result } = rig(Array(9).fill(STANDSTILL_MS), async (run) => run);
-  expect(result).rejects.toThrow("stood still 4 times");
+  expect(result).rejects.toThrow("stalled 4 times");
 });
 
 test("detects a pause of this process", async () => {

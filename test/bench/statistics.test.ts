@@ -36,7 +36,7 @@ describe("slope", () => {
         [1, 1],
         [1, 2],
       ]),
-    ).toThrow("two places");
-    expect(() => slope([])).toThrow("two places");
+    ).toThrow("two distinct x values");
+    expect(() => slope([])).toThrow("two distinct x values");
   });
 });

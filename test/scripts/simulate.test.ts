@@ -13,7 +13,7 @@ describe("bun run simulate", () => {
     // Avoid printing thousands of lines on failure.
     expect(/this node is the leader of term \d+/.test(told)).toBe(true);
     expect(told.trim().split("\n").slice(-2)).toEqual([
-      "every promise was kept",
+      "all invariants held",
       expect.stringMatching(/trace [0-9a-f]{8}$/),
     ]);
     expect((await simulate("--seed", "4")).stdout === told).toBe(true);
