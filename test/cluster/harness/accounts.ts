@@ -1,4 +1,4 @@
-/** Accounts on real nodes, asked for without a client: its retries would hide refusals. */
+/** Account requests to real nodes. They bypass the client, whose retries would hide errors. */
 import type { NodeProcess } from "./node-process";
 
 export const askAs = (
@@ -12,7 +12,7 @@ export const askAs = (
     headers: { ...init.headers, ...(token !== "" && { Authorization: `Bearer ${token}` }) },
   });
 
-/** Has a cluster need accounts; the token is an administrator's. */
+/** Enables authentication and returns an administrator's token. */
 export async function enableAccounts(node: NodeProcess) {
   const response = await askAs(node, "", "/v1/auth/enable", { method: "POST" });
   const { administrator } = (await response.json()) as { administrator: { token: string } };

@@ -1,4 +1,4 @@
-/** The seed's routes and the versioned ones, with every answer read for its true outcome. */
+/** A raw HTTP client for the API that reports the outcome of every request. */
 import { type HttpAnswer, HttpConnection, NotSentError } from "./http-connection";
 
 export interface KeyBody {
@@ -54,7 +54,7 @@ export interface StatusBody {
   readonly nodes: readonly NodeBody[];
 }
 
-/** What a request came to. `outcome` is null for a read. */
+/** The result of a request. `outcome` is null for a read. */
 export type Reply<Body> =
   | {
       readonly ok: true;
@@ -83,7 +83,7 @@ export interface WriteOptions {
 
 const TIMEOUT_MS = 5_000;
 const SNAPSHOT_TIMEOUT_MS = 60_000;
-/** How much longer than the server's own timeout we wait for its answer. */
+/** How long to wait beyond the server's own timeout. */
 const PATIENCE_MS = 2_000;
 
 function replyOf<Body>(answer: HttpAnswer): Reply<Body> {
@@ -155,7 +155,7 @@ export class ApiClient {
     return this.send("POST", `/v1/snapshot?timeout=${timeoutMs}ms`, { timeoutMs });
   }
 
-  /** A request about who takes part; `path` from `/v1/cluster/` on, its query included. */
+  /** Sends a membership request. `path` is relative to `/v1/cluster/` and includes the query. */
   members<Body>(
     method: string,
     path: string,

@@ -1,14 +1,14 @@
-/** A real browser without a window, and a record of what it asked for and complained about. */
+/** A headless browser that records its requests and console errors. */
 import { type Browser, chromium, type Page } from "playwright-core";
 
-/** Where the browser is; null where this machine has none, which the tests that need it say. */
+/** The browser's path, or null if none is installed. */
 export const browserPath = Bun.which("chromium") ?? Bun.which("chromium-browser");
 export const NO_BROWSER =
   "Chromium is missing: the page is not looked at (apt-get install chromium)";
 
 export interface Look {
   readonly page: Page;
-  /** What went wrong in the page, as the browser's console tells it. */
+  /** Errors from the browser's console. */
   readonly complaints: string[];
   /** Hosts that were asked for something. */
   readonly hosts: Set<string>;
@@ -25,7 +25,7 @@ export interface LookOptions {
 /** As root, as in a container, Chromium has no sandbox of its own to use. */
 const FLAGS = ["--no-sandbox"];
 
-/** Runs `story` with a browser that is closed at the end. Errors: there is none. */
+/** Runs `story` with a browser and then closes it. Throws if none is installed. */
 export async function withBrowser(story: (browser: Browser) => Promise<void>): Promise<void> {
   if (browserPath === null) throw new Error(NO_BROWSER);
   const browser = await chromium.launch({ executablePath: browserPath, args: FLAGS });
@@ -36,10 +36,10 @@ export async function withBrowser(story: (browser: Browser) => Promise<void>): P
   }
 }
 
-/** What `axe` has against a page as it is now, a line each. */
+/** Returns the page's accessibility violations from `axe`, one per line. */
 export async function barriersOf(page: Page): Promise<readonly string[]> {
   const axe = await Bun.file(Bun.fileURLToPath(import.meta.resolve("axe-core/axe.min.js"))).text();
-  // By the debugger's way, which the page's own policy does not concern.
+  // Inject through the debugger, which bypasses the page's content security policy.
   await page.evaluate(axe);
   const found: { readonly violations: readonly { id: string; help: string }[] } =
     await page.evaluate("axe.run(document)");

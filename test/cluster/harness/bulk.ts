@@ -1,4 +1,4 @@
-/** Much data at once: written as fast as the cluster takes it, and read back whole. */
+/** Bulk writes and full reads of a cluster's data. */
 import { expect } from "bun:test";
 import { EVENT_MS_MAX } from "../../patience";
 import { ApiClient, type KeyBody, type ListBody } from "./api-client";
@@ -10,7 +10,7 @@ export interface BulkOptions {
   /** Sets, over the keys in turn. */
   readonly writes: number;
   readonly keys: number;
-  /** Random bytes: what is compressed says nothing about the room that data needs. */
+  /** Values are random, so that compression does not distort disk usage. */
   readonly valueBytes: number;
   /** By default all that run. */
   readonly nodes?: readonly NodeProcess[];
@@ -21,7 +21,7 @@ const LIST_LIMIT = 1_000;
 
 export const bulkKey = (at: number) => `bulk/${String(at).padStart(7, "0")}`;
 
-/** Again and again: whether an earlier try was applied makes no difference to a set of bytes. */
+/** Retries until the put succeeds, which is safe because it is idempotent. */
 async function putSurely(client: ApiClient, key: string, bytes: Uint8Array): Promise<void> {
   await eventually(`a write of ${key}`, EVENT_MS_MAX, async () => {
     const reply = await client.put(key, bytes);
@@ -45,7 +45,7 @@ export async function writeBulk(cluster: Cluster, options: BulkOptions): Promise
   await Promise.all(Array.from({ length: Math.min(CLIENTS, writes) }, live));
 }
 
-/** Shows `take` all that `node` itself holds, page by page; ask when nobody writes. */
+/** Passes each page of a node's local state to `take`. Call it only while no writes run. */
 async function readAll(cluster: Cluster, node: NodeProcess, take: (page: ListBody) => void) {
   await cluster.ask(node, async (client) => {
     for (let cursor: string | null = ""; cursor !== null; ) {
@@ -65,7 +65,7 @@ export async function itemsOf(cluster: Cluster, node: NodeProcess): Promise<read
   return items;
 }
 
-/** The same in brief, for many keys: equal where all keys, values and revisions are. */
+/** Returns a digest of a node's keys, values and revisions. */
 export async function digestOf(cluster: Cluster, node: NodeProcess) {
   const hash = new Bun.CryptoHasher("sha256");
   let keys = 0;
@@ -78,7 +78,7 @@ export async function digestOf(cluster: Cluster, node: NodeProcess) {
   return { keys, revision, digest: hash.digest("hex") };
 }
 
-/** Errors: the nodes that run do not all hold the same. Answers what they hold. */
+/** Returns the contents of the running nodes. Throws if they differ. */
 export async function sameContents(cluster: Cluster) {
   const [first, ...others] = await Promise.all(
     cluster.running.map((node) => digestOf(cluster, node)),

@@ -31,7 +31,7 @@ export class Cluster {
   nodes: readonly NodeProcess[];
   /** Holds logs and data; removed at the end. */
   readonly folder = mkdtempSync(join(tmpdir(), "balsa-cluster-"));
-  /** Those that were members once, too. */
+  /** All nodes, including former members. */
   private readonly everyone: NodeProcess[];
   private turns = 0;
 
@@ -58,7 +58,7 @@ export class Cluster {
     this.everyone = [...this.nodes];
   }
 
-  /** A node that is to join those of now, with an empty directory; clients do not know it yet. */
+  /** Creates a node with an empty directory, ready to join. Clients do not use it yet. */
   newcomer(id: number, flags: readonly string[] = []): NodeProcess {
     const members = this.running.map(({ apiPort }) => `127.0.0.1:${apiPort}`);
     const node = new NodeProcess({
@@ -75,7 +75,7 @@ export class Cluster {
     return node;
   }
 
-  /** The same node with other options, in the place of itself. Errors: it still runs. */
+  /** Replaces a stopped node with one that has other options. */
   restarted(node: NodeProcess, options: Partial<NodeOptions>): NodeProcess {
     if (node.isRunning) throw new Error(`node ${node.id} is still running`);
     const again = new NodeProcess({ ...node.options, ...options });
@@ -85,12 +85,12 @@ export class Cluster {
     return again;
   }
 
-  /** Clients are told of `node` from now on. */
+  /** Adds `node` to the clients' endpoints. */
   admit(node: NodeProcess): void {
     this.nodes = [...this.nodes, node];
   }
 
-  /** Clients are told that `node` is a member no more. */
+  /** Removes `node` from the clients' endpoints. */
   dismiss(node: NodeProcess): void {
     this.nodes = this.others(node);
   }
@@ -109,7 +109,7 @@ export class Cluster {
     return this.nodes.filter((node) => node !== than);
   }
 
-  /** One of `nodes` after the other. Errors: there is none. */
+  /** Picks nodes round-robin. Throws if there are none. */
   inTurn(nodes: readonly NodeProcess[] = this.running): NodeProcess {
     const node = nodes[this.turns++ % nodes.length];
     if (!node) throw new Error("no node is running");
@@ -205,7 +205,7 @@ export class Cluster {
   }
 }
 
-/** How often any of these missed its leader and asked for votes: no hand-over needs that. */
+/** Counts the election timeouts of these nodes. A leadership transfer causes none. */
 export const timeoutsOf = (nodes: readonly NodeProcess[]): number =>
   nodes.flatMap((node) => node.log().match(/heard no leader for/g) ?? []).length;
 

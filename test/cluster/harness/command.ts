@@ -1,4 +1,4 @@
-/** `balsa` as a process: what it says, and how it ends. */
+/** Runs the `balsa` command and captures its output and exit code. */
 import { projectRoot } from "../../architecture/source";
 import type { NodeProcess } from "./node-process";
 
@@ -9,7 +9,7 @@ export interface CommandEnd {
   readonly err: string;
 }
 
-/** The environment of someone who asks these nodes. */
+/** Returns the environment that points the command at these nodes. */
 export const environmentOf = (nodes: readonly NodeProcess[]) => ({
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^BALSA_/.test(name))),
   BALSA_ENDPOINTS: nodes.map(({ apiPort }) => `127.0.0.1:${apiPort}`).join(","),

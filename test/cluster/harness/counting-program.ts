@@ -1,9 +1,9 @@
 /**
- * Clients that increment one number under one lock. The number lies with a server that takes no
- * token older than one it has seen, so a client that was stopped in its work writes in vain. It
- * sees them in reads, too: else a late write could come between the next one's read and write.
+ * Clients that increment a counter under one lock. The counter's server rejects stale fencing
+ * tokens, so a paused client's late write fails. Reads carry the token too, or a late write could
+ * land between the next holder's read and write.
  *
- *     bun counting-program.ts CLIENTS INCREMENTS TTL_MS NUMBER_URL ENDPOINT…
+ * Usage: bun counting-program.ts CLIENTS INCREMENTS TTL_MS NUMBER_URL ENDPOINT…
  */
 import { createClient, isClientError } from "../../../src/client";
 

@@ -1,12 +1,12 @@
-/** Waiting for something real: polled, with an end. */
+/** Polling with a deadline. */
 
 const POLL_INTERVAL_MS = 20;
 
 export const pause = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
 
 /**
- * Asks `probe` until it answers something other than null, and returns that.
- * Errors: says `what` was awaited and the last error, once `timeoutMs` have passed.
+ * Polls `probe` until it returns a non-null value. After `timeoutMs`, throws an error with `what`
+ * and the last failure.
  */
 export async function eventually<T>(
   what: string,

@@ -7,7 +7,7 @@ import { projectRoot } from "../../architecture/source";
 const run = (command: readonly string[], cwd: string) =>
   Bun.spawnSync([...command], { cwd, stdin: "ignore", stdout: "pipe", stderr: "pipe" });
 
-/** Whether `commit` can be had: a shallow clone or a copy without `.git` lacks it. */
+/** Whether `commit` is available. A shallow clone or a copy without `.git` lacks it. */
 export const hasVersion = (commit: string): boolean =>
   run(["git", "cat-file", "-e", `${commit}^{commit}`], projectRoot).success;
 

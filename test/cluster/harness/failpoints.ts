@@ -1,10 +1,10 @@
 /**
- * Kills a node just as it is about to do something to its disk: the product has no hooks for that,
- * so strace's fault injection stands in. The call at which the signal falls is not carried out.
+ * Kills a node just before a disk operation, using strace's fault injection because the product has
+ * no such hooks. The interrupted call is not executed.
  */
 import { existsSync, readFileSync } from "node:fs";
 
-/** What a node does to its files, in the kernel's words. */
+/** The system calls that a node uses on its files. */
 export type DiskCall = "pwrite64" | "fdatasync" | "rename" | "fsync" | "unlink";
 
 export const hasStrace = Bun.which("strace") !== null;

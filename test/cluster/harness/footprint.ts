@@ -1,4 +1,4 @@
-/** What nodes take of the machine: room on the disk and memory, watched all the time. */
+/** Monitors the disk and memory usage of nodes. */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { Cluster } from "./cluster";

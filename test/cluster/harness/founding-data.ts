@@ -1,4 +1,4 @@
-/** A backup full of keys, made without a cluster, so that a story may begin with a million. */
+/** Builds a large backup directly, so that a test can start with a million keys. */
 
 import { closeSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { encodeSnapshot } from "../../../src/store/snapshots/snapshot-format";
 import { bulkKey } from "./bulk";
 
-/** Bytes are drawn from so many, to be quick; far enough apart they do not repeat. */
+/** Values are sliced from a random pool of this size, for speed. */
 const POOL_BYTES = 65_536;
 /** For a million keys, three times over, on a busy machine. */
 const FOUNDING_MS_MAX = 120_000;

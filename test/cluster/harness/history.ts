@@ -1,4 +1,4 @@
-/** What clients of a real cluster saw, for the linearizability checker and for people. */
+/** Records the operations of a real cluster's clients, for the linearizability checker. */
 
 import { revision } from "../../../src/model/types";
 import { type Answer, type Call, HistoryRecorder } from "../../../src/simulation/history";
@@ -11,7 +11,7 @@ export type Fate =
   | { readonly kind: "failed"; readonly code: string }
   | { readonly kind: "unknown"; readonly code: string };
 
-/** Who asks what, and which node. */
+/** A request, its client and its target node. */
 export interface Asked {
   readonly client: string;
   readonly node: number;
@@ -29,7 +29,7 @@ export interface Mishap {
 
 type Refusal = Extract<Reply<unknown>, { ok: false }>;
 
-/** A refusal that does not say it had no effect may have had one: unknown, never a guess. */
+/** An error that does not rule out an effect counts as an unknown outcome. */
 const fateOfRefusal = ({ outcome, code }: Refusal): Fate => ({
   kind: outcome === "not_applied" ? "failed" : "unknown",
   code,

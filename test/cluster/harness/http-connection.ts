@@ -153,7 +153,7 @@ export class HttpConnection {
     waiting?.resolve(answer);
   }
 
-  /** A socket that was replaced has nothing more to say. */
+  /** Ignores events from a socket that has been replaced. */
   private onLost(socket: Bun.Socket, reason: string): void {
     if (socket === this.socket) this.fail(reason);
   }

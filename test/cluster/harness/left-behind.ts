@@ -4,14 +4,14 @@ import type { Cluster } from "./cluster";
 import { eventually } from "./deadline";
 import type { NodeProcess } from "./node-process";
 
-/** How many snapshots of a leader the node has taken over since its first start. */
+/** Counts the snapshots that the node has installed since its first start. */
 export const installsOf = (node: NodeProcess): number =>
   node.log().split("installed a snapshot from the leader").length - 1;
 
-/** Has both who hold it let go of the log's beginning, which `node` lacks. */
+/** Makes the other two nodes truncate the entries that `node` lacks. */
 export async function leaveBehind(cluster: Cluster, node: NodeProcess): Promise<void> {
   await node.kill();
-  // A leader keeps for a while what one that answered lately is about to need.
+  // A leader retains entries for recently active followers.
   await eventually(`node ${node.id} to be missed`, EVENT_MS_MAX, async () => {
     const { quorum } = await cluster.status(await cluster.leader());
     return quorum.reachable < cluster.nodes.length ? true : null;

@@ -12,20 +12,20 @@ export interface LoadOptions {
   /** A client's rest between two operations. */
   readonly thinkTimeMs?: number;
   readonly requestTimeoutMs?: number;
-  /** Clients ask again, elsewhere, until they are answered: with a key of their own for it. */
+  /** Clients retry on other nodes, with an idempotency key, until they get a response. */
   readonly persistent?: boolean;
 }
 
 const DEFAULTS = { clients: 64, thinkTimeMs: 10, requestTimeoutMs: 2_000, persistent: false };
-/** Keys in use at any moment: few, so that clients meet. */
+/** Few keys are in use at a time, so that clients conflict. */
 const KEYS_AT_ONCE = 8;
-/** After so many operations the keys change, so that no key's history grows beyond searching. */
+/** The keys change after this many operations, to keep each key's history checkable. */
 const OPERATIONS_PER_KEY_SET = 1_500;
 /** How often a retried set asks again before its outcome stays unknown. */
 const RETRIES_MAX = 20;
 const RETRY_PAUSE_MS = 50;
 
-/** One client's way through the cluster: it moves on when its node does not answer. */
+/** One client, which fails over when its node does not respond. */
 class Visitor {
   private client: ApiClient | null = null;
   private turn: number;
@@ -138,12 +138,12 @@ class Visitor {
 
 let loads = 0;
 
-/** A load that runs from its creation until `stopping` is set. */
+/** A load that runs until `stopping` is set. */
 class Load {
   readonly history = new LoadHistory();
   readonly options: typeof DEFAULTS;
   stopping = false;
-  /** Apart from every other load's, for a later one may meet the same cluster. */
+  /** Unique, because a later load may run on the same cluster. */
   private readonly name = `load-${++loads}`;
   private operations = 0;
   private values = 0;
@@ -175,7 +175,7 @@ class Load {
     await Promise.all(this.visitors);
   }
 
-  /** One more read of every key, after which a lost write has nowhere to hide. */
+  /** Reads every key once more, to reveal lost writes. */
   async readEveryKey(): Promise<void> {
     const keys = new Set(this.history.operations.map(({ key }) => key));
     for (const key of keys) {
@@ -197,7 +197,7 @@ class Load {
   }
 }
 
-/** Runs `story` while clients are at work, and answers what they saw, every key's end included. */
+/** Runs `story` under load and returns the history, including a final read of every key. */
 export async function underLoad(
   cluster: Cluster,
   story: (history: LoadHistory) => Promise<void>,

@@ -1,4 +1,4 @@
-/** What an operator does about who takes part, and what can be seen of it. */
+/** Helpers that change and inspect the membership. */
 import { expect } from "bun:test";
 import { EVENT_MS_MAX } from "../../patience";
 import type { Reply } from "./api-client";
@@ -35,7 +35,7 @@ export const operate = <Body>(
 ): Promise<Reply<Body>> =>
   cluster.ask(via, (client) => client.members<Body>(method, path, options));
 
-/** Who takes part, as `via` has it. Errors: it does not say. */
+/** Returns the members as reported by `via`. */
 export async function membersBy(cluster: Cluster, via: NodeProcess): Promise<MembersBody> {
   const reply = await operate<MembersBody>(cluster, via, "GET", "members");
   if (!reply.ok) throw new Error(`node ${via.id}: ${reply.code} ${reply.detail}`);
@@ -48,7 +48,7 @@ export const votersBy = async (cluster: Cluster, via: NodeProcess): Promise<read
     .filter(({ state }) => state === "voter")
     .map(({ id }) => id);
 
-/** A change asked for until it is its turn: the leader has changes of its own. */
+/** Retries a change until it is accepted, because the leader's own changes can block it. */
 export async function change<Body>(
   cluster: Cluster,
   via: NodeProcess,
@@ -74,7 +74,7 @@ export const becomes = (
     return members.some((member) => member.id === node.id && member.state === state) ? true : null;
   });
 
-/** Has `node` lead, however often another is elected meanwhile. */
+/** Transfers leadership to `node`, retrying until it is the leader. */
 export const lead = (cluster: Cluster, node: NodeProcess) =>
   eventually(`node ${node.id} to lead`, EVENT_MS_MAX, async () => {
     if ((await cluster.leader()).id === node.id) return true;
@@ -92,14 +92,14 @@ export async function grow(cluster: Cluster, node: NodeProcess, via = cluster.in
   cluster.admit(node);
 }
 
-/** Removes `node`, and waits for it to end as one that was removed does. */
+/** Removes `node` and waits for it to exit. */
 export async function shrink(cluster: Cluster, node: NodeProcess, via = cluster.inTurn()) {
   await change<RemovedBody>(cluster, via, "DELETE", `members/${node.id}`);
   await expectFarewell(node);
   cluster.dismiss(node);
 }
 
-/** It ends by itself, with exit code 0 and one line for people that says why. */
+/** Expects a removed node to exit with code 0 and log the reason. */
 export async function expectFarewell(node: NodeProcess): Promise<void> {
   expect(await node.exitCode(EVENT_MS_MAX)).toBe(0);
   const said = `balsa: node ${node.id} was removed from the cluster`;

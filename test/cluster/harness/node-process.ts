@@ -24,10 +24,10 @@ export interface NodeOptions {
 
 const LOG_LINES_SHOWN = 60;
 
-/** Has a node keep the memory that it frees, as the Procfile does; what is set already counts. */
+/** Makes a node retain freed memory, as the Procfile does, unless already configured. */
 export const keptMemory = { MIMALLOC_PURGE_DELAY: "-1", MIMALLOC_PURGE_HOLES: "0" };
 
-/** The environment without any setting of a node that happens to be in it. */
+/** Returns the environment without inherited Balsa settings. */
 export const cleanEnvironment = () => ({
   ...keptMemory,
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^BALSA_/.test(name))),

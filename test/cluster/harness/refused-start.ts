@@ -1,15 +1,15 @@
-/** A start that cannot be: exit code 2 and one line that says why. */
+/** Checks that an invalid start exits with code 2 and one error line. */
 import { expect } from "bun:test";
 import { EVENT_MS_MAX } from "../../patience";
 import { type NodeOptions, NodeProcess } from "./node-process";
 
 const COULD_NOT_START = 2;
-/** Such a line tells what is going on, not what went wrong. */
+/** Matches informational log lines. */
 const INFORMATION = /^\S+ info /;
 
 let refusals = 0;
 
-/** Runs a node that must not come up; answers its one line of complaint. */
+/** Runs a node that must fail to start, and returns its error line. */
 export async function refusal(options: NodeOptions): Promise<string> {
   const logFile = `${options.logFile}.refused-${++refusals}`;
   const node = new NodeProcess({ ...options, logFile });

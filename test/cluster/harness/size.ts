@@ -1,4 +1,4 @@
-/** How large the stories about much data are: a tenth or so in the suite, all of it on request. */
+/** Large-data tests run at about a tenth of their size unless `BALSA_FULL_SIZE=1`. */
 export const isFullSize = process.env.BALSA_FULL_SIZE === "1";
 
 /** `full` with `BALSA_FULL_SIZE=1`, else `usual`. */

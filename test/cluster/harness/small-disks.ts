@@ -16,7 +16,7 @@ const canMount = () => {
   return mounted;
 };
 
-/** Whether this process may mount; says how to, once, where it may not. */
+/** Whether this process can mount file systems. If not, a hint is printed once. */
 export const mayMount = canMount();
 if (!mayMount) console.warn("skipped: mounting a small disk needs root; run these tests as root");
 

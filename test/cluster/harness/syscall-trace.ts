@@ -1,4 +1,4 @@
-/** What a node asked of the kernel, from `strace -f -ttt -T`. */
+/** Parses a node's system calls from `strace -f -ttt -T`. */
 import { readFileSync } from "node:fs";
 
 /** Write calls and syncs; strings long enough to hold a batch's first entries and an answer. */

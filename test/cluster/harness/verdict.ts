@@ -1,9 +1,9 @@
-/** The end of every story under load: what the clients saw must have one explanation. */
+/** Checks the history of a load for linearizability. */
 import { expect } from "bun:test";
 import { checkLinearizability } from "../../../src/simulation/linearizability";
 import type { LoadHistory } from "./history";
 
-/** A load that hardly got through proves nothing. */
+/** Minimum number of writes for the check to be meaningful. */
 const WRITES_MIN = 30;
 
 /** Fails where no order of the operations explains what the clients saw, or none could be found. */

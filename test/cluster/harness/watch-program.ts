@@ -1,8 +1,8 @@
 /**
- * Many watchers of one prefix in a process of their own: Bun opens only as many connections as it
- * was told at its start. Prints the revisions that they heard, for each different list once.
+ * Runs many watchers of one prefix in a separate process, because Bun's connection limit is fixed
+ * at startup. Prints each distinct list of received revisions.
  *
- *     bun watch-program.ts PREFIX LAST_VALUE WATCHERS ENDPOINT…
+ * Usage: bun watch-program.ts PREFIX LAST_VALUE WATCHERS ENDPOINT…
  */
 import { createClient } from "../../../src/client";
 
