@@ -43,6 +43,6 @@ export const stillObservatory = new Observatory({
   },
   logger: () => {},
   look: () => {
-    throw new Error("nobody looks at it");
+    throw new Error("the stub observatory has no node");
   },
 });

@@ -31,7 +31,7 @@ async function withSlowDisk<Result>(node: HttpNode | null, work: () => Promise<R
   }
 }
 
-const timesTold = (node: HttpNode | null) =>
+const countWarnings = (node: HttpNode | null) =>
   node === null
     ? 0
     : node
@@ -41,13 +41,13 @@ const timesTold = (node: HttpNode | null) =>
 
 async function measure(cluster: HttpCluster, variant: Variant, seconds: number) {
   const node = await nodeOf(cluster, variant);
-  const told = timesTold(node);
+  const warningsBefore = countWarnings(node);
   const term = await cluster.term();
   const report = await withSlowDisk(node, () => cluster.drive({ ...load, seconds }));
   return {
     ...metricsOf(report, cluster),
     elections: (await cluster.term()) - term,
-    slowSyncsTold: timesTold(node) - told,
+    slowSyncsTold: countWarnings(node) - warningsBefore,
   };
 }
 

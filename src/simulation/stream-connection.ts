@@ -140,7 +140,7 @@ export interface Wire {
   isCut(from: NodeId, to: NodeId): boolean;
   clogMs(from: NodeId, to: NodeId): number;
   /** Whether the machine is powered off, so that it does not even send resets. */
-  isDark(id: NodeId): boolean;
+  isPoweredOff(id: NodeId): boolean;
   /** Runs `work` in a process now, or when it resumes if it is paused. */
   happenTo(life: Life, work: () => void): void;
 }
@@ -262,7 +262,7 @@ export class OneWay {
   /** Returns the time until the next attempt if delivery is blocked, otherwise 0. */
   #heldMs(): number {
     const { from, to, wire } = this;
-    if (wire.isCut(from.id, to.id) || wire.isDark(to.id)) return RETRANSMIT_MS;
+    if (wire.isCut(from.id, to.id) || wire.isPoweredOff(to.id)) return RETRANSMIT_MS;
     if (this.random.chance(wire.faults.dropProbability)) return RETRANSMIT_MS;
     return wire.clogMs(from.id, to.id);
   }

@@ -50,7 +50,7 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
   readonly #randoms = new Map<string, Seeded>();
   #dials = 0;
 
-  isDark(id: NodeId): boolean {
+  isPoweredOff(id: NodeId): boolean {
     return this.#poweredOff.has(id);
   }
 
@@ -66,7 +66,7 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
   }
 
   /** Returns the peers to which a node has open links, and its number of incoming connections. */
-  standingOf(id: NodeId): { readonly reached: readonly NodeId[]; readonly accepted: number } {
+  connectionsOf(id: NodeId): { readonly reached: readonly NodeId[]; readonly accepted: number } {
     const port = this.endpoints.get(id);
     const links = port?.links?.links() ?? [];
     const acceptors = [...this.#connections].map(({ acceptor }) => acceptor);
@@ -174,7 +174,7 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
     const to = this.nodeAt(address);
     const isLost = random.chance(this.faults.dropProbability);
     const isCut = this.isCut(dialler.id, to) || this.isCut(to, dialler.id);
-    if (isLost || isCut || this.isDark(to)) {
+    if (isLost || isCut || this.isPoweredOff(to)) {
       this.#reachIn(DIAL_AGAIN_MS, connection);
       return;
     }

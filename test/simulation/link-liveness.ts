@@ -36,7 +36,7 @@ export function demandLinks({ cluster }: Run, core: readonly SimulatedNode[]): v
   const lost = named((place) => after[place] !== before[place]);
   if (lost.length > 0) cluster.violate(NAME, `lost though nothing was wrong: ${lost}`);
   for (const { id } of core) {
-    const { accepted, reached } = network.standingOf(id);
+    const { accepted, reached } = network.connectionsOf(id);
     const told = `node ${id} believes to reach ${reached}, and holds ${accepted} accepted links`;
     const isOfCore = (peer: NodeId) => core.some((node) => node.id === peer);
     if (!reached.every(isOfCore) || accepted !== core.length - 1) cluster.violate(NAME, told);

@@ -12,7 +12,7 @@ import { ONE, TWO } from "./two-nodes";
 class TestWire extends Reachability implements Wire {
   faults: NetworkFaults = calmNetwork;
   readonly dark = new Set<NodeId>();
-  isDark(id: NodeId): boolean {
+  isPoweredOff(id: NodeId): boolean {
     return this.dark.has(id);
   }
   happenTo(life: Life, work: () => void): void {
