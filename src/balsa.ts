@@ -1,10 +1,10 @@
 #!/usr/bin/env bun
-/** The one program of the package: what runs a node, and what asks a cluster. */
+/** The entry point of the `balsa` executable, which is both the server and the CLI. */
 import { readInheritance } from "./program/inheritance";
 import { listenForStop } from "./program/stop-signals";
 
 const args = process.argv.slice(2);
-// A node is stopped in good order from its first moment on, and the rest takes a while to load.
+// Handle stop signals before the slow imports, so that a node can always exit cleanly.
 if (args[0] === "serve" || args[0] === "restore") listenForStop();
 const inheritance = readInheritance();
 const { runBalsa } = await import("./program/balsa-program");

@@ -2,9 +2,9 @@
 /** Starts a node. It listens for signals before it loads the rest, because that takes a while. */
 import { listenForStop } from "./program/stop-signals";
 
-/** Does what `args`, without the program's name, ask for; answers the exit code. */
+/** Runs the node program with arguments that exclude the program name. Returns the exit code. */
 export async function main(args: readonly string[]): Promise<number> {
-  // A recovery that is cut short changes nothing, but exit code 0 would say that it is done.
+  // An interrupted recovery must not exit with 0, which would report success.
   if (args[0] !== "recover") listenForStop();
   const { runNodeProgram } = await import("./program/node-program");
   return runNodeProgram(args);

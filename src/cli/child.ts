@@ -47,8 +47,8 @@ export interface ChildOptions {
 }
 
 /**
- * Returns the command's exit code once its descendants have exited too. Only a command that exits
- * by itself may leave detached processes behind. **Errors**: `UsageError` if it cannot be run.
+ * Returns the command's exit code once its descendants have exited too. Detached processes survive
+ * only if the command was not interrupted. Throws a `UsageError` if it cannot be run.
  */
 export async function runChild(
   command: readonly string[],
@@ -59,11 +59,13 @@ export async function runChild(
   return new Supervisor(options).run(command, { ...inheritance, environment });
 }
 
-const entriesOf = (variables: Readonly<Record<string, string | undefined>>): readonly Buffer[] =>
+const encodeVariables = (
+  variables: Readonly<Record<string, string | undefined>>,
+): readonly Buffer[] =>
   Object.entries(variables).map(([name, value]) => Buffer.from(`${name}=${value}`));
 
 const currentInheritance = (): Inheritance => ({
-  environment: entriesOf(process.env),
+  environment: encodeVariables(process.env),
   descriptors: [],
   openFilesMax: null,
 });
@@ -71,13 +73,13 @@ const currentInheritance = (): Inheritance => ({
 function withVariables(environment: readonly Buffer[], variables: ChildOptions["variables"]) {
   const isKept = (entry: Buffer) =>
     !Object.hasOwn(variables, entry.toString("latin1", 0, entry.indexOf("=")));
-  return [...environment.filter(isKept), ...entriesOf(variables)];
+  return [...environment.filter(isKept), ...encodeVariables(variables)];
 }
 
 class Supervisor {
   // These two start first, so that they are not part of the tree.
   readonly #watchdog = startWatchdog();
-  readonly #witness = startSignalWitness((name) => signalAll(this.#tree.list(), name));
+  readonly #signalProbe = startSignalWitness((name) => signalAll(this.#tree.list(), name));
   readonly #tree = new ProcessTree();
   readonly #options: ChildOptions;
   #pid = 0;
@@ -114,7 +116,7 @@ class Supervisor {
     } finally {
       clearTimeout(this.#suspension);
       this.#watchdog.dismiss();
-      this.#witness.dismiss();
+      this.#signalProbe.dismiss();
       signal.removeEventListener("abort", this.#onAbort);
       for (const [name, listener] of listeners) process.off(name, listener);
     }
@@ -150,7 +152,7 @@ class Supervisor {
     const tree = this.#tree.list();
     const isFromKeyboard = name === "SIGINT" || name === "SIGQUIT";
     // The terminal may already have signalled the whole process group.
-    if (isFromKeyboard && isInForeground()) this.#witness.check(name);
+    if (isFromKeyboard && isInForeground()) this.#signalProbe.check(name);
     else if (isFromKeyboard || name === "SIGTERM") signalAll(tree, name);
     else if (this.#exitCode === null) signalAll([{ pid: this.#pid }], name);
   };

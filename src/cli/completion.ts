@@ -1,12 +1,12 @@
-/** Completes what only a cluster knows: its keys and the ids of its nodes. */
+/** Shell completion for keys, leases and node IDs, which queries the cluster. */
 import type { Client } from "../client/index";
 
-/** How long Tab may take. **Units**: ms. */
+/** The timeout of a completion query. */
 const TIMEOUT_MS = 500;
 const NAMES_MAX = 100;
-/** Shells expand what they are offered: `$(…)` in the name of a key would be run. */
+/** Only these names are offered, because a shell would execute `$(…)` in a key. */
 const SAFE = /^[\w./@+,-]+$/;
-/** Tell the shell's function whether to offer files where there is nothing else. */
+/** Directives that control whether the shell falls back to file names. */
 const FILES = ":0\n";
 const NO_FILES = ":4\n";
 
@@ -16,8 +16,8 @@ const TAKE_LEASE = /^(lease (keep|revoke|show)|set .+ --lease)$/;
 const TAKE_NODE = /^(transfer|members (promote|move|remove)|dev (kill|start))$/;
 
 /**
- * What to offer for the last of `words`, as the shell's function reads it; null where the words of
- * the program itself complete it.
+ * Returns completions for the last of `words` in the format of the shell script. Returns null if
+ * the static command and option completion applies.
  */
 export async function completeFrom(
   client: Client,

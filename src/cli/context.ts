@@ -1,4 +1,4 @@
-/** What a command works with. */
+/** The context that every command receives, and helpers for its output. */
 
 import { escapeControls } from "../base/control-characters";
 import type { Client } from "../client/index";
@@ -7,54 +7,54 @@ import type { Paint, Terminal } from "./terminal";
 import { toJson } from "./values";
 
 export interface Context {
-  /** Asks the endpoints that the command line names. */
+  /** A client for the configured endpoints. */
   readonly client: Client;
-  /** Asks one of them alone. */
+  /** Creates a client for a single endpoint. */
   readonly clientOf: (endpoint: string) => Client;
-  /** What `--timeout` says. */
+  /** The value of `--timeout`. */
   readonly timeoutMs: number | undefined;
   readonly terminal: Terminal;
   readonly paint: Paint;
-  /** Whether answers are told in JSON. */
+  /** Whether `--json` is set. */
   readonly isJson: boolean;
-  /** Aborted when a person has had enough: Ctrl-C. */
+  /** Aborted by Ctrl-C. */
   readonly signal: AbortSignal;
-  /** Ms since the epoch. */
+  /** Returns the wall time in ms since the epoch. */
   readonly wallMs: () => number;
   /** Resolves after `delayMs`, or at once when the signal is aborted. */
   readonly pause: (delayMs: number) => Promise<void>;
-  /** From here on SIGTERM and SIGHUP abort the signal, too, so that nothing held is left behind. */
+  /** Makes SIGTERM and SIGHUP abort the signal too, so that the command can clean up. */
   readonly holdUntilStopped: () => void;
-  /** Runs another program, which gets the signals meanwhile; resolves to its exit code. */
+  /** Runs a child process, forwards signals to it, and returns its exit code. */
   readonly runCommand: (command: readonly string[], options: ChildOptions) => Promise<number>;
 }
 
-/** What a command does; it ends with 0 where it does not say otherwise. */
+/** The body of a command. It returns the exit code, or undefined for 0. */
 export type Work = (context: Context) => Promise<number | undefined>;
 
-/** Does a command's work, once the line is understood. */
+/** Runs a command's body after its arguments are parsed. */
 export type Run = (work: Work) => Promise<void>;
 
-/** Tells an answer: in JSON as it came, or in the words of `told` for people. */
+/** Prints `result` as JSON with `--json`, and otherwise prints the text from `format`. */
 export async function say(
   { isJson, terminal }: Context,
-  answer: unknown,
-  told: () => string,
+  result: unknown,
+  format: () => string,
 ): Promise<undefined> {
-  await terminal.write(isJson ? `${toJson(answer)}\n` : told());
+  await terminal.write(isJson ? `${toJson(result)}\n` : format());
 }
 
-/** Tells an outage of `what` once, however often the client tries to go on, and so its end. */
-export function outageTeller({ paint, terminal }: Context, what: string) {
+/** Returns callbacks that report the start and the end of an outage once each. */
+export function outageTeller({ paint, terminal }: Context, subject: string) {
   let isLost = false;
   const note = (text: string) => terminal.tell(paint("dim", `balsa: ${escapeControls(text)}`));
   return {
     onLost: (reason: string) => {
-      if (!isLost) note(`${reason}; ${what} goes on when a node answers`);
+      if (!isLost) note(`${reason}; ${subject} goes on when a node answers`);
       isLost = true;
     },
-    onHeard: (more = "") => {
-      if (isLost) note(`${what} goes on${more}`);
+    onConnected: (more = "") => {
+      if (isLost) note(`${subject} goes on${more}`);
       isLost = false;
     },
   };

@@ -1,4 +1,4 @@
-/** Exit codes, a contract: what became of a command, for scripts. */
+/** The exit codes of the CLI. Scripts depend on them, so they must not change. */
 import type { ClientError } from "../client/index";
 
 export const EXIT = {
@@ -18,7 +18,7 @@ export function exitCodeOf({ code, facts }: ClientError): ExitCode {
   return /(^|_)not_found$/.test(code) ? EXIT.notFound : EXIT.failed;
 }
 
-/** The command line asks for what there is not. */
+/** The command line is invalid. */
 export class UsageError extends Error {
   override readonly name = "UsageError";
 }

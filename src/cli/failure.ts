@@ -1,4 +1,4 @@
-/** What is said of a command that did not do what it was asked, and the exit code for it. */
+/** Formats the errors of failed commands and maps them to exit codes. */
 import { CommanderError } from "@commander-js/extra-typings";
 import { escapeControls } from "../base/control-characters";
 import { type ClientError, isClientError } from "../client/index";
@@ -6,17 +6,19 @@ import { EXIT, type ExitCode, exitCodeOf, UsageError } from "./exit-codes";
 import { withOptionHint } from "./habits";
 import type { Terminal } from "./terminal";
 
-/** Tells `error`, on standard error. What is asked for in JSON fails in JSON. */
+/** Prints `error` to standard error, as JSON with `--json`, and returns the exit code. */
 export function tellFailure(error: unknown, isJson: boolean, terminal: Terminal): ExitCode {
   if (error instanceof CommanderError) {
     if (error.exitCode === 0) return EXIT.ok;
-    // In words the library has said it already.
-    if (isJson) terminal.tell(JSON.stringify({ code: "usage", detail: sentenceOf(error) }));
+    // Commander has already printed the plain-text message.
+    if (isJson) terminal.tell(JSON.stringify({ code: "usage", detail: describeUsageError(error) }));
     return EXIT.usage;
   }
   if (isClientError(error)) {
     terminal.tell(
-      isJson ? JSON.stringify(fieldsOf(error)) : `balsa: ${escapeControls(inWords(error))}`,
+      isJson
+        ? JSON.stringify(fieldsOf(error))
+        : `balsa: ${escapeControls(describeClientError(error))}`,
     );
     return exitCodeOf(error);
   }
@@ -27,19 +29,19 @@ export function tellFailure(error: unknown, isJson: boolean, terminal: Terminal)
   return isUsage ? EXIT.usage : EXIT.failed;
 }
 
-function sentenceOf({ code, message }: CommanderError): string {
+function describeUsageError({ code, message }: CommanderError): string {
   if (code === "commander.help") return "a command is missing; --help lists them";
   return inPlainWords(message);
 }
 
-/** An error of the library, in the style of all others: "--timeout 5: it is not a duration". */
+/** Reformats a Commander error in Balsa's style, such as "--timeout 5: it is not a duration". */
 export const inPlainWords = (text: string): string =>
   withOptionHint(text.replace(/^error: /, ""))
     .replace(/^option '(--[\w-]+)[^']*' argument '(.*)' is invalid\. /s, "$1 $2: ")
     .replace(/^command-argument value '(.*)' is invalid for argument '(.*?)'\. /s, "$2 $1: ")
     .replace(/Allowed choices are (.*)\./, "it is none of $1");
 
-/** An error with the API's own names for its fields. The client's names are there, too. */
+/** Returns the error's fields under both the API's snake_case names and the client's names. */
 export function fieldsOf({ code, facts }: ClientError): Readonly<Record<string, unknown>> {
   const named = Object.entries(facts).map(([name, value]) => [
     name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
@@ -48,9 +50,9 @@ export function fieldsOf({ code, facts }: ClientError): Readonly<Record<string, 
   return { code, ...facts, ...Object.fromEntries(named) };
 }
 
-function inWords({ code, facts }: ClientError): string {
+function describeClientError({ code, facts }: ClientError): string {
   const { idempotencyKey, outcome, retryable } = facts;
-  // The client's option has another name here.
+  // Names the CLI flag instead of the client option.
   const detail = facts.detail.replace("as `ca`", "with --ca or BALSA_CA");
   if (code === "unreachable") return `${detail}; is one running? balsa dev starts a cluster`;
   if (code === "unauthenticated") {

@@ -1,19 +1,19 @@
 /**
- * Commands and options that people know from etcdctl and redis-cli. One that means the same as a
- * command of `balsa` is an alias; any other gets a hint.
+ * Aliases and hints for commands and options of etcdctl and redis-cli. A command with an exact
+ * equivalent is an alias, and any other prints a hint.
  */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { UsageError } from "./exit-codes";
 
 /** A table from rows whose first cell lists several names, separated by commas. */
-const tableOf = (rows: Readonly<Record<string, string>>): ReadonlyMap<string, string> =>
+const buildTable = (rows: Readonly<Record<string, string>>): ReadonlyMap<string, string> =>
   new Map(
     Object.entries(rows).flatMap(([names, text]) =>
       names.split(", ").map((name) => [name, text] as const),
     ),
   );
 
-const ALIASES = tableOf({
+const ALIASES = buildTable({
   put: "set",
   "del, rm, unlink": "delete",
   ls: "list",
@@ -35,7 +35,7 @@ const EXPIRY =
   'keys expire with a lease: balsa set <key> <value> --lease "$(balsa lease grant 1m)"';
 const IF_ABSENT = "balsa set <key> <value> --if-revision 0 sets a key only if it is absent";
 
-const COMMAND_HINTS = tableOf({
+const COMMAND_HINTS = buildTable({
   "endpoint, health, ping, info":
     "balsa status shows the health of every node; for an exit code, request a node's /readyz",
   "members update": "balsa members move <id> <peer-address> changes the address of a member",
@@ -57,7 +57,7 @@ const COMMAND_HINTS = tableOf({
   "flushall, flushdb": "balsa delete <prefix> --prefix deletes all keys with a prefix",
 });
 
-const OPTION_HINTS = tableOf({
+const OPTION_HINTS = buildTable({
   "-w, --write-out": "--json prints JSON",
   "--rev": "get and list take --revision, watch takes --from",
   "--print-value-only, --raw": "balsa get <key> prints only the value",
@@ -79,7 +79,7 @@ export function withOptionHint(message: string): string {
   return hint === undefined ? message : `${unknown}: ${hint}${message.endsWith("\n") ? "\n" : ""}`;
 }
 
-/** `args` with aliases replaced. **Errors**: `UsageError` with a hint. */
+/** Replaces aliases in the arguments. Throws a `UsageError` for a command that has only a hint. */
 export function resolveHabits(
   typed: readonly string[],
   program: CommandUnknownOpts,
@@ -115,7 +115,7 @@ function nextWord(args: readonly string[], start: number, program: CommandUnknow
   }
 }
 
-/** `keys 'user:*'` as `list --keys-only user:`. */
+/** Rewrites `keys 'user:*'` to `list --keys-only user:`. */
 function asList(args: readonly string[], command: number, pattern: number): readonly string[] {
   const prefix = args[pattern]?.replace(/\*$/, "");
   if (/[*?[]/.test(prefix ?? "")) {

@@ -20,7 +20,7 @@ export const prefixOption = (description: string) =>
 export const withoutPreset = (description: string): string =>
   description.replace(` (preset: ${JSON.stringify(NO_VALUE)})`, "");
 
-/** `--prefix -a` as `--prefix=-a`: the parser would take the value for an option. */
+/** Rewrites `--prefix -a` to `--prefix=-a`, because Commander would parse `-a` as an option. */
 export function joinDashedPrefixes(args: readonly string[]): readonly string[] {
   const end = args.includes("--") ? args.indexOf("--") : args.length;
   const at = args.findIndex(
@@ -38,7 +38,7 @@ export function keysAndPrefixes(args: readonly string[], option: readonly string
   return { keys: [], prefixes: [...args, ...named] };
 }
 
-/** For commands that take exactly one key or prefix. **Errors**: `UsageError`. */
+/** Returns the single key or prefix of a command. Throws a `UsageError` unless there is one. */
 export function keyOrPrefix(
   arg: string | undefined,
   option: readonly string[] | undefined,

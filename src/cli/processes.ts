@@ -84,7 +84,7 @@ export class ProcessTree {
     return !this.#unrelated.some((other) => other.pid === pid);
   }
 
-  /** Those that are running now. */
+  /** Returns the processes of the tree that are still running. */
   list(): readonly Process[] {
     const all = readProcesses();
     const found = new Set(

@@ -1,4 +1,4 @@
-/** The command line, whole: the tree of commands, what all of them take, and how one ends. */
+/** The CLI's command tree, global options and error handling. */
 import tab from "@bomb.sh/tab/commander";
 import { Command, type CommandUnknownOpts } from "@commander-js/extra-typings";
 import type { Command as PlainCommand } from "commander";
@@ -32,7 +32,7 @@ import { paintFor, type Terminal, withControlsEscaped } from "./terminal";
 /** The nodes of `balsa dev`. */
 export const ENDPOINTS_DEFAULT = "127.0.0.1:8081,127.0.0.1:8082,127.0.0.1:8083";
 
-/** How long a call goes on while no endpoint has a node, unless `--timeout` is given. Units: ms. */
+/** How long a call retries while no node is reachable, unless `--timeout` is set. */
 const UNREACHABLE_MS_DEFAULT = 1_000;
 
 export interface Surroundings {
@@ -42,33 +42,33 @@ export interface Surroundings {
   readonly node: NodeProgram;
   /** Aborted by Ctrl-C. */
   readonly signal: AbortSignal;
-  /** See `assertArgumentsWhole`. */
+  /** Returns the raw arguments. See `assertArgumentsUtf8`. */
   readonly commandLine: () => Uint8Array | null;
-  /** Settings that have no effect, such as those of a `.env` in UTF-16; one line for each. */
+  /** Returns one warning per ignored setting, such as a `.env` file in UTF-16. */
   readonly ignoredSettings?: () => readonly string[];
-  /** The nodes to ask where nobody names any; `ENDPOINTS_DEFAULT` if it finds none. */
+  /** Finds local nodes when no endpoint is configured. `ENDPOINTS_DEFAULT` is the fallback. */
   readonly findNodes?: () => Promise<string | undefined>;
-  /** Whether an endpoint that was asked without TLS takes connections with it. */
+  /** Checks whether an endpoint accepts TLS connections. */
   readonly speaksTls?: (endpoint: string) => Promise<boolean>;
-  /** Ms since the epoch. */
+  /** Returns the wall time in ms since the epoch. */
   readonly wallMs: () => number;
   /** Resolves after `delayMs`, or at once when the signal is aborted. */
   readonly pause: (delayMs: number) => Promise<void>;
   readonly holdUntilStopped: Context["holdUntilStopped"];
   readonly runCommand: Context["runCommand"];
-  /** Network, time and chance of the clients; those of the runtime where absent. */
+  /** Overrides the network, timers and randomness of the clients. */
   readonly network?: ClientOptions["surroundings"];
 }
 
-/** Does what `typed`, without the program's name, asks for; answers the exit code. */
+/** Runs the CLI with arguments that exclude the program name, and returns the exit code. */
 export async function runCommandLine(
-  typed: readonly string[],
+  rawArgs: readonly string[],
   given: Surroundings,
 ): Promise<number> {
   const surroundings = { ...given, terminal: withControlsEscaped(given.terminal) };
-  const args = withHelpLast(typed);
+  const args = withHelpLast(rawArgs);
   const { node, terminal } = surroundings;
-  // A line that is not understood may not have been read to its end.
+  // Also checks the raw arguments, because parsing may fail before it reaches `--json`.
   const isJson = () => program.opts().json === true || args.includes("--json");
   const program = baseProgram(surroundings, isJson);
   let exitCode: number = EXIT.ok;
@@ -77,7 +77,7 @@ export async function runCommandLine(
     const found = hasEndpoints(options, surroundings)
       ? undefined
       : await surroundings.findNodes?.();
-    exitCode = (await work(contextOf(options, surroundings, found))) ?? EXIT.ok;
+    exitCode = (await work(createContext(options, surroundings, found))) ?? EXIT.ok;
   };
   addClientCommands(program, run);
   addNodeCommands(program, node, {
@@ -88,14 +88,14 @@ export async function runCommandLine(
   });
   addDev(program, node, run);
   addCerts(program, run);
-  // The same class at run time; its two typings do not know each other.
+  // Both types describe the same class at runtime.
   tab(program as unknown as PlainCommand, { completionCommandName: "completion" });
   const completion = program.commands.find((command) => command.name() === "completion");
   completion?.description("print a script that completes commands in a shell");
   try {
-    assertArgumentsWhole(typed, surroundings.commandLine);
+    assertArgumentsWhole(rawArgs, surroundings.commandLine);
     if (args[0] === "complete" && args[1] === "--") {
-      const { client } = contextOf({}, surroundings, await surroundings.findNodes?.());
+      const { client } = createContext({}, surroundings, await surroundings.findNodes?.());
       const offered = await completeFrom(client, args.slice(2));
       if (offered !== null) return (await terminal.write(offered)) ?? EXIT.ok;
     }
@@ -106,7 +106,7 @@ export async function runCommandLine(
   } catch (error) {
     const failed = tellFailure(error, isJson(), terminal);
     const isRefused = isClientError(error, "unauthenticated") && !isJson();
-    if (isRefused && hasEndpoints(program.opts(), surroundings)) tellIgnored(surroundings);
+    if (isRefused && hasEndpoints(program.opts(), surroundings)) warnIgnoredSettings(surroundings);
     const endpoint = isClientError(error, "no_answer") && !isJson() ? error.facts.endpoint : null;
     if (endpoint?.startsWith("http:") && (await surroundings.speaksTls?.(endpoint))) {
       terminal.tell(`balsa: ${endpoint} speaks TLS: name whom to trust with --ca or BALSA_CA`);
@@ -133,13 +133,13 @@ function addClientCommands(program: CommandUnknownOpts, run: Run): void {
   addBackup(program, run);
 }
 
-/** `help members add` as `members add --help`: the library's `help` takes one command only. */
+/** Rewrites `help members add` to `members add --help`, because Commander takes only one name. */
 const withHelpLast = (args: readonly string[]): readonly string[] =>
   args[0] === "help" && args.length > 1 ? [...args.slice(1), "--help"] : args;
 
 /**
- * The library writes its script to the console. As it is, it could be loaded only once, and bash
- * would never offer files.
+ * Intercepts the completion script, which the library prints with `console.log`, and patches it so
+ * that it can be sourced twice and bash falls back to file names.
  */
 function printCompletion(terminal: Terminal) {
   const { log } = console;
@@ -156,31 +156,31 @@ function printCompletion(terminal: Terminal) {
   };
 }
 
-/** What every command takes. */
+/** Creates the root command with the global options. */
 const baseProgram = ({ terminal, version }: Surroundings, isJson: () => boolean) =>
   new Command("balsa")
     .description("A distributed key-value store with Raft consensus.")
     .version(version, "-v, --version", "show the version")
     .helpOption("-h, --help", "show this help")
-    .helpCommand("help [command]", "explain a command")
+    .helpCommand("help [command]", "show help for a command")
     .option(
       "--endpoints <list>",
-      "nodes to ask, as host:port,host:port (default: BALSA_ENDPOINTS, or those on this machine)",
+      "nodes to connect to, as host:port,host:port (default: BALSA_ENDPOINTS, or local nodes)",
       readEndpoints,
     )
     .option(
       "--timeout <duration>",
-      "how long a call may take, with all attempts (default: 10s, or 1s if no node can be reached)",
+      "timeout of a call, including retries (default: 10s, or 1s if no node is reachable)",
       readDuration,
     )
-    .option("--ca <file>", "certificates of the authorities to trust (default: BALSA_CA)")
-    .option("--cert <file>", "your own certificate (default: BALSA_CERT)")
-    .option("--key <file>", "and its private key (default: BALSA_KEY)")
-    .option("--json", "print answers and errors as JSON")
+    .option("--ca <file>", "CA certificates to trust (default: BALSA_CA)")
+    .option("--cert <file>", "client certificate (default: BALSA_CERT)")
+    .option("--key <file>", "private key of the client certificate (default: BALSA_KEY)")
+    .option("--json", "print results and errors as JSON")
     .configureHelp({ showGlobalOptions: true, styleOptionDescription: withoutPreset })
     .configureOutput({
       writeOut: (text) => void terminal.write(text),
-      // Asked for in JSON, the error is told as a whole in the end.
+      // With `--json`, `reportFailure` prints the error instead.
       writeErr: (text) => (isJson() ? undefined : terminal.tell(text.trimEnd())),
       outputError: (text, write) => write(`balsa: ${escapeControlsInLines(inPlainWords(text))}`),
       getOutHelpWidth: () => terminal.columns,
@@ -197,8 +197,8 @@ const baseProgram = ({ terminal, version }: Surroundings, isJson: () => boolean)
 
 type Globals = ReturnType<ReturnType<typeof baseProgram>["opts"]>;
 
-/** What `work` returns. **Errors**: `UsageError` for all that it throws. */
-function understood<Result>(work: () => Result): Result {
+/** Runs `work` and rethrows any error as a `UsageError`. */
+function withUsageErrors<Result>(work: () => Result): Result {
   try {
     return work();
   } catch (error) {
@@ -206,8 +206,8 @@ function understood<Result>(work: () => Result): Result {
   }
 }
 
-/** What the files hold that the options name, or the environment. */
-function certificatesOf(options: Globals, environment: Surroundings["environment"]) {
+/** Reads the PEM files named by the options or the environment. */
+function readCertificates(options: Globals, environment: Surroundings["environment"]) {
   const read = <Parsed>(
     name: "ca" | "cert" | "key",
     parse: (text: string, path: string) => Parsed,
@@ -228,15 +228,15 @@ function certificatesOf(options: Globals, environment: Surroundings["environment
   };
 }
 
-/** Whether somebody has named nodes to ask. */
+/** Whether the user has configured endpoints. */
 const hasEndpoints = ({ endpoints }: Globals, { environment }: Surroundings): boolean =>
   endpoints !== undefined || Boolean(environment.BALSA_ENDPOINTS);
 
-function tellIgnored({ ignoredSettings, terminal }: Surroundings): void {
+function warnIgnoredSettings({ ignoredSettings, terminal }: Surroundings): void {
   for (const line of ignoredSettings?.() ?? []) terminal.tell(`balsa: warning: ${line}`);
 }
 
-function contextOf(
+function createContext(
   options: Globals,
   surroundings: Surroundings,
   found = ENDPOINTS_DEFAULT,
@@ -244,17 +244,17 @@ function contextOf(
   const { endpoints, json, timeout } = options;
   const { environment, network, pause, signal, terminal, wallMs } = surroundings;
   const { holdUntilStopped, runCommand } = surroundings;
-  const asked = endpoints ?? parseEndpoints(environment.BALSA_ENDPOINTS || found);
-  // The user may have meant another cluster than that of the defaults.
-  if (!hasEndpoints(options, surroundings) && !json) tellIgnored(surroundings);
+  const configured = endpoints ?? parseEndpoints(environment.BALSA_ENDPOINTS || found);
+  // An ignored setting may have named a different cluster than the default.
+  if (!hasEndpoints(options, surroundings) && !json) warnIgnoredSettings(surroundings);
   const clientOf = (...some: readonly string[]) =>
-    understood(() =>
+    withUsageErrors(() =>
       createClient({
-        ...certificatesOf(options, environment),
-        // By the environment alone: a command line is seen by everybody on the machine.
+        ...readCertificates(options, environment),
+        // The token comes only from the environment, because other users can see arguments.
         ...(environment.BALSA_TOKEN && { token: environment.BALSA_TOKEN }),
         endpoints: some,
-        // Somebody waits for the command: without `--timeout` it soon reports that no node answers.
+        // An interactive user should not wait the full timeout for an unreachable cluster.
         ...(timeout === undefined
           ? { unreachableTimeoutMs: UNREACHABLE_MS_DEFAULT }
           : { timeoutMs: timeout }),
@@ -263,9 +263,9 @@ function contextOf(
     );
   let client: Client | null = null;
   return {
-    // Not every command asks a node, and some make the files that a client reads.
+    // Created lazily, because `certs` runs before the certificate files exist.
     get client() {
-      client ??= clientOf(...asked);
+      client ??= clientOf(...configured);
       return client;
     },
     clientOf,

@@ -1,6 +1,7 @@
 /**
  * Distinguishes `kill -INT` from Ctrl-C, which the terminal sends to the whole process group. The
- * runtime does not report a signal's sender, so a shell in the same group serves as a witness.
+ * runtime does not report a signal's sender, so a helper shell in the same group checks whether it
+ * received the signal too.
  */
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
@@ -29,7 +30,7 @@ export function startSignalWitness(onMissed: (name: NodeJS.Signals) => void): Si
     env: {},
     stdio: ["pipe", "pipe", "ignore"],
   });
-  // Without a shell, every signal counts as the terminal's.
+  // Without a shell, every signal is assumed to come from the terminal.
   shell.on("error", () => {});
   shell.stdin?.on("error", () => {});
   if (shell.stdout) {

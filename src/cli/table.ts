@@ -1,4 +1,4 @@
-/** Rows under headings, aligned; on a terminal cut to its width, elsewhere whole. */
+/** Renders aligned tables. On a terminal, rows are truncated to its width. */
 
 import { escapeControls } from "../base/control-characters";
 import type { Paint, Terminal } from "./terminal";
@@ -6,15 +6,15 @@ import type { Paint, Terminal } from "./terminal";
 export interface Column<Row> {
   readonly heading: string;
   readonly cell: (row: Row) => string;
-  /** Numbers stand on the right. */
+  /** Right-aligns the column. */
   readonly isNumber?: boolean;
-  /** Colours what is already aligned and cut, so that colour counts as no column. */
+  /** Colours a cell after alignment, so that escape codes do not affect its width. */
   readonly paint?: (text: string, row: Row) => string;
 }
 
 const GAP = "  ";
 
-/** The lines of a table, each with its end. */
+/** Renders a table with a newline after each row. */
 export function renderTable<Row>(
   rows: readonly Row[],
   columns: readonly Column<Row>[],
@@ -24,27 +24,30 @@ export function renderTable<Row>(
   const widths = columns.map(({ heading }, at) =>
     Math.max(heading.length, ...cells.map((line) => Bun.stringWidth(line[at] ?? ""))),
   );
-  const lineOf = (texts: readonly string[], paintCell: (text: string, at: number) => string) => {
-    let left = terminal.isInteractive ? terminal.columns : Number.POSITIVE_INFINITY;
+  const renderLine = (
+    texts: readonly string[],
+    paintCell: (text: string, at: number) => string,
+  ) => {
+    let remaining = terminal.isInteractive ? terminal.columns : Number.POSITIVE_INFINITY;
     const parts: string[] = [];
     for (const [at, text] of texts.entries()) {
-      if (left <= 0) break;
+      if (remaining <= 0) break;
       const isLast = at === texts.length - 1;
       const wanted = isLast ? Bun.stringWidth(text) : (widths[at] ?? 0);
-      const width = Math.min(wanted, left);
-      left -= width + GAP.length;
+      const width = Math.min(wanted, remaining);
+      remaining -= width + GAP.length;
       parts.push(paintCell(fit(text, width, columns[at]?.isNumber === true), at));
     }
     return `${parts.join(GAP).trimEnd()}\n`;
   };
   const headings = columns.map(({ heading }) => heading);
   const body = rows.map((row, at) =>
-    lineOf(cells[at] ?? [], (text, of) => columns[of]?.paint?.(text, row) ?? text),
+    renderLine(cells[at] ?? [], (text, of) => columns[of]?.paint?.(text, row) ?? text),
   );
-  return lineOf(headings, (text) => paint("dim", text)) + body.join("");
+  return renderLine(headings, (text) => paint("dim", text)) + body.join("");
 }
 
-/** `text` in exactly `width` columns; what is cut ends with an ellipsis. */
+/** Pads or truncates `text` to exactly `width` columns. Truncated text ends with an ellipsis. */
 function fit(text: string, width: number, isNumber: boolean): string {
   const shown = Bun.stringWidth(text) > width ? cut(text, width) : text;
   const space = " ".repeat(Math.max(0, width - Bun.stringWidth(shown)));

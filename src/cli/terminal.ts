@@ -1,4 +1,4 @@
-/** Where a command speaks and listens. */
+/** Standard input, output and error of a command. */
 import { once } from "node:events";
 import { writeSync } from "node:fs";
 import { createInterface } from "node:readline/promises";
@@ -9,28 +9,27 @@ import { escapeControlsInLines } from "../base/control-characters";
 import { EXIT } from "./exit-codes";
 
 export interface Terminal {
-  /** Whether a person reads standard output: then it is aligned, coloured and cut to the width. */
+  /** Whether standard output is a terminal. */
   readonly isInteractive: boolean;
   readonly hasColour: boolean;
-  /** Of a line. Asked anew each time: windows change their size. */
+  /** The current width, which changes when the window is resized. */
   readonly columns: number;
   readonly rows: number;
-  /** To standard output; resolves when more may come. */
-  write(said: string | Uint8Array): Promise<void>;
-  /** A line to standard error: what is no result. */
+  /** Writes to standard output, and waits if there is backpressure. */
+  write(data: string | Uint8Array): Promise<void>;
+  /** Prints a line to standard error. */
   tell(line: string): void;
-  /** All of standard input. */
+  /** Reads standard input to its end. */
   readInput(): Promise<Uint8Array<ArrayBuffer>>;
-  /** What a person types unseen behind `question`; null where standard input is no terminal. */
+  /** Prompts for input without echo. Returns null if standard input is not a terminal. */
   askUnseen(question: string): Promise<string | null>;
 }
 
 type Format = Parameters<typeof styleText>[0];
 
-/** Says what a text is; on a terminal without colour it stays as it is. */
+/** Styles text, or returns it unchanged if colour is disabled. */
 export type Paint = (format: Format, text: string) => string;
 
-/** Colour, where the terminal has any. */
 export const paintFor = ({ hasColour }: Terminal): Paint =>
   hasColour
     ? (format, text) => styleText(format, text, { validateStream: false })
@@ -60,23 +59,23 @@ export function withControlsEscaped(terminal: Terminal): Terminal {
     get rows() {
       return terminal.rows;
     },
-    write: (said) =>
-      terminal.write(terminal.isInteractive && typeof said === "string" ? escaped(said) : said),
+    write: (data) =>
+      terminal.write(terminal.isInteractive && typeof data === "string" ? escaped(data) : data),
     tell: (line) => terminal.tell(escaped(line)),
     readInput: () => terminal.readInput(),
     askUnseen: (question) => terminal.askUnseen(escapeControlsInLines(question)),
   };
 }
 
-/** What a pipe has instead of a width. */
+/** The size assumed when the output is not a terminal. */
 const COLUMNS_DEFAULT = 80;
 const ROWS_DEFAULT = 24;
 
-/** The terminal, or whatever stands in for it, that this process was given. */
+/** Returns the `Terminal` for the standard streams of this process. */
 export function processTerminal(environment: NodeJS.ProcessEnv, signal: AbortSignal): Terminal {
-  // Not before anything is said: a node, which says nothing here, is not to end so.
-  const speakWith = (stream: NodeJS.WriteStream): NodeJS.WriteStream =>
-    stream.listenerCount("error") > 0 ? stream : stream.on("error", endSpeechless);
+  // The handler is added on first write, so that a node never exits because of a closed pipe.
+  const withErrorHandler = (stream: NodeJS.WriteStream): NodeJS.WriteStream =>
+    stream.listenerCount("error") > 0 ? stream : stream.on("error", exitOnWriteError);
   const isInteractive = isatty(1);
   const forbidsColour = (environment.NO_COLOR ?? "") !== "" || environment.TERM === "dumb";
   // The streams are opened on first use: that makes pipes non-blocking for other programs too.
@@ -89,11 +88,11 @@ export function processTerminal(environment: NodeJS.ProcessEnv, signal: AbortSig
     get rows() {
       return process.stdout.rows || ROWS_DEFAULT;
     },
-    async write(said) {
-      if (!speakWith(process.stdout).write(said)) await once(process.stdout, "drain");
+    async write(data) {
+      if (!withErrorHandler(process.stdout).write(data)) await once(process.stdout, "drain");
     },
     tell: (line) => {
-      speakWith(process.stderr).write(`${line}\n`);
+      withErrorHandler(process.stderr).write(`${line}\n`);
     },
     async readInput() {
       const chunks: Uint8Array[] = [];
@@ -102,10 +101,10 @@ export function processTerminal(environment: NodeJS.ProcessEnv, signal: AbortSig
     },
     async askUnseen(question) {
       if (!process.stdin.isTTY) return null;
-      speakWith(process.stderr).write(question);
+      withErrorHandler(process.stderr).write(question);
       const output = new Writable({ write: (_, __, done) => done() });
       const line = createInterface({ input: process.stdin, output, terminal: true });
-      // While readline reads keys one by one, Ctrl-C is one of them and sends no signal by itself.
+      // In raw mode Ctrl-C sends no signal, so send it here.
       line.on("SIGINT", () => process.kill(process.pid, "SIGINT"));
       try {
         return await line.question("", { signal });
@@ -117,8 +116,8 @@ export function processTerminal(environment: NodeJS.ProcessEnv, signal: AbortSig
   };
 }
 
-/** Nobody reads any more, as `balsa list | head` has it: that is no failure. */
-function endSpeechless({ code, message }: NodeJS.ErrnoException): never {
+/** Exits after a write error. A closed pipe, as in `balsa list | head`, counts as success. */
+function exitOnWriteError({ code, message }: NodeJS.ErrnoException): never {
   if (code === "EPIPE") process.exit(EXIT.ok);
   try {
     writeSync(process.stderr.fd, `balsa: cannot write what was asked for: ${message}\n`);

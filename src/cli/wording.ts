@@ -1,4 +1,4 @@
-/** Text as people read it on a terminal. */
+/** Formats durations, sizes, keys and wrapped text. */
 import type { Terminal } from "./terminal";
 
 export { escapeControls } from "../base/control-characters";
@@ -7,7 +7,7 @@ const S = 1_000;
 const MIN = 60 * S;
 const HOUR = 60 * MIN;
 
-/** How long ago, in at most five characters. **Units**: ms. */
+/** Formats a duration in at most five characters. */
 export function ago(ms: number): string {
   if (ms < S) return `${Math.round(ms)}ms`;
   if (ms < 100 * S) return `${(ms / S).toFixed(ms < 10 * S ? 1 : 0)}s`;
@@ -18,17 +18,17 @@ export function ago(ms: number): string {
 const KIB = 1_024;
 const UNITS = ["bytes", "KiB", "MiB", "GiB", "TiB"] as const;
 
-/** A size with three digits or so. */
+/** Formats a size with about three significant digits. */
 export function sized(bytes: number): string {
   const power = bytes < 1 ? 0 : Math.min(UNITS.length - 1, Math.floor(Math.log2(bytes) / 10));
   const amount = bytes / KIB ** power;
   return `${amount >= 100 || power === 0 ? Math.round(amount) : amount.toFixed(1)} ${UNITS[power]}`;
 }
 
-/** Less than this is no width to read a sentence in. */
+/** Text is not wrapped if fewer columns than this are available. */
 const COLUMNS_MIN = 20;
 
-/** `head`, then `text`; on a terminal wrapped, its further lines under its first. */
+/** Returns `head` followed by `text`. On a terminal, the text wraps with a hanging indent. */
 export function hanging(head: string, text: string, terminal: Terminal): string {
   const indent = Bun.stringWidth(head);
   const columns = terminal.columns - indent;
@@ -37,6 +37,6 @@ export function hanging(head: string, text: string, terminal: Terminal): string 
   return `${head}${lines.join(`\n${" ".repeat(indent)}`)}\n`;
 }
 
-/** A key that is no text is marked, as in the log. */
+/** Formats a key. Binary keys get the prefix `base64:`, as in the log. */
 export const shownKey = (of: { readonly key: string; readonly key_encoding?: "base64" }): string =>
   of.key_encoding === undefined ? of.key : `${of.key_encoding}:${of.key}`;

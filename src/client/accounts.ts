@@ -1,4 +1,4 @@
-/** Accounts, and what they may do. */
+/** Authentication and account management. */
 
 import type { Rights } from "./answers";
 import type { CallOptions } from "./call";
@@ -18,11 +18,11 @@ import {
 
 export interface NewAccount extends Partial<Rights> {
   readonly name: string;
-  /** When its token ends, in UTC. */
+  /** When the token expires, in UTC. */
   readonly expires_at?: string | undefined;
-  /** Instead of a token. */
+  /** Authenticates the account with a password instead of a token. */
   readonly password?: string | undefined;
-  /** Instead of a token: clients show a certificate of that name. */
+  /** Authenticates the account with a client certificate that has the account's name. */
   readonly certificate?: true | undefined;
 }
 
@@ -30,21 +30,22 @@ const PATH = "/v1/auth";
 const RIGHTS_FIELDS = ["read", "write", "cluster"];
 const ACCOUNT_FIELDS = ["name", ...RIGHTS_FIELDS, "expires_at", "password", "certificate"];
 
-/** Who may do what. Every call's **errors**: `ClientError`. */
+/** Manages authentication and accounts. Every method can throw a `ClientError`. */
 export class Accounts {
   /** @internal */
   constructor(private readonly calls: Calls) {}
 
-  /** Whether accounts are needed, and which one this client has. */
+  /** Returns whether authentication is enabled, and the account of this client. */
   own(options: CallOptions = {}): Promise<{ enabled: boolean; account: Account | null }> {
     return this.run(isOwnAccess, { path: PATH, isUntimed: true }, options);
   }
 
+  /** Lists all accounts. */
   list(options: CallOptions = {}): Promise<{ enabled: boolean; items: Account[] }> {
     return this.run(isAccountList, { path: `${PATH}/accounts` }, options);
   }
 
-  /** Has every request need an account; makes the first administrator. */
+  /** Turns authentication on and creates the first administrator. */
   enable(
     administrator?: string,
     options: CallOptions = {},
@@ -53,34 +54,41 @@ export class Accounts {
     return this.run(isEnabledAnswer, { method: "POST", path: `${PATH}/enable`, json }, options);
   }
 
-  /** Lets everybody do everything; the accounts stay. */
+  /** Turns authentication off. The accounts are kept. */
   disable(options: CallOptions = {}): Promise<{ enabled: boolean; account: Account | null }> {
     return this.run(isOwnAccess, { method: "POST", path: `${PATH}/disable` }, options);
   }
 
+  /**
+   * Creates an account. Its token is returned only once.
+   *
+   * @example
+   * await client.accounts.add({ name: "web", read: ["config/"], write: ["cache/"] });
+   */
   async add(account: NewAccount, options: CallOptions = {}): Promise<MadeAccount> {
     checkFields("the account", account, ACCOUNT_FIELDS);
     const request = { method: "POST", path: `${PATH}/accounts`, json: account } as const;
     return this.run(isMadeAccount, request, options);
   }
 
-  /** Gives an account other rights in place of those it has. */
+  /** Replaces the rights of an account. */
   async grant(name: string, rights: Rights, options: CallOptions = {}): Promise<Account> {
     checkFields("the rights object", rights, RIGHTS_FIELDS);
-    return this.run(isAccount, { method: "PUT", path: pathOf(name), json: rights }, options);
+    return this.run(isAccount, { method: "PUT", path: accountPath(name), json: rights }, options);
   }
 
   /** Replaces the password of an account. The old one, and tokens issued for it, stop working. */
   setPassword(name: string, password: string, options: CallOptions = {}): Promise<Account> {
-    const path = `${pathOf(name)}/password`;
+    const path = `${accountPath(name)}/password`;
     return this.run(isAccount, { method: "PUT", path, json: { password } }, options);
   }
 
+  /** Deletes an account. */
   remove(name: string, options: CallOptions = {}): Promise<{ name: string; removed: boolean }> {
-    return this.run(isRemovedAccount, { method: "DELETE", path: pathOf(name) }, options);
+    return this.run(isRemovedAccount, { method: "DELETE", path: accountPath(name) }, options);
   }
 
-  /** A token is told once, so a change that may have been made is not made again. */
+  /** Never retries a change whose outcome is unknown, because a token is returned only once. */
   private async run<Data>(
     shape: Shape<Data>,
     request: ApiRequest,
@@ -92,4 +100,4 @@ export class Accounts {
   }
 }
 
-const pathOf = (name: string): string => `${PATH}/accounts/${encodeURIComponent(name)}`;
+const accountPath = (name: string): string => `${PATH}/accounts/${encodeURIComponent(name)}`;

@@ -10,12 +10,15 @@ import type {
 } from "./responses";
 import type { StoredValue } from "./values";
 
-/** The maximum age of a stale read in ms; "unknown" before any contact; null if it is not stale. */
+/**
+ * The maximum age of a stale read in ms. It is "unknown" until the node has had contact with a
+ * leader, and null for a linearizable read.
+ */
 export type Staleness = number | "unknown" | null;
 
-/** A key as one node's own copy has it. */
+/** The result of reading a key from a node's local state. */
 export interface StaleRead<Value = StoredValue> {
-  /** null if that copy has no such key. */
+  /** Null if the key does not exist on that node. */
   readonly item: KeyValue<Value> | null;
   readonly staleness_ms: Staleness;
 }
@@ -28,7 +31,7 @@ export interface ListPage<Item = ListedKey> extends Omit<ListAnswer, "items"> {
 
 /** All changes that one revision made to the watched keys. */
 export interface WatchedRevision<Value = StoredValue> extends WatchProgress {
-  /** Empty in a `progress` notification, which says that no change up to `revision` is missing. */
+  /** Empty in a `progress` notification, which confirms all changes up to `revision`. */
   readonly events: readonly WatchedChange<Value>[];
 }
 
@@ -39,7 +42,7 @@ export interface Backup {
   readonly stream: ReadableStream<Uint8Array<ArrayBuffer>>;
 }
 
-/** What an account may do. */
+/** The permissions of an account. */
 export interface Rights extends Pick<Account, "read" | "write" | "cluster"> {}
 
 export type Acquired = Pick<LockAnswer, "key" | "token">;

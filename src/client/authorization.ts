@@ -1,22 +1,22 @@
-/** How a client shows who calls. */
+/** Adds the client's credentials to requests. */
 import type { Fetch } from "./surroundings";
 
 /**
- * The header for a token, or for `name:password`. Neither the byte order mark of a file nor the end
- * of its line is a part of it. Source: RFC 6750, RFC 7617.
+ * Returns the `Authorization` header for a token (RFC 6750) or for `name:password` (RFC 7617).
+ * Strips the byte order mark and trailing newline that a token file may have.
  */
-export function authorizationOf(read: string): string {
-  const token = read.replace(/^\uFEFF|[\r\n]+$/g, "");
+export function authorizationOf(credentials: string): string {
+  const token = credentials.replace(/^\uFEFF|[\r\n]+$/g, "");
   return token.includes(":") ? `Basic ${base64(token)}` : `Bearer ${token}`;
 }
 
-/** Also in browsers, where there is no `Buffer`. */
+/** Avoids `Buffer`, which browsers lack. */
 const base64 = (text: string): string =>
   btoa(String.fromCharCode(...new TextEncoder().encode(text)));
 
 /**
- * The same `fetch`, each request with `token`. **Errors**: `TypeError` for one that no header can
- * carry: the runtimes would only fail to send it, again and again, and may show it in a message.
+ * Wraps `fetch` so that every request carries `token`. Throws a `TypeError` if the token is not a
+ * valid header value, because every request would fail and the runtime's error could expose it.
  */
 export function fetchAs(token: string, fetch: Fetch): Fetch {
   const authorization = authorizationOf(token);

@@ -1,4 +1,4 @@
-/** Streams a copy of everything, and checks on the way that it is whole. */
+/** Downloads a backup and verifies its checksum while streaming. */
 import { crc32 } from "../base/crc32";
 import type { Backup } from "./answers";
 import type { Attempt, CallOptions } from "./call";
@@ -8,14 +8,16 @@ import { fault, reasonOf } from "./faults";
 import { SILENCE_MS_MAX } from "./limits";
 import { type OpenedStream, openStream, streamShape } from "./requests";
 
-/** Opens one on whichever node answers first. **Errors**: `ClientError`, its stream's too. */
+/**
+ * Opens a backup on the first node that responds. The call and the stream fail with `ClientError`.
+ */
 export async function openBackup(calls: Calls, options: CallOptions): Promise<Backup> {
   const startedAtMs = calls.surroundings.nowMs();
   const send = (attempt: Attempt) =>
     openStream(attempt, {
       path: `/v1/backup?timeout=${attempt.timeout}`,
       type: "application/octet-stream",
-      numberIn: "x-balsa-revision",
+      numberHeader: "x-balsa-revision",
     });
   const call = { repetition: "read", shape: streamShape, send } as const;
   const { data } = await calls.run(call, options);
@@ -29,11 +31,11 @@ interface Reader {
   cancel(reason?: unknown): Promise<void>;
 }
 
-/** What is left of a backup that has begun. */
+/** A backup download in progress. */
 class Download {
-  /** Ends with an error unless the backup is whole. */
+  /** Fails if the backup is incomplete or corrupt. */
   readonly stream: ReadableStream<Uint8Array<ArrayBuffer>>;
-  private readonly check = new BackupCheck();
+  private readonly check = new BackupVerifier();
 
   constructor(
     private readonly calls: Calls,
@@ -46,76 +48,77 @@ class Download {
       pull: async (controller) => {
         const { done, value } = await this.read(reader);
         if (value !== undefined) {
-          this.check.take(value);
+          this.check.update(value);
           controller.enqueue(value);
         }
         if (!done) return;
-        if (!this.check.isWhole) throw this.broken("it arrived incomplete or damaged");
+        if (!this.check.isValid) throw this.downloadError("it arrived incomplete or damaged");
         controller.close();
       },
       cancel: (reason) => reader.cancel(reason),
     });
   }
 
-  /** Waits for the next piece, while the node sends and the call has time. */
+  /** Reads the next chunk. Fails on the idle timeout or the call's deadline. */
   private async read(reader: Reader) {
     const { surroundings } = this.calls;
-    const leftMs = Math.max(0, this.endsAtMs - surroundings.nowMs());
-    const reason = leftMs > SILENCE_MS_MAX ? `nothing for ${SILENCE_MS_MAX} ms` : "the time is up";
-    let takeBack = () => {};
-    const outOfTime = new Promise<never>((_, reject) => {
-      const end = () => reject(this.broken(reason));
-      takeBack = surroundings.after(Math.min(leftMs, SILENCE_MS_MAX), end);
+    const remainingMs = Math.max(0, this.endsAtMs - surroundings.nowMs());
+    const reason =
+      remainingMs > SILENCE_MS_MAX ? `nothing for ${SILENCE_MS_MAX} ms` : "the time is up";
+    let cancelTimer = () => {};
+    const timeout = new Promise<never>((_, reject) => {
+      const end = () => reject(this.downloadError(reason));
+      cancelTimer = surroundings.after(Math.min(remainingMs, SILENCE_MS_MAX), end);
     });
     try {
-      return await Promise.race([reader.read(), outOfTime]);
+      return await Promise.race([reader.read(), timeout]);
     } catch (error) {
-      // Closes the connection; what that comes to changes nothing.
+      // Closes the connection. The read error is reported even if closing fails.
       reader.cancel().catch(() => {});
-      throw isClientError(error) ? error : this.broken(reasonOf(error));
+      throw isClientError(error) ? error : this.downloadError(reasonOf(error));
     } finally {
-      takeBack();
+      cancelTimer();
     }
   }
 
-  private broken(reason: string): ClientError {
+  private downloadError(reason: string): ClientError {
     const { endpoint } = this.opened;
     const proxy = this.calls.proxyOf(endpoint);
-    const tried = { endpoint, idempotencyKey: null, isRead: true, proxy };
+    const attempt = { endpoint, idempotencyKey: null, isRead: true, proxy };
     const facts = { outcome: null, retryable: true } as const;
     if (this.options.signal?.aborted) {
-      return fault("aborted", tried, { ...facts, detail: "the caller ended the call" });
+      return fault("aborted", attempt, { ...facts, detail: "the caller ended the call" });
     }
     this.calls.endpoints.leave(endpoint);
     const detail = `the backup from ${endpoint} broke off: ${reason}`;
-    return fault("no_answer", tried, { ...facts, detail });
+    return fault("no_answer", attempt, { ...facts, detail });
   }
 }
 
-/** The last record: length, checksum, kind, number of records, checksum of all before it. */
+/** The size of the end record: length, checksum, kind, record count and file checksum. */
 const END_BYTES = 17;
 const END_KIND = 4;
 
 /**
- * Follows the bytes of a backup, which are those of a snapshot's file (`snapshot-format.ts`).
- * A connection may end in good order within a file, such as when a proxy gives up.
+ * Verifies the checksum of a backup, which has the snapshot file format (`snapshot-format.ts`). A
+ * connection can close cleanly in the middle of the file, for example when a proxy times out.
  */
-class BackupCheck {
-  /** The newest bytes, which may be the last record. */
+class BackupVerifier {
+  /** The most recent bytes, which may be the end record. */
   private tail = new Uint8Array();
-  /** Of all bytes before `tail`. */
+  /** The checksum of all bytes before `tail`. */
   private checksum = 0;
 
-  take(piece: Uint8Array): void {
-    const joined = new Uint8Array(this.tail.length + piece.length);
+  update(chunk: Uint8Array): void {
+    const joined = new Uint8Array(this.tail.length + chunk.length);
     joined.set(this.tail);
-    joined.set(piece, this.tail.length);
+    joined.set(chunk, this.tail.length);
     const end = Math.max(0, joined.length - END_BYTES);
     this.checksum = crc32(joined.subarray(0, end), this.checksum);
     this.tail = joined.slice(end);
   }
 
-  get isWhole(): boolean {
+  get isValid(): boolean {
     if (this.tail.length < END_BYTES) return false;
     const view = new DataView(this.tail.buffer);
     return view.getUint8(8) === END_KIND && view.getUint32(END_BYTES - 4) === this.checksum;

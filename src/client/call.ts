@@ -1,56 +1,56 @@
-/** What a call is: what it asks, when it may be asked again, and what it comes to. */
+/** Types that describe an API call, its retry policy and its result. */
 
 import type { Shape } from "./checks";
 import type { Exchange } from "./exchange";
 
-/** What every call takes. */
+/** Options that every call accepts. */
 export interface CallOptions {
-  /** How long all its tries may take together. Units: ms. */
+  /** The timeout of the call in ms, including retries. */
   readonly timeoutMs?: number | undefined;
-  /** Ends the call with `aborted`. */
+  /** Cancels the call, which then throws `aborted`. */
   readonly signal?: AbortSignal | undefined;
 }
 
 /**
- * When a call is made again: a `read` whenever that may help; a `repeatable` one, too, for a second
- * time changes nothing; one that is to happen `once` only where it certainly has not.
+ * Decides when a failed call is retried. `read` and `repeatable` calls are idempotent, so they are
+ * retried even if the outcome is unknown. A `once` call is retried only if it was not applied.
  */
 export type Repetition = "read" | "repeatable" | "once";
 
-/** One try: whom to ask, and how long the node may take. */
+/** One attempt of a call, sent to one endpoint. */
 export interface Attempt {
   readonly endpoint: string;
   readonly exchange: Exchange;
-  /** As a query says it. */
+  /** The server-side timeout, formatted as a query parameter. */
   readonly timeout: string;
 }
 
-/** What a route answered. */
+/** The parsed response to an attempt. */
 export interface Reply {
-  /** Of a success; of a failure null. */
+  /** The body of a successful response, or null. */
   readonly data: unknown;
-  /** Of a failure: its JSON, or its text where that is none. */
+  /** The body of an error response, as parsed JSON or else as text. */
   readonly error: unknown;
   readonly response: Response;
 }
 
-/** A call of the API, whoever answers it. */
+/** An API call, independent of the endpoint that serves it. */
 export interface Call<Data> {
   readonly repetition: Repetition;
-  /** With writes: what makes a second try of theirs the same one. */
+  /** Lets the cluster deduplicate retries of a write. */
   readonly idempotencyKey?: string;
-  /** One try may take all the time there is: the work itself takes long. */
+  /** Marks a slow operation, for which one attempt may use the whole timeout. */
   readonly isLong?: boolean;
-  /** A route that is requested first, so that a long try is not spent on a node that fails it. */
+  /** A health check that runs first, so that a long attempt is not wasted on an unhealthy node. */
   readonly probe?: "/livez" | "/readyz";
   /** Whether a 401 or 403 is final only after every endpoint was tried. */
   readonly confirmsDenial?: boolean;
-  /** What the answer's data must look like: anybody may answer 200. */
+  /** Validates the response, because a server other than Balsa can also return status 200. */
   readonly shape: Shape<Data>;
   readonly send: (attempt: Attempt) => Promise<Reply>;
 }
 
-/** What came of a call. */
+/** The result of a successful call. */
 export interface Answer<Data> {
   readonly data: Data;
   readonly response: Response;

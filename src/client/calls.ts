@@ -1,6 +1,6 @@
 /**
- * Makes a call succeed while anybody can answer it: asks one endpoint after the other, pauses when
- * all have failed, and gives up when its time is over or when asking again would not be safe.
+ * Runs calls with failover and retries. Tries the endpoints in order, backs off after each failed
+ * round, and stops at the deadline or when a retry would be unsafe.
  */
 
 import { fetchAs } from "./authorization";
@@ -18,10 +18,10 @@ import {
   BACKOFF_MS_MIN,
   MARGIN_MS_MIN,
   READ_MS,
+  SERVER_TIMEOUT_MS_MAX,
   STOPPED_MS_MIN,
   TIMEOUT_MS_DEFAULT,
   TIMEOUT_MS_MAX,
-  TOLD_TIMEOUT_MS_MAX,
   TRY_MS_MIN,
   TRY_TIMEOUT_MS_DEFAULT,
 } from "./limits";
@@ -31,26 +31,28 @@ import { ask } from "./requests";
 import { pause, realSurroundings, type Surroundings } from "./surroundings";
 
 export interface CallLimits {
-  /** How long a call may take where it does not say so itself. Units: ms. */
+  /** The default timeout of a call. */
   readonly timeoutMs: number;
-  /** How long one endpoint is waited for. Units: ms. */
+  /** The timeout of one attempt. */
   readonly tryTimeoutMs: number;
-  /** How long a call goes on while no endpoint has a node. Units: ms. */
+  /** How long a call retries while no node is reachable. */
   readonly unreachableTimeoutMs: number;
 }
 
-/** When and by whom a call is ended. */
-interface Bounds {
+/** The deadline and abort signal of a call. */
+interface Deadline {
   readonly startedAtMs: number;
-  /** Later by the time in which the program was stopped. */
+  /** The deadline. It is extended by any time that the process was suspended. */
   endsAtMs: number;
-  /** However long it was stopped: a write that is repeated must still find its first try. */
+  /**
+   * The limit of that extension. A retried write must arrive before its idempotency key expires.
+   */
   readonly endsAtMsMax: number;
   readonly signal: AbortSignal | undefined;
 }
 
 /** Failures in which no node has responded. */
-const WITHOUT_NODE: ReadonlySet<string> = new Set([
+const NO_NODE_CODES: ReadonlySet<string> = new Set([
   "unreachable",
   "no_answer",
   "unexpected_answer",
@@ -58,24 +60,24 @@ const WITHOUT_NODE: ReadonlySet<string> = new Set([
 
 const NOT_SENT = { outcome: "not_applied", retryable: false } as const;
 
-/** For a client that is made with `options`. **Errors**: see `createClient`. */
+/** Creates the call runner of a client. Throws as `createClient` does. */
 export function callsOf(options: ClientOptions): Calls {
-  const flaw = flawInOptions("createClient", options);
-  if (flaw !== null) throw new TypeError(flaw);
+  const problem = flawInOptions("createClient", options);
+  if (problem !== null) throw new TypeError(problem);
   const { timeoutMs = TIMEOUT_MS_DEFAULT, tryTimeoutMs = TRY_TIMEOUT_MS_DEFAULT } = options;
   const { unreachableTimeoutMs = TIMEOUT_MS_MAX } = options;
   const certificates = certificatesIn(options);
-  const found = {
+  const base = {
     ...realSurroundings,
     ...(certificates !== null && { fetch: fetchWith(certificates) }),
     ...options.surroundings,
   };
   const { token } = options;
-  const surroundings = token ? { ...found, fetch: fetchAs(token, found.fetch) } : found;
+  const surroundings = token ? { ...base, fetch: fetchAs(token, base.fetch) } : base;
   const endpoints = new Endpoints(options.endpoints, certificates === null ? "http" : "https");
   const limits = { timeoutMs, tryTimeoutMs, unreachableTimeoutMs };
-  const flawIn = (call: string, given: unknown) => flawInOptions(call, given, options);
-  return new Calls(endpoints, surroundings, limits, flawIn);
+  const findOptionError = (call: string, given: unknown) => flawInOptions(call, given, options);
+  return new Calls(endpoints, surroundings, limits, findOptionError);
 }
 
 export class Calls {
@@ -85,7 +87,7 @@ export class Calls {
     readonly endpoints: Endpoints,
     readonly surroundings: Surroundings,
     private readonly limits: CallLimits,
-    private readonly flawIn: (call: string, options: unknown) => string | null,
+    private readonly findOptionError: (call: string, options: unknown) => string | null,
     readonly cluster = new KnownCluster(),
   ) {
     for (const limitMs of Object.values(limits)) assertTimeout(limitMs);
@@ -94,66 +96,76 @@ export class Calls {
   }
 
   /**
-   * Every public method calls this first, with its name as `option-checks.ts` lists it.
-   * **Errors**: `invalid_request`.
+   * Throws `invalid_request` for invalid options. Every public method calls this first, with its
+   * name as listed in `option-checks.ts`.
    */
   checkOptions(call: string, options: unknown): void {
-    const flaw = this.flawIn(call, options);
-    if (flaw !== null) throw refused(flaw);
+    const problem = this.findOptionError(call, options);
+    if (problem !== null) throw refused(problem);
   }
 
-  /** What a text of a node says. **Errors**: `SyntaxError`. */
+  /** Parses JSON from a node. Throws a `SyntaxError` if it is malformed. */
   readJson(json: string): unknown {
     return (this.surroundings.readJson ?? JSON.parse)(json);
   }
 
-  /** The HTTP proxy on the way to one of the endpoints. */
+  /** Returns the HTTP proxy that is used for `endpoint`, or null. */
   proxyOf(endpoint: string): string | null {
     return this.proxies.get(endpoint) ?? null;
   }
 
-  /** The same, with a turn of its own from here on: where one goes does not move the others. */
+  /** Returns a copy with its own endpoint rotation, whose failovers do not affect other calls. */
   apart(): Calls {
     const { cluster, endpoints, limits, surroundings } = this;
-    return new Calls(new Endpoints(endpoints.inTurn), surroundings, limits, this.flawIn, cluster);
+    return new Calls(
+      new Endpoints(endpoints.inTurn),
+      surroundings,
+      limits,
+      this.findOptionError,
+      cluster,
+    );
   }
 
-  /** **Errors**: `ClientError`; `RangeError` for a timeout that is none. */
+  /** Runs a call. Throws a `ClientError`, or a `RangeError` for an invalid timeout. */
   async run<Data>(call: Call<Data>, options: CallOptions): Promise<Answer<Data>> {
     const timeoutMs = assertTimeout(options.timeoutMs ?? this.limits.timeoutMs);
     const startedAtMs = this.surroundings.nowMs();
     const isRead = call.repetition === "read";
-    const bounds = {
+    const deadline = {
       startedAtMs,
       endsAtMs: startedAtMs + timeoutMs,
       endsAtMsMax: isRead ? Number.POSITIVE_INFINITY : startedAtMs + TIMEOUT_MS_MAX,
       signal: options.signal,
     };
-    const course = new Course(call, this.endpoints.all.length);
+    const retries = new Course(call, this.endpoints.all.length);
     for (;;) {
-      if (call.probe !== undefined) await this.moveToHealthyNode(call.probe, course, bounds);
+      if (call.probe !== undefined) await this.moveToHealthyNode(call.probe, retries, deadline);
       const { current } = this.endpoints;
-      const tried = course.tryAt(current, this.proxyOf(current));
+      const tried = retries.tryAt(current, this.proxyOf(current));
       const sentAtMs = this.surroundings.nowMs();
-      const result = await this.attempt(call, tried, bounds);
+      const result = await this.attempt(call, tried, deadline);
       if (!isClientError(result)) return result;
-      if (WITHOUT_NODE.has(result.code)) this.cluster.noteAbsent(current);
+      if (NO_NODE_CODES.has(result.code)) this.cluster.noteAbsent(current);
       // Even if this call cannot be repeated, the next one starts at another endpoint.
-      if (isNodeFailure(result) || this.wasAbortedAsSlow(result, sentAtMs, bounds)) {
+      if (isNodeFailure(result) || this.wasAbortedAsSlow(result, sentAtMs, deadline)) {
         this.endpoints.leave(current);
       }
-      if (!course.goesOnAfter(result)) throw course.conclusion(result);
+      if (!retries.goesOnAfter(result)) throw retries.conclusion(result);
       this.endpoints.leave(tried.endpoint);
-      const hasTime = await this.rest(course, result, bounds);
-      if (!hasTime) throw course.conclusion(result);
+      const hasTime = await this.backOff(retries, result, deadline);
+      if (!hasTime) throw retries.conclusion(result);
     }
   }
 
   /**
-   * Moves to the first endpoint that passes the probe, or else to the first whose node responded:
-   * that node decides the call. **Errors**: `wrong_cluster`.
+   * Selects the first endpoint that passes the health check. If none does, selects the first one
+   * where a node responded, so that the caller gets that node's error. Can throw `wrong_cluster`.
    */
-  private async moveToHealthyNode(path: string, course: Course, bounds: Bounds): Promise<void> {
+  private async moveToHealthyNode(
+    path: string,
+    retries: Course,
+    deadline: Deadline,
+  ): Promise<void> {
     const { endpoints, surroundings } = this;
     if (endpoints.all.length === 1) return;
     const send = ask({ path, isUntimed: true });
@@ -161,24 +173,24 @@ export class Calls {
     let responsive: string | null = null;
     for (const endpoint of endpoints.inTurn) {
       // The call itself must keep enough time for one try.
-      if (bounds.endsAtMs - surroundings.nowMs() < 2 * TRY_MS_MIN) break;
-      const tried = course.tryAt(endpoint, this.proxyOf(endpoint));
-      const result = await this.attempt(probe, tried, bounds);
+      if (deadline.endsAtMs - surroundings.nowMs() < 2 * TRY_MS_MIN) break;
+      const tried = retries.tryAt(endpoint, this.proxyOf(endpoint));
+      const result = await this.attempt(probe, tried, deadline);
       if (!isClientError(result)) return endpoints.moveTo(endpoint);
       if (result.code === "aborted") return;
       if (result.code === "wrong_cluster") {
         const unsent = fault(result.code, tried, { ...NOT_SENT, detail: result.facts.detail });
-        course.goesOnAfter(unsent);
-        throw course.conclusion(unsent);
+        retries.goesOnAfter(unsent);
+        throw retries.conclusion(unsent);
       }
-      if (!WITHOUT_NODE.has(result.code)) responsive ??= endpoint;
+      if (!NO_NODE_CODES.has(result.code)) responsive ??= endpoint;
       endpoints.leave(endpoint);
     }
     if (responsive !== null) endpoints.moveTo(responsive);
   }
 
-  /** A caller whose own deadline is shorter than one try must not stay with a node that hangs. */
-  private wasAbortedAsSlow({ code }: ClientError, sentAtMs: number, { signal }: Bounds): boolean {
+  /** Detects a caller whose deadline is shorter than one attempt, so that it still fails over. */
+  private wasAbortedAsSlow({ code }: ClientError, sentAtMs: number, { signal }: Deadline): boolean {
     if (code !== "aborted") return false;
     const isSlow = this.surroundings.nowMs() - sentAtMs >= TRY_MS_MIN;
     return isSlow || signal?.reason?.name === "TimeoutError";
@@ -187,17 +199,18 @@ export class Calls {
   private async attempt<Data>(
     call: Call<Data>,
     tried: Tried,
-    bounds: Bounds,
+    deadline: Deadline,
   ): Promise<Answer<Data> | ClientError> {
     const { cluster, surroundings } = this;
     const { endpoint } = tried;
-    const { endsAtMs, signal } = bounds;
+    const { endsAtMs, signal } = deadline;
     if (signal?.aborted) return aborted(tried, false);
-    const leftMs = Math.max(1, endsAtMs - surroundings.nowMs());
-    const patienceMs = call.isLong ? leftMs : this.patienceMs(leftMs);
-    const hangUp = new AbortController();
-    const takeBack = this.after(patienceMs, bounds, () => hangUp.abort());
-    const ends = signal === undefined ? [hangUp.signal] : [signal, hangUp.signal];
+    const remainingMs = Math.max(1, endsAtMs - surroundings.nowMs());
+    const attemptMs = call.isLong ? remainingMs : this.attemptTimeoutMs(remainingMs);
+    const attemptTimeout = new AbortController();
+    const cancelTimer = this.after(attemptMs, deadline, () => attemptTimeout.abort());
+    const signals =
+      signal === undefined ? [attemptTimeout.signal] : [signal, attemptTimeout.signal];
     const exchange = new Exchange({
       cluster,
       fetch: surroundings.fetch,
@@ -205,98 +218,109 @@ export class Calls {
       isRead: call.repetition === "read",
       pageOrigin: surroundings.pageOrigin ?? null,
       readJson: (json) => this.readJson(json),
-      signal: AbortSignal.any(ends),
+      signal: AbortSignal.any(signals),
     });
-    const faultOf = (thrown: unknown): ClientError => {
+    const toClientError = (thrown: unknown): ClientError => {
       if (signal?.aborted) return aborted(tried, exchange.isSent);
-      if (hangUp.signal.aborted) return noAnswer(tried, `nothing for ${Math.round(patienceMs)} ms`);
+      if (attemptTimeout.signal.aborted)
+        return noAnswer(tried, `nothing for ${Math.round(attemptMs)} ms`);
       if (exchange.isSent) return faultOfThrown(thrown, tried);
       return refused(
         `the request cannot be sent: ${thrown instanceof Error ? thrown.message : thrown}`,
       );
     };
     try {
-      const reply = await call.send({ endpoint, exchange, timeout: toldTimeout(patienceMs) });
-      const failed = faultOfReply(reply, call.shape, tried);
-      if (failed?.code === "unexpected_answer") return failed;
+      const reply = await call.send({
+        endpoint,
+        exchange,
+        timeout: formatServerTimeout(attemptMs),
+      });
+      const failure = faultOfReply(reply, call.shape, tried);
+      if (failure?.code === "unexpected_answer") return failure;
       const otherCluster = cluster.meet(reply.response, endpoint);
       if (otherCluster !== null) {
         this.endpoints.leave(endpoint);
-        return wrongCluster(tried, otherCluster, failed);
+        return wrongCluster(tried, otherCluster, failure);
       }
-      return failed ?? { data: reply.data as Data, response: reply.response };
+      return failure ?? { data: reply.data as Data, response: reply.response };
     } catch (thrown) {
-      return faultOf(thrown);
+      return toClientError(thrown);
     } finally {
-      takeBack();
+      cancelTimer();
     }
   }
 
-  /** For one try: not all that is left, while there is another endpoint that may do better. */
-  private patienceMs(leftMs: number): number {
-    const isAlone = this.endpoints.all.length === 1;
-    const shareMs = isAlone ? leftMs : Math.max(Math.min(leftMs, TRY_MS_MIN), leftMs / 2);
+  /** Returns the timeout of one attempt, leaving time for another endpoint if there is one. */
+  private attemptTimeoutMs(remainingMs: number): number {
+    const isOnlyEndpoint = this.endpoints.all.length === 1;
+    const shareMs = isOnlyEndpoint
+      ? remainingMs
+      : Math.max(Math.min(remainingMs, TRY_MS_MIN), remainingMs / 2);
     return Math.min(shareMs, this.limits.tryTimeoutMs);
   }
 
   /**
-   * Lets the cluster come to itself once every endpoint has failed, longer each time and by chance,
-   * so that clients do not come back all at once. False where no time is left for another try.
+   * Waits after every endpoint has failed, with exponential backoff and jitter. Returns false if no
+   * time is left for another attempt.
    */
-  private async rest(course: Course, failed: ClientError, bounds: Bounds): Promise<boolean> {
+  private async backOff(
+    retries: Course,
+    failure: ClientError,
+    deadline: Deadline,
+  ): Promise<boolean> {
     const { endpoints, limits, surroundings } = this;
-    const rounds = course.failures / endpoints.all.length;
-    const askedMs = failed.code === "overloaded" ? failed.facts.retryAfterMs : 0;
+    const rounds = retries.failures / endpoints.all.length;
+    const retryAfterMs = failure.code === "overloaded" ? failure.facts.retryAfterMs : 0;
     const capMs = Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** Math.floor(rounds - 1));
-    const isDue = Number.isInteger(rounds) || askedMs > 0;
-    const delayMs = isDue ? askedMs + capMs * surroundings.random() : 0;
-    const endsAtMs = course.isNobodyThere
-      ? Math.min(bounds.endsAtMs, bounds.startedAtMs + limits.unreachableTimeoutMs)
-      : bounds.endsAtMs;
+    const isDue = Number.isInteger(rounds) || retryAfterMs > 0;
+    const delayMs = isDue ? retryAfterMs + capMs * surroundings.random() : 0;
+    const endsAtMs = retries.isNobodyThere
+      ? Math.min(deadline.endsAtMs, deadline.startedAtMs + limits.unreachableTimeoutMs)
+      : deadline.endsAtMs;
     if (surroundings.nowMs() + delayMs + TRY_MS_MIN > endsAtMs) return false;
-    const after = (restMs: number, end: () => void) => this.after(restMs, bounds, end);
-    if (delayMs > 0) await pause({ ...surroundings, after }, delayMs, bounds.signal);
+    const after = (waitMs: number, end: () => void) => this.after(waitMs, deadline, end);
+    if (delayMs > 0) await pause({ ...surroundings, after }, delayMs, deadline.signal);
     return true;
   }
 
   /**
-   * Runs `callback` after `delayMs`. If the program was stopped meanwhile, as on a laptop that
-   * sleeps, its timers fire before it has read what has come: it gets a moment for that, and the
-   * call gets the time back.
+   * Runs `callback` after `delayMs`. After the process was suspended, as on a sleeping laptop,
+   * timers fire before pending responses are read. In that case this waits briefly for those
+   * responses and extends the deadline by the time suspended.
    */
-  private after(delayMs: number, bounds: Bounds, callback: () => void): () => void {
+  private after(delayMs: number, deadline: Deadline, callback: () => void): () => void {
     const { surroundings } = this;
     const dueAtMs = surroundings.nowMs() + delayMs;
-    let takeBack = surroundings.after(delayMs, () => {
-      const stoppedMs = surroundings.nowMs() - dueAtMs;
-      if (stoppedMs < STOPPED_MS_MIN) {
+    let cancelTimer = surroundings.after(delayMs, () => {
+      const suspendedMs = surroundings.nowMs() - dueAtMs;
+      if (suspendedMs < STOPPED_MS_MIN) {
         callback();
         return;
       }
-      bounds.endsAtMs = Math.min(bounds.endsAtMs + stoppedMs, bounds.endsAtMsMax);
-      takeBack = surroundings.after(READ_MS, callback);
+      deadline.endsAtMs = Math.min(deadline.endsAtMs + suspendedMs, deadline.endsAtMsMax);
+      cancelTimer = surroundings.after(READ_MS, callback);
     });
-    return () => takeBack();
+    return () => cancelTimer();
   }
 }
 
-/** The caller's own signal. A write that may have left by then has an unknown outcome. */
+/** Builds the error for an aborted call. A write that was already sent has an unknown outcome. */
 function aborted(tried: Tried, isSent: boolean): ClientError {
   const outcome = isSent ? "unknown" : "not_applied";
   const detail = "the caller ended the call";
   return fault("aborted", tried, { detail, outcome, retryable: false });
 }
 
-/** `failed` is what the node itself said, if it refused. */
-function wrongCluster(tried: Tried, detail: string, failed: ClientError | null): ClientError {
-  const outcome = failed?.facts.outcome ?? "unknown";
+/** `failed` is the node's own error, if it rejected the request. */
+function wrongCluster(tried: Tried, detail: string, failure: ClientError | null): ClientError {
+  const outcome = failure?.facts.outcome ?? "unknown";
   return fault("wrong_cluster", tried, { detail, outcome, retryable: false });
 }
 
-/** What is left for the node of a try, in the API's words. */
-function toldTimeout(patienceMs: number): string {
-  const marginMs = Math.min(patienceMs / 2, Math.max(MARGIN_MS_MIN, patienceMs / 10));
-  return `${Math.max(1, Math.min(TOLD_TIMEOUT_MS_MAX, Math.floor(patienceMs - marginMs)))}ms`;
+/** Formats the timeout to send to the node, leaving a margin for the response to arrive. */
+function formatServerTimeout(attemptMs: number): string {
+  const marginMs = Math.min(attemptMs / 2, Math.max(MARGIN_MS_MIN, attemptMs / 10));
+  return `${Math.max(1, Math.min(SERVER_TIMEOUT_MS_MAX, Math.floor(attemptMs - marginMs)))}ms`;
 }
 
 function assertTimeout(timeoutMs: number): number {

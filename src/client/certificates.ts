@@ -1,12 +1,12 @@
-/** Requests with certificates of one's own: Bun's `fetch` takes them, in Node `node:https` does. */
+/** Sends requests with custom TLS certificates, using `fetch` in Bun and `node:https` in Node. */
 import { bun } from "../base/bun";
 import { tidyPem, trusting } from "../base/certificates";
 import { isLoopback } from "./proxy";
 import type { Fetch } from "./surroundings";
 
-/** As PEM text. */
+/** TLS certificates as PEM text. */
 export interface Certificates {
-  /** Authorities to trust in place of those that the runtime knows. */
+  /** Certificate authorities to trust instead of the runtime's defaults. */
   readonly ca?: string | undefined;
   /** The client's own certificate and its private key. */
   readonly cert?: string | undefined;
@@ -14,7 +14,7 @@ export interface Certificates {
 }
 
 const CERTIFICATE = /-----BEGIN [A-Z0-9 ]*CERTIFICATE-----/;
-/** What each of them begins with, and what it is, for people. */
+/** The PEM header of each option, and its description for error messages. */
 const FORMS = {
   ca: [CERTIFICATE, "certificates"],
   cert: [CERTIFICATE, "a certificate"],
@@ -22,8 +22,8 @@ const FORMS = {
 } as const;
 
 /**
- * What of `options` is a certificate; null where nothing is. **Errors**: `TypeError`, also for what
- * cannot be one: the runtimes would only fail to connect, again and again.
+ * Returns the TLS options, or null if none is set. Throws a `TypeError` for malformed PEM, which
+ * would otherwise appear only as repeated connection failures.
  */
 export function certificatesIn({ ca, cert, key }: Certificates): Certificates | null {
   if ((cert === undefined) !== (key === undefined)) {
@@ -41,9 +41,11 @@ export function certificatesIn({ ca, cert, key }: Certificates): Certificates | 
 }
 
 function assertForm(name: keyof typeof FORMS, text: string | undefined): void {
-  const [form, what] = FORMS[name];
+  const [form, description] = FORMS[name];
   if (text === undefined || form.test(text)) return;
-  throw new TypeError(`${name} must be ${what} as PEM text: what the file holds, not its name`);
+  throw new TypeError(
+    `${name} must be ${description} as PEM text: what the file holds, not its name`,
+  );
 }
 
 /** The part of Node's API that is used here. This file must also compile without Node's types. */
@@ -64,10 +66,10 @@ interface IncomingMessage {
   readonly rawHeaders: readonly string[];
 }
 
-/** A `fetch` with certificates of its `own`. **Errors**: `TypeError` where there is no way. */
+/** Returns a `fetch` that uses the certificates. Throws a `TypeError` in unsupported runtimes. */
 export function fetchWith(own: Certificates): Fetch {
   const anchors = own.ca !== undefined && trusting(own.ca);
-  // Whatever the environment says.
+  // The server is always verified, even if the environment disables verification.
   const certificates = { ...own, ...anchors, rejectUnauthorized: true };
   if (bun !== undefined) {
     return (url, init) => {
@@ -102,14 +104,14 @@ export function fetchWith(own: Certificates): Fetch {
         const hasBody = message.statusCode !== 204 && message.statusCode !== 304;
         const stream = hasBody ? Readable.toWeb(message) : null;
         resolve(
-          new Response(stream, { status: message.statusCode ?? 0, headers: headersOf(message) }),
+          new Response(stream, { status: message.statusCode ?? 0, headers: parseHeaders(message) }),
         );
       });
       sent.end(body);
     });
 }
 
-function headersOf({ rawHeaders }: IncomingMessage): Headers {
+function parseHeaders({ rawHeaders }: IncomingMessage): Headers {
   const headers = new Headers();
   for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
     headers.append(rawHeaders[at] ?? "", rawHeaders[at + 1] ?? "");

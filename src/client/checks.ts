@@ -4,7 +4,7 @@
  * because a later release may add some.
  */
 
-/** Checks a whole response. Values that stand for bytes are still base64: see `decodedItem`. */
+/** Validates a response. Binary values are still base64 at this point; see `decodeItem`. */
 export type Shape<Response> = (part: unknown) => part is Response;
 type Check = (part: unknown) => boolean;
 
@@ -56,7 +56,7 @@ export function objectWithValue(fields: Readonly<Record<string, Check>>): Check 
   };
 }
 
-/** A response about the key that was requested. */
+/** Also checks that the response is for the requested key. */
 export const aboutKey =
   <Response extends { readonly key: string }>(
     key: string,

@@ -1,6 +1,6 @@
 /**
- * A client of a cluster: any node will do. Answers are the API's own, snake case and all, so that
- * what the documents and `curl` show is what a program gets; values come as they were stored.
+ * The Balsa client. It can connect to any node. Results use the snake_case field names of the HTTP
+ * API, and values are returned as they were stored.
  */
 
 import { Accounts } from "./accounts";
@@ -75,24 +75,26 @@ import { validatedRevision, type WatchOptions, watch } from "./watch";
 type LeaseOptions = CallOptions & { readonly ttlMs?: number | undefined };
 
 /**
- * Makes a client; nothing is sent yet. **Errors**: `TypeError` for an unknown option, an invalid
- * endpoint or a certificate without its key, `RangeError` for an invalid timeout. Every call's
- * **errors**: `ClientError`.
+ * Creates a client without connecting. Throws a `TypeError` for an unknown option, an invalid
+ * endpoint or a certificate without its key, and a `RangeError` for an invalid timeout.
+ *
+ * @example
+ * const client = createClient({ endpoints: ["127.0.0.1:8081", "127.0.0.1:8082"] });
  */
 export const createClient = (options: ClientOptions): Client => new Client(options);
 
 /**
- * The type `Value` of a call is that of the stored values: only what the caller expects, unless a
- * `schema` validates them.
+ * A client for one cluster. Every method can throw a `ClientError`. The `Value` type parameter is
+ * checked at runtime only if the call has a `schema`.
  */
 export class Client {
-  /** Who takes part, and changes of that. */
+  /** Cluster membership. */
   readonly members: Members;
-  /** Who may do what. */
+  /** Authentication and accounts. */
   readonly accounts: Accounts;
-  /** What the machines of a node do, and why it is as it is. */
+  /** Diagnostics and state machines of a node. */
   readonly inspection: Inspection;
-  /** Leases that do not renew themselves. */
+  /** Leases that the caller renews manually. */
   readonly leases: Leases;
   /** @internal */
   private readonly calls: Calls;
@@ -106,19 +108,23 @@ export class Client {
     this.inspection = new Inspection(this.calls);
   }
 
-  /** As they are asked, each in its one spelling. */
+  /** The endpoints as normalized URLs. */
   get endpoints(): readonly string[] {
     return this.calls.endpoints.all;
   }
 
-  /** The id of the cluster, once an answer has named it; nodes of older versions do not. */
+  /** The cluster ID, or null until a response has included it. */
   get clusterId(): string | null {
     return this.calls.cluster.id;
   }
 
   /**
-   * A key; null where there is none. Linearizable: every write acknowledged before is seen. With a
-   * `schema` the value is validated.
+   * Returns a key, or null if it does not exist. The read is linearizable: it sees every write that
+   * was acknowledged before the call.
+   *
+   * @example
+   * const item = await client.get("config/theme");
+   * console.log(item?.value, item?.mod_revision);
    */
   async get<Value = StoredValue>(
     key: string,
@@ -128,7 +134,12 @@ export class Client {
     return (await this.read(key, "linearizable", options)).item;
   }
 
-  /** A key as the node asked has it, at once, labelled with how old that may be. */
+  /**
+   * Reads a key from one node's local state, without a quorum. The result includes its maximum age.
+   *
+   * @example
+   * const { item, staleness_ms } = await client.getStale("config/theme");
+   */
   async getStale<Value = StoredValue>(
     key: string,
     options: ReadOptions<Value> = {},
@@ -141,8 +152,12 @@ export class Client {
   }
 
   /**
-   * Sets a key, exactly once however often it has to be sent. What JSON would change or leave out
-   * is refused before anything is sent, with `invalid_request`.
+   * Sets a key. Retries never apply the write twice. Throws `invalid_request` before sending if
+   * JSON cannot represent the value exactly.
+   *
+   * @example
+   * const { revision } = await client.set("config/theme", "dark");
+   * await client.set("config/theme", "light", { ifRevision: revision }); // Compare-and-swap.
    */
   async set<Value>(
     key: string,
@@ -150,7 +165,7 @@ export class Client {
     options: WriteOptions = {},
   ): Promise<SetAnswer> {
     this.calls.checkOptions("set", options);
-    // Whatever the way: what no path can name could neither be read again nor deleted.
+    // Validates the key for `POST /set` too: a key that no URL can hold could not be read back.
     const path = pathOfKey(key);
     const stored = storable(value);
     const { lease } = options;
@@ -167,7 +182,12 @@ export class Client {
     return this.write(aboutKey(key, isSetAnswer), request, options);
   }
 
-  /** Deletes a key, exactly once; `deleted` is false where there was none. */
+  /**
+   * Deletes a key. `deleted` is false if the key did not exist.
+   *
+   * @example
+   * const { deleted } = await client.delete("config/theme");
+   */
   async delete(key: string, options: WriteOptions = {}): Promise<DeleteAnswer> {
     this.calls.checkOptions("delete", options);
     return this.write(
@@ -178,8 +198,15 @@ export class Client {
   }
 
   /**
-   * Changes and reads many keys at one revision, exactly once however often it has to be sent.
-   * `JsonText` is the body as it is written.
+   * Runs an atomic transaction at one revision. Retries never apply it twice. A `JsonText` is sent
+   * unchanged as the request body.
+   *
+   * @example
+   * const { succeeded } = await client.txn({
+   *   if: [{ key: "owner", exists: false }],
+   *   then: [{ set: "owner", value: "alice" }],
+   *   else: [{ get: "owner" }],
+   * });
    */
   async txn<Value = StoredValue>(
     txn: Txn | JsonText,
@@ -189,13 +216,19 @@ export class Client {
     checkTxn(txn);
     const headers = { "content-type": "application/json" };
     const request = { method: "POST", path: "/v1/txn", headers, body: txnBody(txn) } as const;
-    const answer = await this.write(isTxnAnswer, request, options);
+    const response = await this.write(isTxnAnswer, request, options);
     const results =
-      answer.results && (await validatedResults(decodedResults(answer.results), options.schema));
-    return { ...answer, results: results as TxnAnswer<Value>["results"] };
+      response.results &&
+      (await validatedResults(decodedResults(response.results), options.schema));
+    return { ...response, results: results as TxnAnswer<Value>["results"] };
   }
 
-  /** The changes of a key that are kept, newest first. */
+  /**
+   * Returns a page of a key's retained history, newest first.
+   *
+   * @example
+   * const { items } = await client.history("config/theme", { limit: 10 });
+   */
   async history<Value = StoredValue>(
     key: string,
     options: HistoryOptions & SchemaOption<Value> = {},
@@ -210,7 +243,12 @@ export class Client {
     return { ...data, items: await validatedItems(items, options.schema) };
   }
 
-  /** Has all nodes forget what only reads before `revision` can see. */
+  /**
+   * Deletes history older than `revision` on all nodes.
+   *
+   * @example
+   * await client.compact(1_000);
+   */
   async compact(revision: number, options: CallOptions = {}): Promise<CompactAnswer> {
     this.calls.checkOptions("compact", options);
     const send = ask({ method: "POST", path: "/v1/compact", json: { revision } });
@@ -218,7 +256,13 @@ export class Client {
     return (await this.calls.run(call, options)).data;
   }
 
-  /** A page of keys in the order of their bytes; `cursor` is `next_cursor` of the one before. */
+  /**
+   * Returns one page of keys in byte order.
+   *
+   * @example
+   * const first = await client.page({ prefix: "users/", limit: 50 });
+   * if (first.next_cursor) await client.page({ prefix: "users/", cursor: first.next_cursor });
+   */
   page<Value = StoredValue>(
     options?: PageOptions & WithValues & SchemaOption<Value>,
   ): Promise<ListPage<KeyValue<Value>>>;
@@ -231,7 +275,13 @@ export class Client {
     return { ...page, items: await validatedItems(page.items, options.schema) };
   }
 
-  /** Every key, page by page, all of one revision while it is kept; options count for a page. */
+  /**
+   * Iterates over keys in byte order. All pages are read at one revision, as long as it is not
+   * compacted. `limit` and `timeoutMs` apply to each page.
+   *
+   * @example
+   * for await (const { key, value } of client.list({ prefix: "users/" })) console.log(key, value);
+   */
   list<Value = StoredValue>(
     options?: ListOptions & WithValues & SchemaOption<Value>,
   ): AsyncGenerator<KeyValue<Value>, void, undefined>;
@@ -254,9 +304,14 @@ export class Client {
   }
 
   /**
-   * The changes of some keys as they happen, a revision at a time: in order, each once, none left
-   * out. Goes on at another node when a connection breaks, until `signal` is aborted or the loop is
-   * left. The watch begins with the first turn of the loop; `timeoutMs` is for that.
+   * Yields the changes to keys, grouped by revision, in order and without gaps or duplicates. If
+   * the connection breaks, the watch resumes on another node. It runs until `signal` is aborted or
+   * the loop exits. It starts on the first iteration, and `timeoutMs` limits only that start.
+   *
+   * @example
+   * for await (const { events } of client.watch({ prefix: "config/", initial: true })) {
+   *   for (const { type, key, value } of events) console.log(type, key, value);
+   * }
    */
   watch<Value = StoredValue>(
     options: WatchOptions & SchemaOption<Value>,
@@ -269,8 +324,13 @@ export class Client {
   }
 
   /**
-   * A lease that renews itself until it is ended. Keys that are set with its `id` are deleted when
-   * it ends, and after `ttlMs`, by default 10 s, if this program dies.
+   * Creates a lease that renews itself until `end` is called. Keys attached to it are deleted when
+   * it is revoked or expires. If this process dies, it expires after `ttlMs` (default 10 s).
+   *
+   * @example
+   * const lease = await client.lease({ ttlMs: 5_000 });
+   * await client.set("workers/1", "busy", { lease: lease.id });
+   * await lease.end();
    */
   async lease(options: LeaseOptions = {}): Promise<Lease> {
     this.calls.checkOptions("lease", options);
@@ -278,8 +338,12 @@ export class Client {
   }
 
   /**
-   * Sets `key`, and keeps it set until that is ended, through outages of the cluster and pauses of
-   * this program. It is deleted after `ttlMs`, by default 10 s, if this program dies.
+   * Sets `key` and keeps it set until `end` is called, restoring it after a cluster outage or a
+   * process pause. If this process dies, the key is deleted after `ttlMs` (default 10 s).
+   *
+   * @example
+   * const registration = await client.register("services/web/1", { port: 3000 });
+   * await registration.end();
    */
   async register<Value>(
     key: string,
@@ -288,7 +352,7 @@ export class Client {
   ): Promise<Registration> {
     const { calls } = this;
     calls.checkOptions("register", options);
-    // What no path can name could neither be read again nor deleted.
+    // Rejects a key that no URL can hold, because it could not be read or deleted.
     pathOfKey(key);
     const grant = ({ signal, timeoutMs }: CallOptions) =>
       this.grant({ ttlMs: options.ttlMs, signal, timeoutMs }, { outlastsOutages: true });
@@ -296,26 +360,42 @@ export class Client {
   }
 
   /**
-   * Acquires the lock `name`, calls `work`, releases the lock, and returns what `work` returned.
-   * **Errors**: those of `work`; `lock_held` if the lock was not free in time; `lease_not_found` if
-   * the lock was lost before `work` had ended, so that another client may have acquired it.
+   * Acquires the lock `name`, calls `work`, releases the lock, and returns the result of `work`.
+   * Rethrows errors from `work`. Throws `lock_held` if the lock was not free in time, and
+   * `lease_not_found` if the lock was lost before `work` finished.
+   *
+   * @example
+   * await client.lock("report", async (fencingToken, signal) => {
+   *   await client.set("report/latest", { fencingToken }, { signal });
+   * });
    */
   async lock<Result>(name: string, work: Work<Result>, options: LockOptions = {}): Promise<Result> {
     this.checkLock("lock", work, options);
-    return this.hold(pathWith("/v1/locks/", name), work, options);
+    return this.withLock(pathWith("/v1/locks/", name), work, options);
   }
 
-  /** Waits to be elected, then calls `work` as `lock` does. Others can read its `value`. */
+  /**
+   * Waits to become the leader of the election `name`, then calls `work` as `lock` does. Other
+   * clients can read the leader's `value` with `leaders`.
+   *
+   * @example
+   * await client.elect("scheduler", (_token, signal) => schedule(signal), { value: "host-1" });
+   */
   async elect<Result>(
     name: string,
     work: Work<Result>,
     options: LockOptions = {},
   ): Promise<Result> {
     this.checkLock("elect", work, options);
-    return this.hold(pathWith("/v1/elections/", name), work, options);
+    return this.withLock(pathWith("/v1/elections/", name), work, options);
   }
 
-  /** The holder of the lock `name` and its waiters. It does not acquire the lock. */
+  /**
+   * Returns the holder of the lock `name` and its waiters, without acquiring the lock.
+   *
+   * @example
+   * const { holder, waiting } = await client.lockQueue("report");
+   */
   async lockQueue<Value = StoredValue>(
     name: string,
     options: CallOptions & SchemaOption<Value> = {},
@@ -333,8 +413,11 @@ export class Client {
   }
 
   /**
-   * Yields the present leader, then each new one; null while there is none. After an outage that
-   * `onLost` was told of, it yields the present one again.
+   * Yields the current leader of an election and then each new one, or null while there is none. If
+   * `onLost` is set, the current leader is yielded again after each reconnection.
+   *
+   * @example
+   * for await (const leader of client.leaders("scheduler")) console.log(leader?.value);
    */
   leaders<Value = StoredValue>(
     name: string,
@@ -351,13 +434,18 @@ export class Client {
     return all as AsyncGenerator<Leader<Value> | null, void, undefined>;
   }
 
-  /** Committed entries, as the node asked has them. A `schema` validates the values of sets. */
+  /**
+   * Returns committed entries from one node's Raft log. A `schema` validates the values of `SET`s.
+   *
+   * @example
+   * const { items } = await client.log({ limit: 20 });
+   */
   async log(options: LogOptions & SchemaOption<unknown> = {}): Promise<LogPage> {
     this.calls.checkOptions("log", options);
     const { from, limit } = options;
     const send = ask({ path: "/v1/log", query: { from, limit } });
     const { data } = await this.calls.run({ repetition: "read", shape: isLogPage, send }, options);
-    // Nodes of the first version do not say whether an entry took effect.
+    // Older nodes omit `took_effect` and `reason`.
     const items = data.items.map(({ reason = null, took_effect = null, ...item }) => ({
       ...decodedItem(item),
       took_effect,
@@ -369,7 +457,12 @@ export class Client {
     return { ...data, items };
   }
 
-  /** Every node's role, progress and health, as the node asked knows them. */
+  /**
+   * Returns the role, progress and health of every node, as seen by the node that responds.
+   *
+   * @example
+   * console.log(await client.status());
+   */
   async status(options: CallOptions = {}): Promise<StatusAnswer> {
     this.calls.checkOptions("status", options);
     const send = ask({ path: "/cluster/status" });
@@ -377,7 +470,12 @@ export class Client {
       .data;
   }
 
-  /** Transfers leadership to the voter `to`, or to the best one where it is null. */
+  /**
+   * Transfers leadership to the voter `to`. If `to` is null, the leader picks a successor.
+   *
+   * @example
+   * await client.transferLeadership(2);
+   */
   async transferLeadership(
     to: number | null = null,
     options: CallOptions = {},
@@ -389,7 +487,7 @@ export class Client {
     return (await this.calls.run({ ...call, probe: "/readyz" }, options)).data;
   }
 
-  /** Has the node asked take a snapshot now. */
+  /** Takes a snapshot on the node that responds. */
   async snapshot(options: CallOptions = {}): Promise<SnapshotAnswer> {
     this.calls.checkOptions("snapshot", options);
     const send = ask({ method: "POST", path: "/v1/snapshot" });
@@ -398,8 +496,12 @@ export class Client {
   }
 
   /**
-   * Everything, as a file for `--restore`. A `timeoutMs` given here is for all of it; without one a
-   * backup may take as long as it needs, once it has begun, but never be silent for 15 s.
+   * Downloads a backup file for `--restore`. A `timeoutMs` on this call limits the whole download.
+   * Without one, a download that has started fails only if no data arrives for 15 s.
+   *
+   * @example
+   * const { revision, stream } = await client.backup();
+   * await Bun.write(`backup-${revision}.snap`, await new Response(stream).arrayBuffer());
    */
   async backup(options: CallOptions = {}): Promise<Backup> {
     this.calls.checkOptions("backup", options);
@@ -425,7 +527,7 @@ export class Client {
     }
   }
 
-  /** Sends a write with its condition, and the key under which it happens once. */
+  /** Sends a write with its condition and idempotency key. */
   private async write<Data>(
     shape: Shape<Data>,
     request: ApiRequest,
@@ -437,7 +539,8 @@ export class Client {
       ...request.headers,
       "idempotency-key": idempotencyKey,
       ...(ifRevision === 0 && { "if-none-match": "*" }),
-      // Also what is no revision, such as NaN: the node refuses it, where no condition would write.
+      // An invalid revision such as NaN is sent too. Dropping it would make the write
+      // unconditional.
       ...(ifRevision !== undefined && ifRevision !== 0 && { "if-match": `"${ifRevision}"` }),
     };
     const send = ask({ ...request, headers });
@@ -452,20 +555,20 @@ export class Client {
     this.calls.checkOptions(call, options);
   }
 
-  private async hold<Result>(
+  private async withLock<Result>(
     path: string,
     work: Work<Result>,
     options: LockOptions,
   ): Promise<Result> {
-    const { key, lease, token } = await this.enter(path, options);
-    const ends = options.signal === undefined ? [] : [options.signal];
+    const { key, lease, token } = await this.waitForLock(path, options);
+    const signals = options.signal === undefined ? [] : [options.signal];
     void guardLock(this.calls.apart(), { key, lease, token });
     let result: Result;
     try {
-      result = await work(token, AbortSignal.any([lease.signal, ...ends]), key, lease);
+      result = await work(token, AbortSignal.any([lease.signal, ...signals]), key, lease);
       lease.assertKept();
     } catch (error) {
-      // The work gets a signal that ends its calls when the lock is lost.
+      // Losing the lock aborts the calls inside `work`. Report the loss instead of the abort.
       const isLost = isClientError(error, "aborted") && lease.signal.aborted;
       await lease.abandon();
       throw isLost ? lease.signal.reason : error;
@@ -485,10 +588,10 @@ export class Client {
   }
 
   /**
-   * Waits for a lock. An outage costs neither the wait nor the place in the queue; where the lease
-   * has ended all the same, it gets a new one.
+   * Waits for a lock. The wait and the queue position survive an outage. If the lease expires
+   * anyway, the client queues again with a new one.
    */
-  private async enter(path: string, options: LockOptions): Promise<Held> {
+  private async waitForLock(path: string, options: LockOptions): Promise<HeldLock> {
     const { surroundings } = this.calls;
     const { signal, waitMs = Number.POSITIVE_INFINITY } = options;
     let calls: Calls | null = null;
@@ -496,32 +599,32 @@ export class Client {
     let lease: Lease | null = null;
     for (let hasWaited = false; ; ) {
       try {
-        const leftMs = () => Math.max(0, endsAtMs - surroundings.nowMs());
-        // A single try is bounded like any other call, a wait by its own end.
-        const timeoutMs = () => (waitMs === 0 ? options.timeoutMs : timeoutOfWait(leftMs()));
+        const remainingMs = () => Math.max(0, endsAtMs - surroundings.nowMs());
+        // With `waitMs: 0` the normal timeout applies. Otherwise the remaining wait sets it.
+        const timeoutMs = () => (waitMs === 0 ? options.timeoutMs : timeoutOfWait(remainingMs()));
         const bounded = hasWaited ? { ...options, timeoutMs: timeoutMs() } : options;
         lease ??= await this.grant(bounded, { outlastsOutages: true });
         hasWaited = true;
-        const wish = { ...options, timeoutMs: timeoutMs(), waitMs: leftMs() };
-        // Begins with the node that has granted the lease: another one may hang.
+        const request = { ...options, timeoutMs: timeoutMs(), waitMs: remainingMs() };
+        // Starts at the node that granted the lease, because it is known to respond.
         calls ??= this.calls.apart();
-        const acquired = await acquire(calls, { lease, path }, wish);
+        const acquired = await acquire(calls, { lease, path }, request);
         return { ...acquired, lease: await lease.afterWait(options) };
       } catch (error) {
         const isLost = isClientError(error, "lease_not_found");
         const hasTime = !signal?.aborted && surroundings.nowMs() < endsAtMs;
-        const goesOn = hasTime && (isLost || (hasWaited && mayPass(error)));
-        if (lease !== null && (isLost || !goesOn)) {
+        const shouldRetry = hasTime && (isLost || (hasWaited && mayPass(error)));
+        if (lease !== null && (isLost || !shouldRetry)) {
           await lease.abandon();
           lease = null;
         }
-        if (!goesOn) throw error;
+        if (!shouldRetry) throw error;
       }
       await pause(surroundings, surroundings.random() * REOPEN_MS_MAX, signal);
     }
   }
 }
 
-interface Held extends Acquired {
+interface HeldLock extends Acquired {
   readonly lease: Lease;
 }

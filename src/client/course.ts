@@ -1,16 +1,18 @@
-/** Remembers a call from try to try, and concludes what is true of all its tries. */
+/** Tracks the attempts of a call, decides whether to retry, and builds the final error. */
 import type { Call } from "./call";
 import type { ClientError } from "./errors";
 import { fault, isDenial, type Tried } from "./faults";
 
-/** Decided by the replicated state, under the call's own key: so for every try of it. */
-const DECIDED: ReadonlySet<string> = new Set(["precondition_failed", "idempotency_mismatch"]);
+/** These results are cached under the idempotency key, so they hold for every attempt. */
+const CACHED_CODES: ReadonlySet<string> = new Set(["precondition_failed", "idempotency_mismatch"]);
 
-/** No other try is made, whatever the failure says of itself: a lock is waited for at the node. */
-const FINAL: ReadonlySet<string> = new Set(["aborted", "wrong_cluster", "lock_held"]);
+/** These errors are never retried. For `lock_held`, the node has already waited for the lock. */
+const FINAL_CODES: ReadonlySet<string> = new Set(["aborted", "wrong_cluster", "lock_held"]);
 
-/** Failures without an answer of a node: no server, another one, or one that rejects this page. */
-const ABSENT: ReadonlySet<string> = new Set([
+/**
+ * Failures that mean no node was reached: no server, a server other than Balsa, or a CORS error.
+ */
+const NO_NODE_CODES: ReadonlySet<string> = new Set([
   "unreachable",
   "unexpected_answer",
   "forbidden_origin",
@@ -18,17 +20,17 @@ const ABSENT: ReadonlySet<string> = new Set([
 
 /** Whether a failure is specific to the endpoint, so that another one may succeed. */
 export const isNodeFailure = ({ code, facts }: ClientError): boolean =>
-  ABSENT.has(code) || code === "no_answer" || (facts.status ?? 0) >= 500;
+  NO_NODE_CODES.has(code) || code === "no_answer" || (facts.status ?? 0) >= 500;
 
 export class Course {
   failures = 0;
-  /** Whether an earlier try may have been applied, though nobody has said so. */
-  private isInDoubt = false;
-  /** The last failure of an endpoint that could be connected to. */
-  private told: ClientError | null = null;
-  /** The failures of endpoints where no node was met. */
-  private readonly absences = new Map<string, ClientError>();
-  private hasMetNode = false;
+  /** Whether an earlier attempt has an unknown outcome. */
+  private mayBeApplied = false;
+  /** The most recent failure other than `unreachable`. */
+  private lastFailure: ClientError | null = null;
+  /** The last failure of each endpoint where no node was reached. */
+  private readonly noNodeFailures = new Map<string, ClientError>();
+  private hasReachedNode = false;
   private readonly failedEndpoints = new Set<string | null>();
 
   constructor(
@@ -36,43 +38,43 @@ export class Course {
     private readonly endpointCount: number,
   ) {}
 
-  /** Whether every endpoint was tried, and no node was met. */
+  /** Whether every endpoint was tried without reaching a node. */
   get isNobodyThere(): boolean {
-    return !this.hasMetNode && this.absences.size === this.endpointCount;
+    return !this.hasReachedNode && this.noNodeFailures.size === this.endpointCount;
   }
 
-  /** A try of this call at `endpoint`, through `proxy` if there is one. */
+  /** Describes an attempt of this call at `endpoint`. */
   tryAt(endpoint: string, proxy: string | null = null): Tried {
     const { idempotencyKey = null, repetition } = this.call;
     return { endpoint, idempotencyKey, isRead: repetition === "read", proxy };
   }
 
-  /** Notes a failed try; true where another may follow. */
-  goesOnAfter(failed: ClientError): boolean {
-    const { endpoint, outcome, retryable } = failed.facts;
+  /** Records a failed attempt and returns whether to retry. */
+  goesOnAfter(failure: ClientError): boolean {
+    const { endpoint, outcome, retryable } = failure.facts;
     this.failures++;
     this.failedEndpoints.add(endpoint);
-    if (failed.code !== "unreachable") this.told = failed;
-    if (FINAL.has(failed.code)) return false;
-    if (ABSENT.has(failed.code)) {
-      this.absences.set(endpoint ?? "", failed);
+    if (failure.code !== "unreachable") this.lastFailure = failure;
+    if (FINAL_CODES.has(failure.code)) return false;
+    if (NO_NODE_CODES.has(failure.code)) {
+      this.noNodeFailures.set(endpoint ?? "", failure);
     } else {
-      this.hasMetNode = true;
+      this.hasReachedNode = true;
     }
-    const mayBeMadeTwice = outcome === "unknown" && this.call.repetition === "repeatable";
-    const mayHelp = retryable || mayBeMadeTwice || this.mayDifferElsewhere(failed);
-    const goesOn = mayHelp && !this.hasStrangersOnly;
-    if (goesOn && outcome === "unknown") this.isInDoubt = true;
-    return goesOn;
+    const isSafeToRepeat = outcome === "unknown" && this.call.repetition === "repeatable";
+    const mayHelp = retryable || isSafeToRepeat || this.maySucceedElsewhere(failure);
+    const shouldRetry = mayHelp && !this.hasOnlyOtherServers;
+    if (shouldRetry && outcome === "unknown") this.mayBeApplied = true;
+    return shouldRetry;
   }
 
-  /** What to say of the call after its `last` failure: an outcome that is true of all its tries. */
+  /** Returns the error to throw. Its outcome accounts for all attempts, not only the `last`. */
   conclusion(last: ClientError): ClientError {
-    const said = this.told ?? this.nobodyReached(last);
-    const { detail, endpoint, outcome, status } = said.facts;
-    if (!this.isInDoubt || outcome === "unknown" || DECIDED.has(said.code)) return said;
-    const isOwn = said.code === "aborted" || said.code === "wrong_cluster";
-    return fault(isOwn ? said.code : "outcome_unknown", this.tryAt(endpoint ?? ""), {
+    const error = this.lastFailure ?? this.unreachableError(last);
+    const { detail, endpoint, outcome, status } = error.facts;
+    if (!this.mayBeApplied || outcome === "unknown" || CACHED_CODES.has(error.code)) return error;
+    const keepsCode = error.code === "aborted" || error.code === "wrong_cluster";
+    return fault(keepsCode ? error.code : "outcome_unknown", this.tryAt(endpoint ?? ""), {
       detail: `${detail}; an earlier try may have been applied`,
       outcome: "unknown",
       retryable: false,
@@ -80,22 +82,24 @@ export class Course {
     });
   }
 
-  /** Whether a failure that its node calls final is worth one try at each other endpoint. */
-  private mayDifferElsewhere(failed: ClientError): boolean {
+  /** Whether a non-retryable failure should still be tried once on each other endpoint. */
+  private maySucceedElsewhere(failure: ClientError): boolean {
     if (this.failedEndpoints.size === this.endpointCount) return false;
-    if (isDenial(failed)) return this.call.confirmsDenial === true;
-    return this.call.repetition === "read" && isNodeFailure(failed);
+    if (isDenial(failure)) return this.call.confirmsDenial === true;
+    return this.call.repetition === "read" && isNodeFailure(failure);
   }
 
-  /** Waiting is in vain then: a gateway's 502 passes when its node is back, a log-in page stays. */
-  private get hasStrangersOnly(): boolean {
-    const stays = ({ code, facts }: ClientError) =>
+  /**
+   * Whether all endpoints are other servers. A gateway's 502 is temporary, but a login page is not.
+   */
+  private get hasOnlyOtherServers(): boolean {
+    const isPermanent = ({ code, facts }: ClientError) =>
       code !== "unreachable" && (facts.status ?? 0) < 500;
-    return this.isNobodyThere && [...this.absences.values()].every(stays);
+    return this.isNobodyThere && [...this.noNodeFailures.values()].every(isPermanent);
   }
 
-  private nobodyReached({ facts }: ClientError): ClientError {
-    const reasons = [...this.absences.values()].map(({ facts: { detail } }) => detail);
+  private unreachableError({ facts }: ClientError): ClientError {
+    const reasons = [...this.noNodeFailures.values()].map(({ facts: { detail } }) => detail);
     return fault("unreachable", this.tryAt(facts.endpoint ?? ""), {
       detail: `no node can be reached: ${reasons.join(", ")}`,
       outcome: "not_applied",

@@ -1,10 +1,10 @@
-/** Which nodes a client asks, and whom it asks next. */
+/** Parses endpoints and rotates through them. */
 
 export type Scheme = "http" | "https";
 
-/** `host:port` or an `http(s)` URL in its one spelling; null for anything else. */
-export function parseEndpoint(written: string, scheme: Scheme = "http"): string | null {
-  const trimmed = written.trim();
+/** Normalizes `host:port` or an `http(s)` URL to an origin. Returns null for anything else. */
+export function parseEndpoint(input: string, scheme: Scheme = "http"): string | null {
+  const trimmed = input.trim();
   const text = /^https?:\/\//i.test(trimmed) ? trimmed : `${scheme}://${trimmed}`;
   if (!URL.canParse(text)) return null;
   const url = new URL(text);
@@ -14,19 +14,19 @@ export function parseEndpoint(written: string, scheme: Scheme = "http"): string 
 }
 
 /**
- * The endpoints in turn. Whoever answered last is asked first: nobody needs to know who leads, and
- * a dead node is not tried again by every call.
+ * A rotation of endpoints. The client stays with an endpoint until it fails, so calls do not keep
+ * retrying a dead node. Any node can serve a request, so the client does not track the leader.
  */
 export class Endpoints {
   readonly all: readonly string[];
-  private turn = 0;
+  private index = 0;
 
   /**
-   * `scheme` is for those without one. **Errors**: `TypeError` for an endpoint that is none, or
-   * where there are none at all.
+   * `scheme` is the default for endpoints without one. Throws a `TypeError` for an invalid endpoint
+   * or an empty list.
    */
   constructor(texts: readonly string[], scheme?: Scheme) {
-    // Programs take them from their environment: one text for all, or nothing.
+    // An environment variable passed here by mistake is a string or undefined.
     if (typeof texts !== "object") throw new TypeError("endpoints must be a list of texts");
     const parsed = texts.map((text) => {
       const endpoint = typeof text === "string" ? parseEndpoint(text, scheme) : null;
@@ -42,22 +42,22 @@ export class Endpoints {
     if (this.all.length === 0) throw new TypeError("a client needs at least one endpoint");
   }
 
-  /** All of them, in the order in which they are asked from here on. */
+  /** All endpoints, starting with the current one. */
   get inTurn(): readonly string[] {
-    const place = this.turn % this.all.length;
-    return [...this.all.slice(place), ...this.all.slice(0, place)];
+    const start = this.index % this.all.length;
+    return [...this.all.slice(start), ...this.all.slice(0, start)];
   }
 
   get current(): string {
-    return this.all[this.turn % this.all.length] ?? "";
+    return this.all[this.index % this.all.length] ?? "";
   }
 
   moveTo(endpoint: string): void {
-    this.turn = this.all.indexOf(endpoint);
+    this.index = this.all.indexOf(endpoint);
   }
 
-  /** Away from `failed`; a call that comes late finds that another has already moved on. */
+  /** Advances to the next endpoint, unless a concurrent call has already moved past `failed`. */
   leave(failed: string): void {
-    if (this.current === failed) this.turn = (this.turn + 1) % this.all.length;
+    if (this.current === failed) this.index = (this.index + 1) % this.all.length;
   }
 }

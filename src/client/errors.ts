@@ -1,70 +1,72 @@
 /**
- * What a call throws when it is not answered as asked: a `ClientError`, told apart by its `code`.
- * Codes of the API mean what they mean there; six more are the client's own.
+ * A failed call throws a `ClientError`, identified by its `code`. The codes are those of the HTTP
+ * API, plus six that the client adds.
  */
 
 import type { Outcome, RequestErrorCode } from "../model/errors";
 import type { Staleness } from "./answers";
 
-/** What can go wrong before a node has answered, or with what it answered. */
-type OwnErrorCode =
-  /** No endpoint could be connected to: nothing has left this process. */
+/** Error codes that only the client produces. */
+type ClientOnlyErrorCode =
+  /** No endpoint accepted a connection, so nothing was sent. */
   | "unreachable"
-  /** The request left, and the connection broke or the time was up. */
+  /** The request was sent, but the connection broke or timed out. */
   | "no_answer"
-  /** What answered speaks no Balsa, or a newer one. */
+  /** The response came from a server other than Balsa, or from an incompatible newer release. */
   | "unexpected_answer"
-  /** An endpoint belongs to another cluster than the one that answered first. */
+  /** An endpoint belongs to a different cluster than the one that responded first. */
   | "wrong_cluster"
-  /** The caller's own signal ended the call. */
+  /** The caller's signal aborted the call. */
   | "aborted"
-  /** The value that was read does not fit the caller's schema. */
+  /** A value does not match the caller's schema. */
   | "invalid_value";
 
-export type ClientErrorCode = RequestErrorCode | OwnErrorCode;
+export type ClientErrorCode = RequestErrorCode | ClientOnlyErrorCode;
 
-/** What every error says. */
+/** Details that every error has. */
 export interface ClientErrorFacts {
-  /** What happened and to what, in one sentence. */
+  /** A one-sentence description of the failure. */
   readonly detail: string;
-  /** What became of the write, all tries considered; null for reads. */
+  /** Whether the write was applied, considering all attempts. Null for reads. */
   readonly outcome: Outcome;
-  /** Whether the same call may simply be made again. */
+  /** Whether it is safe to retry the call. */
   readonly retryable: boolean;
-  /** Who was asked last; null where nobody was. */
+  /** The endpoint of the last attempt, or null if nothing was sent. */
   readonly endpoint: string | null;
-  /** The HTTP status of the last answer; null where there was none. */
+  /** The HTTP status of the last response, or null if there was none. */
   readonly status: number | null;
-  /** With writes: under this key another call finds out, or finishes, what this one began. */
+  /** The idempotency key of a write. Retry with it to complete the write or get its result. */
   readonly idempotencyKey?: string;
 }
 
-/** What a schema finds wrong with a value. */
+/** A validation failure reported by a schema. */
 export interface SchemaIssue {
   readonly message: string;
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
 
-interface OwnFacts {
-  /** How old that news may be. */
+interface FactsByCode {
+  /** The maximum age of the read. */
   readonly key_not_found: { readonly staleness: Staleness };
-  /** The key's present revision, 0 where absent. */
+  /** The key's current revision, or 0 if it does not exist. */
   readonly precondition_failed: { readonly currentRevision: number };
-  /** How long the node asks to be left alone. */
+  /** How long to wait before retrying. */
   readonly overloaded: { readonly retryAfterMs: number };
   /** The holder's key and token. */
   readonly lock_held: { readonly holder?: string; readonly token?: number };
-  /** The oldest revision that can be read, where one was asked for. */
+  /** The oldest revision that can still be read. */
   readonly compacted: { readonly compactedRevision?: number };
-  /** What the schema found. */
+  /** The validation failures. */
   readonly invalid_value: { readonly issues: readonly SchemaIssue[] };
-  /** In bytes; absent where the node hung up before it had looked. */
+  /**
+   * Sizes in bytes. They are missing if the node closed the connection before reading the request.
+   */
   readonly too_large: { readonly limit?: number; readonly actual?: number };
 }
 type FactsOf<Code extends ClientErrorCode> = ClientErrorFacts &
-  (Code extends keyof OwnFacts ? OwnFacts[Code] : unknown);
+  (Code extends keyof FactsByCode ? FactsByCode[Code] : unknown);
 
-/** One kind of failure. `ClientError` is the union of them all. */
+/** An error with one specific code. `ClientError` is the union over all codes. */
 export class BalsaError<Code extends ClientErrorCode> extends Error {
   override readonly name = "BalsaError";
   constructor(
@@ -75,19 +77,24 @@ export class BalsaError<Code extends ClientErrorCode> extends Error {
   }
 }
 
-/** Everything that a call throws: `switch (error.code)` narrows the facts. */
+/** The error that calls throw. `switch (error.code)` narrows the type of `facts`. */
 export type ClientError = { [Code in ClientErrorCode]: BalsaError<Code> }[ClientErrorCode];
 /** The same class, for `error instanceof ClientError`. */
 export const ClientError = BalsaError as abstract new (...facts: never[]) => ClientError;
 
-/** Whether `error` came out of a call; with `code`, whether it is that one. */
+/**
+ * Returns whether `error` is a `ClientError`, optionally with a specific `code`.
+ *
+ * @example
+ * if (isClientError(error, "precondition_failed")) console.log(error.facts.currentRevision);
+ */
 export function isClientError(error: unknown): error is ClientError;
 export function isClientError<Code extends ClientErrorCode>(
   error: unknown,
   code: Code,
 ): error is Extract<ClientError, { readonly code: Code }>;
 export function isClientError(error: unknown, code?: ClientErrorCode): boolean {
-  // By name: a program may have a copy of this package for `import` and one for `require`.
-  const isOne = error instanceof Error && error.name === "BalsaError" && "code" in error;
-  return isOne && (code === undefined || error.code === code);
+  // Compares names, because `import` and `require` can load separate copies of the class.
+  const isBalsaError = error instanceof Error && error.name === "BalsaError" && "code" in error;
+  return isBalsaError && (code === undefined || error.code === code);
 }

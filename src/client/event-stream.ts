@@ -1,4 +1,4 @@
-/** Streams of server-sent events: opened on whichever endpoint gives one, and read as they come. */
+/** Opens, reads and reconnects streams of server-sent events. */
 import { createParser, type EventSourceMessage } from "eventsource-parser";
 import type { Attempt, CallOptions } from "./call";
 import type { Calls } from "./calls";
@@ -11,40 +11,40 @@ import { pause } from "./surroundings";
 
 const EVENT_STREAM = "text/event-stream";
 
-/** What a stream is asked of an endpoint. */
+/** The request that opens a stream. */
 export interface EventsRequest {
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** A stream that has begun. */
+/** An open stream of server-sent events. */
 export class EventStream {
-  /** Why it ended, once it has. */
+  /** Why the stream closed. Valid after `events` has finished. */
   reason = "the stream ended";
 
   constructor(
     readonly endpoint: string,
     readonly node: number,
     private readonly body: ReadableStream<Uint8Array>,
-    private readonly silence: SilenceTimer,
+    private readonly idleTimer: IdleTimer,
   ) {}
 
-  /** Ends with the stream, or when the caller leaves the loop. */
+  /** Yields events until the stream closes or the caller exits the loop. */
   async *events(): AsyncGenerator<EventSourceMessage, void, undefined> {
     const utf8 = new TextDecoder();
-    const heard: EventSourceMessage[] = [];
-    const parser = createParser({ onEvent: (event) => heard.push(event) });
+    const pending: EventSourceMessage[] = [];
+    const parser = createParser({ onEvent: (event) => pending.push(event) });
     // Not every browser can iterate over a stream.
     const reader = this.body.getReader();
     try {
       for (;;) {
-        const { done, value } = await this.silence.during(reader.read());
+        const { done, value } = await this.idleTimer.during(reader.read());
         if (done) return;
         parser.feed(utf8.decode(value, { stream: true }));
-        yield* heard.splice(0);
+        yield* pending.splice(0);
       }
     } catch (error) {
-      this.reason = this.silence.isOver
+      this.reason = this.idleTimer.hasExpired
         ? `nothing was heard for ${SILENCE_MS_MAX / 1_000} s`
         : reasonOf(error);
     } finally {
@@ -53,37 +53,37 @@ export class EventStream {
   }
 
   close(): void {
-    this.silence.end();
+    this.idleTimer.end();
   }
 }
 
 /**
- * Opens a stream on whichever endpoint gives one; answers why none did where another try may help.
- * **Errors**: `ClientError` where none ever will.
+ * Opens a stream on the first endpoint that accepts it. Returns transient errors and throws
+ * permanent ones.
  */
 export async function openEvents(
   calls: Calls,
   options: CallOptions,
-  requestOf: (attempt: Attempt) => EventsRequest,
+  buildRequest: (attempt: Attempt) => EventsRequest,
 ): Promise<EventStream | ClientError> {
   const { surroundings } = calls;
-  const silence = new SilenceTimer((end) => surroundings.after(SILENCE_MS_MAX, end));
-  const ends = options.signal === undefined ? [] : [options.signal];
+  const idleTimer = new IdleTimer((end) => surroundings.after(SILENCE_MS_MAX, end));
+  const signals = options.signal === undefined ? [] : [options.signal];
   const send = (attempt: Attempt) => {
-    const { headers, path } = requestOf(attempt);
+    const { headers, path } = buildRequest(attempt);
     return openStream(attempt, {
       path,
       headers: { accept: EVENT_STREAM, ...headers },
       type: EVENT_STREAM,
-      numberIn: "x-balsa-node",
+      numberHeader: "x-balsa-node",
     });
   };
   try {
     const { data } = await calls.run(
       { repetition: "read", shape: streamShape, send },
-      { ...options, signal: AbortSignal.any([...ends, silence.signal]) },
+      { ...options, signal: AbortSignal.any([...signals, idleTimer.signal]) },
     );
-    return new EventStream(data.endpoint, data.number, data.body, silence);
+    return new EventStream(data.endpoint, data.number, data.body, idleTimer);
   } catch (error) {
     if (!isClientError(error) || !(isTransient(error) || error.code === "aborted")) throw error;
     return error;
@@ -95,39 +95,40 @@ export const isTransient = (error: ClientError): boolean =>
   error.facts.retryable || error.code === "wrong_cluster" || isNodeFailure(error);
 
 export interface HearOptions extends CallOptions {
-  /** Told why the connection broke, or why none is found; it goes on by itself. */
+  /** Called with the reason when the connection breaks or reconnecting fails. Retries continue. */
   readonly onLost?: ((reason: string) => void) | undefined;
 }
 
 /**
- * Yields what `hear` reads from a stream, and opens another one when that ends; `hear` returns why.
- * **Errors**: those of `hear`, and `ClientError` where no stream can be opened at the beginning.
+ * Yields the items that `read` produces from a stream, and reconnects when the stream closes.
+ * `read` returns the reason for the close. Throws errors from `read`, and a `ClientError` if the
+ * first connection fails.
  */
-export async function* hearOn<Told>(
+export async function* hearOn<Item>(
   calls: Calls,
   { onLost = () => {}, ...options }: HearOptions,
   {
-    hear,
+    read,
     isBoundToCluster = false,
-    requestOf,
+    buildRequest,
   }: {
     /** Whether the loop throws `wrong_cluster` instead of continuing after a restore. */
     readonly isBoundToCluster?: boolean;
-    readonly hear: (stream: EventStream) => AsyncGenerator<Told, string, undefined>;
-    readonly requestOf: (attempt: Attempt) => EventsRequest;
+    readonly read: (stream: EventStream) => AsyncGenerator<Item, string, undefined>;
+    readonly buildRequest: (attempt: Attempt) => EventsRequest;
   },
-): AsyncGenerator<Told, void, undefined> {
+): AsyncGenerator<Item, void, undefined> {
   const { endpoints, surroundings } = calls;
   const { signal } = options;
-  for (let hasBegun = false; !signal?.aborted; ) {
-    const opened = await openEvents(calls, options, requestOf);
+  for (let hasConnected = false; !signal?.aborted; ) {
+    const opened = await openEvents(calls, options, buildRequest);
     if (signal?.aborted) return;
     if (opened instanceof Error) {
-      if (!hasBegun || (isBoundToCluster && opened.code === "wrong_cluster")) throw opened;
+      if (!hasConnected || (isBoundToCluster && opened.code === "wrong_cluster")) throw opened;
       onLost(opened.message);
     } else {
-      hasBegun = true;
-      const reason = yield* hear(opened);
+      hasConnected = true;
+      const reason = yield* read(opened);
       if (signal?.aborted) return;
       endpoints.leave(opened.endpoint);
       onLost(reason);
@@ -136,11 +137,11 @@ export async function* hearOn<Told>(
   }
 }
 
-/** Aborts a stream on which nothing is heard any more, not even a beat. */
-class SilenceTimer {
+/** Aborts a stream that receives no data, not even heartbeats. */
+class IdleTimer {
   private readonly aborter = new AbortController();
-  /** Whether it was the silence that ended the stream. */
-  isOver = false;
+  /** Whether the idle timeout closed the stream. */
+  hasExpired = false;
 
   constructor(private readonly after: (end: () => void) => () => void) {}
 
@@ -148,16 +149,16 @@ class SilenceTimer {
     return this.aborter.signal;
   }
 
-  /** Counts only while it waits for `heard`, so that the caller may handle an event slowly. */
-  async during<Heard>(heard: Promise<Heard>): Promise<Heard> {
-    const takeBack = this.after(() => {
-      this.isOver = true;
+  /** Runs the timer only while awaiting `pending`, so that a slow consumer does not trigger it. */
+  async during<Result>(pending: Promise<Result>): Promise<Result> {
+    const cancelTimer = this.after(() => {
+      this.hasExpired = true;
       this.aborter.abort();
     });
     try {
-      return await heard;
+      return await pending;
     } finally {
-      takeBack();
+      cancelTimer();
     }
   }
 

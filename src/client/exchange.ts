@@ -1,13 +1,13 @@
-/** One try of a call on the wire: knows whether anything may have left, and who answered. */
+/** Performs one HTTP request, tracks whether it was sent, and checks that a node responded. */
 import type { Staleness } from "./answers";
 import type { KnownCluster } from "./known-cluster";
 import { describeAnswer } from "./stranger";
 import type { Fetch } from "./surroundings";
 
-/** The types of a node's answers that are no streams. */
+/** The media types of a node's non-streaming responses. */
 const JSON_TYPES: readonly string[] = ["application/json", "application/problem+json"];
 
-/** An answer that no node gives; the message describes it. */
+/** The response did not come from a Balsa node. The message describes it. */
 export class StrangerError extends Error {
   override readonly name = "StrangerError";
   constructor(
@@ -18,7 +18,7 @@ export class StrangerError extends Error {
   }
 }
 
-/** A server answers, but a browser keeps its answers from pages of `origin`. */
+/** The server responds, but CORS prevents pages of `origin` from reading the response. */
 export class ForeignPageError extends Error {
   override readonly name = "ForeignPageError";
   constructor(readonly origin: string) {
@@ -29,31 +29,31 @@ export class ForeignPageError extends Error {
 export interface ExchangeOptions {
   readonly fetch: Fetch;
   readonly readJson: (json: string) => unknown;
-  /** Of the web page that the client runs in; null elsewhere. */
+  /** The origin of the web page that the client runs in, or null outside a browser. */
   readonly pageOrigin: string | null;
   readonly cluster: KnownCluster;
   readonly signal: AbortSignal;
-  /** Nothing may repeat the call: see `Repetition`. */
+  /** Whether the request must never be sent twice. See `RetryPolicy`. */
   readonly isOnce: boolean;
-  /** What has become of a try that fails does not matter. */
+  /** Whether the call is a read, for which the outcome of a failed attempt does not matter. */
   readonly isRead: boolean;
 }
 
 export class Exchange {
-  /** Whether a byte may have left this process. */
+  /** Whether any part of the request may have been sent. */
   isSent = false;
 
   constructor(private readonly options: ExchangeOptions) {}
 
-  /** What the body of an answer says. **Errors**: `SyntaxError`; those of reading it. */
+  /** Reads and parses a JSON body. Throws a `SyntaxError` if it is malformed. */
   async read(response: Response): Promise<unknown> {
     return this.options.readJson(await response.text());
   }
 
   /**
-   * Sends a request and returns the answer of a node, whose body is JSON or, if it succeeds, of
-   * `type`. **Errors**: `StrangerError`; `ForeignPageError`; those of `fetch`; `TypeError` for a
-   * header that cannot be sent, with `isSent` still false.
+   * Sends a request and returns the node's response. Its body is JSON or, on success, of `type`.
+   * Throws `UnexpectedServerError`, `CorsError` or any error of `fetch`. An invalid header throws a
+   * `TypeError` and leaves `isSent` false.
    */
   async ask(url: string, init: RequestInit, type?: string): Promise<Response> {
     const { cluster, fetch, isOnce, isRead, signal } = this.options;
@@ -61,58 +61,58 @@ export class Exchange {
     const isGet = (init.method ?? "GET") === "GET";
     // A node of another cluster then refuses a write before it is applied there.
     if (!isGet && cluster.id !== null) headers.set("x-balsa-cluster", cluster.id);
-    // When a connection that is used again breaks, Bun sends GET, PUT and DELETE a second time and
-    // reports that try alone: "refused", or a node's "not applied", would say nothing of the first
-    // one. On a connection of its own a request is sent once.
-    const isAlone = isOnce || !(isRead || isGet || init.method === "POST");
-    // Whoever closes a connection first keeps its port for a minute: that had better be the node.
-    if (isAlone) headers.set("connection", "close");
+    // When a reused connection breaks, Bun resends GET, PUT and DELETE and reports only the second
+    // attempt, which hides the outcome of the first. On a dedicated connection a request is sent
+    // once.
+    const needsOwnConnection = isOnce || !(isRead || isGet || init.method === "POST");
+    // The node should close first, because the side that does holds its port in TIME_WAIT.
+    if (needsOwnConnection) headers.set("connection", "close");
     this.isSent = true;
-    // In capitals a node cannot tell U+FFFD from bytes that were not UTF-8, and refuses both.
+    // Nodes reject an uppercase %EF%BF%BD (U+FFFD), because it can also stand for invalid UTF-8.
     const sent = fetch(url.replaceAll("%EF%BF%BD", "%ef%bf%bd"), {
       ...init,
       headers,
       signal,
-      // Nodes never redirect. A write must not follow somebody else's redirect to a third server.
+      // Nodes never redirect, and a write must not follow another server's redirect.
       redirect: "manual",
-      ...(isAlone && { keepalive: false }),
+      ...(needsOwnConnection && { keepalive: false }),
     });
     const response = await sent.catch((thrown) => this.explain(thrown, new URL(url).origin));
-    if (isOfNode(response, type)) return response;
+    if (isNodeResponse(response, type)) return response;
     throw new StrangerError(await describeAnswer(response), response.status);
   }
 
   /**
-   * Throws what `fetch` has thrown, or a `ForeignPageError`. A browser gives no reason, so this
-   * asks whether the server answers at all, and then whether the page may read that.
+   * Rethrows the error of `fetch`, or throws a `CorsError`. Browsers hide the cause of a failure,
+   * so this checks whether the server responds without CORS but not with it.
    */
   private async explain(thrown: unknown, endpoint: string): Promise<never> {
     const { cluster, fetch, pageOrigin, signal } = this.options;
-    // Where the page has read an answer of this cluster, a failure is one of the connection.
+    // An earlier response from this cluster proves that CORS is not the cause.
     if (pageOrigin === null || cluster.id !== null) throw thrown;
-    const isAnswered = (mode: "cors" | "no-cors") =>
+    const responds = (mode: "cors" | "no-cors") =>
       fetch(`${endpoint}/livez`, { mode, signal }).then(
         () => true,
         () => false,
       );
-    if (!(await isAnswered("no-cors")) || (await isAnswered("cors"))) throw thrown;
+    if (!(await responds("no-cors")) || (await responds("cors"))) throw thrown;
     throw new ForeignPageError(pageOrigin);
   }
 }
 
-function isOfNode({ headers, ok, status }: Response, type: string | undefined): boolean {
+function isNodeResponse({ headers, ok, status }: Response, type: string | undefined): boolean {
   const contentType = headers.get("content-type");
-  // Bun itself refuses what is too large, without a body, before the node has seen it.
+  // Bun rejects an oversized request with an empty response before the node sees it.
   if (contentType === null) return status === 413 || status === 431;
   const mediaType = contentType.split(";", 1)[0]?.trim().toLowerCase() ?? "";
   if (ok && type !== undefined) return mediaType === type;
   return (ok || status >= 400) && JSON_TYPES.includes(mediaType);
 }
 
-/** How old an answer may be, as its header says; null for one that is not stale. */
+/** Parses the staleness header. Returns null for a linearizable read. */
 export function stalenessOf({ headers }: Response): Staleness {
-  const said = headers.get("x-balsa-staleness-ms");
-  if (said === null) return null;
-  const ageMs = Number(said);
+  const header = headers.get("x-balsa-staleness-ms");
+  if (header === null) return null;
+  const ageMs = Number(header);
   return Number.isFinite(ageMs) ? ageMs : "unknown";
 }

@@ -1,4 +1,4 @@
-/** Reads off a try that failed which error it is. */
+/** Converts failed attempts into `ClientError`s. */
 import { type Outcome, REQUEST_ERROR_CODES, type RequestErrorCode } from "../model/errors";
 import type { Staleness } from "./answers";
 import type { Reply } from "./call";
@@ -8,17 +8,17 @@ import { BalsaError, type ClientError, type ClientErrorCode, isClientError } fro
 import { ForeignPageError, StrangerError, stalenessOf } from "./exchange";
 import { quotable } from "./stranger";
 
-/** Whose try it was, for the words of its failure. */
+/** The details of an attempt that its error reports. */
 export interface Tried {
   readonly endpoint: string;
-  /** A failed read has no outcome, and may be asked again. */
+  /** A failed read has no outcome and is safe to retry. */
   readonly isRead: boolean;
   readonly idempotencyKey: string | null;
   /** The HTTP proxy between the client and the endpoint. */
   readonly proxy: string | null;
 }
 
-/** For a failure of a stream or a lease, which no single try explains. */
+/** Builds the context for an error of a stream or lease, which belongs to no single attempt. */
 export const readingFrom = (endpoint: string): Tried => ({
   endpoint,
   isRead: true,
@@ -26,15 +26,15 @@ export const readingFrom = (endpoint: string): Tried => ({
   proxy: null,
 });
 
-/** The endpoint, and whoever may have answered in its place. */
-const placeOf = ({ endpoint, proxy }: Tried): string =>
+/** Formats the endpoint and its proxy, which may have sent the response. */
+const describeEndpoint = ({ endpoint, proxy }: Tried): string =>
   proxy === null ? endpoint : `${endpoint} through the proxy ${proxy}`;
 
 const isKnown = (code: string): code is RequestErrorCode =>
   REQUEST_ERROR_CODES.some((known) => known === code);
 
-/** What is particular to one failure. */
-interface Particulars {
+/** The details that are specific to one failure. */
+interface ErrorDetails {
   readonly detail: string;
   readonly outcome: Outcome;
   readonly retryable: boolean;
@@ -49,14 +49,14 @@ interface Particulars {
   readonly actual?: number;
 }
 
-/** The one place that builds an error, so that each has its facts. */
-export function fault(code: ClientErrorCode, tried: Tried, particulars: Particulars): ClientError {
-  const { currentRevision = 0, retryAfterMs = 0, staleness = null, ...rest } = particulars;
-  const { endpoint, idempotencyKey, isRead } = tried;
+/** Builds a `ClientError` with all the facts that its code requires. */
+export function fault(code: ClientErrorCode, attempt: Tried, details: ErrorDetails): ClientError {
+  const { currentRevision = 0, retryAfterMs = 0, staleness = null, ...rest } = details;
+  const { endpoint, idempotencyKey, isRead } = attempt;
   const facts = {
     status: null,
     ...rest,
-    outcome: isRead ? null : particulars.outcome,
+    outcome: isRead ? null : details.outcome,
     endpoint,
     ...(idempotencyKey !== null && { idempotencyKey }),
   };
@@ -72,7 +72,7 @@ export function fault(code: ClientErrorCode, tried: Tried, particulars: Particul
   }
 }
 
-/** What cannot be sent as it is. Nothing has left this process. */
+/** Builds the error for a request that the client rejects without sending it. */
 export const refused = (detail: string): ClientError =>
   new BalsaError("invalid_request", {
     detail,
@@ -92,26 +92,29 @@ export const causeOfDenial = ({ code, message }: ClientError): string =>
     ? `the token has expired, or its account was removed (${code}: ${message})`
     : `the account has lost its rights (${code}: ${message})`;
 
-/** A value does not fit the caller's schema. `outcome` is that of the write that returned it. */
+/**
+ * Builds the error for a schema mismatch. `outcome` is that of the write that returned the value.
+ */
 export function invalidValue(
   key: string,
   issues: readonly SchemaIssue[],
   outcome: Outcome,
 ): ClientError {
   const [{ message, path = [] } = { message: "no reason" }] = issues;
-  const place = path.map((part) => String(typeof part === "object" ? part.key : part)).join(".");
-  const detail = `the value of ${key} does not fit the schema: ${place && `${place}: `}${message}`;
+  const location = path.map((part) => String(typeof part === "object" ? part.key : part)).join(".");
+  const reason = location === "" ? message : `${location}: ${message}`;
+  const detail = `the value of ${key} does not fit the schema: ${reason}`;
   const facts = { detail, outcome, retryable: false, endpoint: null, status: null };
   return new BalsaError("invalid_value", { ...facts, issues });
 }
 
-/** The request was sent, and nothing came back. */
-export function noAnswer(tried: Tried, reason: string): ClientError {
-  const detail = `no answer from ${placeOf(tried)}: ${reason}`;
-  return fault("no_answer", tried, { detail, outcome: "unknown", retryable: tried.isRead });
+/** Builds the error for a request that was sent but got no response. */
+export function noAnswer(attempt: Tried, reason: string): ClientError {
+  const detail = `no answer from ${describeEndpoint(attempt)}: ${reason}`;
+  return fault("no_answer", attempt, { detail, outcome: "unknown", retryable: attempt.isRead });
 }
 
-/** Failures of connecting, as Bun and Node name them: no byte has left. */
+/** Error codes of Bun and Node for a failure to connect. Nothing was sent in these cases. */
 const NOT_SENT: Readonly<Record<string, string>> = {
   ECONNREFUSED: "connection refused",
   ENOTFOUND: "no such host",
@@ -120,22 +123,22 @@ const NOT_SENT: Readonly<Record<string, string>> = {
   ENETUNREACH: "no way to the network",
 };
 
-/** A connection that broke, in plain words. */
+/** Descriptions of the error codes for a broken connection. */
 const BROKEN: Readonly<Record<string, string>> = {
   ECONNRESET: "the connection broke",
   EPIPE: "the connection broke",
   ETIMEDOUT: "the connection timed out",
 };
 
-/** Failures of understanding an answer at all, as Bun and Node name them. */
-const NOT_UNDERSTOOD: readonly (readonly [code: RegExp, what: string])[] = [
+/** Error codes of Bun and Node for a response that cannot be parsed. */
+const NOT_UNDERSTOOD: readonly (readonly [code: RegExp, description: string])[] = [
   [/^(Malformed_HTTP|Invalid(HTTP|ContentLength)|HPE_|UND_ERR_HEADERS)/, "bytes that are no HTTP"],
   [/^(EPROTO|ERR_SSL_)/, "no TLS"],
   [/^(Zlib|Brotli|Zstd|Z_|ERR__ERROR)/, "a body that cannot be decompressed"],
 ];
 
-/** Why a certificate is not accepted, as Bun and Node name it: no request has left. */
-const NOT_TRUSTED: readonly (readonly [code: RegExp, what: string])[] = [
+/** Error codes of Bun and Node for a rejected certificate. Nothing was sent in these cases. */
+const NOT_TRUSTED: readonly (readonly [code: RegExp, description: string])[] = [
   [/CERT_HAS_EXPIRED/, "has expired"],
   [/CERT_NOT_YET_VALID/, "is not valid yet: compare the clocks"],
   [/ALTNAME_INVALID/, "is for another host"],
@@ -143,116 +146,123 @@ const NOT_TRUSTED: readonly (readonly [code: RegExp, what: string])[] = [
   [/CERT|SIGNATURE/, "is of no authority that this client trusts: name the right one as `ca`"],
 ];
 
-/** What `fetch` threw, or reading what it answered. */
-export function faultOfThrown(thrown: unknown, tried: Tried): ClientError {
-  if (thrown instanceof StrangerError) return unexpected(tried, thrown.message, thrown.status);
-  if (thrown instanceof ForeignPageError) return foreignPage(tried, thrown.origin);
-  if (thrown instanceof SyntaxError) return unexpected(tried, "200 with malformed JSON", 200);
-  const { code, syscall } = systemErrorIn(thrown);
-  const [, flaw] = NOT_TRUSTED.find(([pattern]) => pattern.test(code)) ?? [];
-  if (flaw !== undefined) {
-    const detail = `the certificate of ${placeOf(tried)} ${flaw} (${code})`;
-    // Another endpoint may have a better one.
+/** Converts an exception from `fetch` or from reading the response. */
+export function faultOfThrown(thrown: unknown, attempt: Tried): ClientError {
+  if (thrown instanceof StrangerError) return unexpected(attempt, thrown.message, thrown.status);
+  if (thrown instanceof ForeignPageError) return corsError(attempt, thrown.origin);
+  if (thrown instanceof SyntaxError) return unexpected(attempt, "200 with malformed JSON", 200);
+  const { code, syscall } = findSystemError(thrown);
+  const [, problem] = NOT_TRUSTED.find(([pattern]) => pattern.test(code)) ?? [];
+  if (problem !== undefined) {
+    const detail = `the certificate of ${describeEndpoint(attempt)} ${problem} (${code})`;
+    // Another endpoint may have a valid certificate.
     const facts = { detail, outcome: "not_applied", retryable: true } as const;
-    return fault("unexpected_answer", tried, facts);
+    return fault("unexpected_answer", attempt, facts);
   }
   const [, garbled] = NOT_UNDERSTOOD.find(([pattern]) => pattern.test(code)) ?? [];
-  if (garbled !== undefined) return unexpected(tried, `${garbled} (${code})`);
+  if (garbled !== undefined) return unexpected(attempt, `${garbled} (${code})`);
   const reason = NOT_SENT[code];
-  // Node names the system call: on a connection that stands, a host may become unreachable, too.
+  // An established connection can fail with the same codes, so check Node's system call name.
   const isConnecting = syscall === null || syscall === "connect" || syscall === "getaddrinfo";
-  if (reason === undefined || !isConnecting) return noAnswer(tried, reasonOf(thrown));
-  const detail = `${placeOf(tried)} (${reason})`;
-  return fault("unreachable", tried, { detail, outcome: "not_applied", retryable: true });
+  if (reason === undefined || !isConnecting) return noAnswer(attempt, reasonOf(thrown));
+  const detail = `${describeEndpoint(attempt)} (${reason})`;
+  return fault("unreachable", attempt, { detail, outcome: "not_applied", retryable: true });
 }
 
-/** Why a connection ended, in a few words. */
+/** Describes why a connection closed. */
 export const reasonOf = (thrown: unknown): string =>
-  BROKEN[systemErrorIn(thrown).code] ?? (thrown instanceof Error ? thrown.message : String(thrown));
+  BROKEN[findSystemError(thrown).code] ??
+  (thrown instanceof Error ? thrown.message : String(thrown));
 
-/** Bun names the failure itself, Node its cause; the code is empty where neither does. */
-function systemErrorIn(thrown: unknown): {
+/** Finds the system error code, which Bun puts on the error and Node on its `cause`. */
+function findSystemError(thrown: unknown): {
   readonly code: string;
   readonly syscall: string | null;
 } {
   if (!(thrown instanceof Error)) return { code: "", syscall: null };
-  if (!("code" in thrown && typeof thrown.code === "string")) return systemErrorIn(thrown.cause);
+  if (!("code" in thrown && typeof thrown.code === "string")) return findSystemError(thrown.cause);
   const isNamed = "syscall" in thrown && typeof thrown.syscall === "string";
   return { code: thrown.code, syscall: isNamed ? String(thrown.syscall) : null };
 }
 
-/** What is wrong with an answer; null where it is a success of the shape that was asked for. */
+/** Returns the error for a response, or null if it succeeded and has the expected shape. */
 export function faultOfReply(
   { data, error, response }: Reply,
   shape: Shape<unknown>,
-  tried: Tried,
+  attempt: Tried,
 ): ClientError | null {
-  if (!response.ok) return faultOfAnswer(response, error, tried);
+  if (!response.ok) return errorFromResponse(response, error, attempt);
   if (shape(data)) return null;
-  return withJson(tried, response, data);
+  return unexpectedJson(attempt, response, data);
 }
 
-/** What an answer that is no success says. */
-function faultOfAnswer(response: Response, body: unknown, tried: Tried): ClientError {
+/** Converts an error response. */
+function errorFromResponse(response: Response, body: unknown, attempt: Tried): ClientError {
   const { status } = response;
-  const problem = problemIn(body);
+  const problem = parseProblem(body);
   if (problem !== null) {
-    const retryAfterMs = retryAfterOf(response);
+    const retryAfterMs = parseRetryAfter(response);
     const staleness = stalenessOf(response);
-    const { code, ...particulars } = { ...problem, status, retryAfterMs, staleness };
-    if (isKnown(code)) return fault(code, tried, particulars);
-    const detail = `${placeOf(tried)} answered ${code}: ${particulars.detail}`;
-    return fault("unexpected_answer", tried, { ...particulars, detail });
+    const { code, ...details } = { ...problem, status, retryAfterMs, staleness };
+    if (isKnown(code)) return fault(code, attempt, details);
+    const detail = `${describeEndpoint(attempt)} answered ${code}: ${details.detail}`;
+    return fault("unexpected_answer", attempt, { ...details, detail });
   }
-  // Bun hangs up on a body or head beyond all measure before the application has seen it.
+  // Bun rejects an oversized body or header before the node sees the request.
   if (response.headers.get("content-type") === null) {
-    const detail = `the request is larger than ${placeOf(tried)} reads at all`;
-    return fault("too_large", tried, { detail, outcome: "not_applied", retryable: false, status });
+    const detail = `the request is larger than ${describeEndpoint(attempt)} reads at all`;
+    return fault("too_large", attempt, {
+      detail,
+      outcome: "not_applied",
+      retryable: false,
+      status,
+    });
   }
-  return withJson(tried, response, body);
+  return unexpectedJson(attempt, response, body);
 }
 
-/** Nodes say it in seconds; what stands between may say a date, which is as good as nothing. */
-function retryAfterOf({ headers }: Response): number {
+/** Parses `Retry-After` in seconds, as nodes send it. A date from a proxy is ignored. */
+function parseRetryAfter({ headers }: Response): number {
   const seconds = Number(headers.get("retry-after") ?? 0);
   return Number.isFinite(seconds) ? Math.max(0, 1_000 * seconds) : 0;
 }
 
-/** Nodes of one cluster may be started with different flags: a read goes on at another one. */
-function foreignPage(tried: Tried, origin: string): ClientError {
+/** Builds a CORS error. Reads are retryable, because another node may allow the origin. */
+function corsError(attempt: Tried, origin: string): ClientError {
   const detail =
-    `${tried.endpoint} answers, but not to web pages of ${origin}: ` +
+    `${attempt.endpoint} answers, but not to web pages of ${origin}: ` +
     `start its node with --allow-origin ${origin === "null" ? '"*"' : origin}`;
-  return fault("forbidden_origin", tried, {
+  return fault("forbidden_origin", attempt, {
     detail,
     outcome: "unknown",
-    retryable: tried.isRead,
+    retryable: attempt.isRead,
   });
 }
 
-/** Another endpoint may be the right one: a read goes on there. */
-function unexpected(tried: Tried, what: string, status?: number): ClientError {
-  const detail = `${placeOf(tried)} does not answer as a node of Balsa does: ${what}`;
-  const retryable = tried.isRead;
+/** Builds an `unexpected_answer` error. Reads are retryable, because another endpoint may work. */
+function unexpected(attempt: Tried, description: string, status?: number): ClientError {
+  const server = describeEndpoint(attempt);
+  const detail = `${server} does not answer as a node of Balsa does: ${description}`;
+  const retryable = attempt.isRead;
   const facts = { detail, outcome: "unknown", retryable } as const;
-  return fault("unexpected_answer", tried, { ...facts, ...(status !== undefined && { status }) });
+  return fault("unexpected_answer", attempt, { ...facts, ...(status !== undefined && { status }) });
 }
 
-const withJson = (tried: Tried, { status }: Response, said: unknown): ClientError =>
-  unexpected(tried, `${status} with ${quotable(JSON.stringify(said) ?? "nothing")}`, status);
+const unexpectedJson = (attempt: Tried, { status }: Response, value: unknown): ClientError =>
+  unexpected(attempt, `${status} with ${quotable(JSON.stringify(value) ?? "nothing")}`, status);
 
-/** A node says null where it took the request for none that writes: it knows no such route. */
-function outcomeIn(said: unknown): Outcome {
-  if (said === null) return "not_applied";
-  return said === "applied" || said === "not_applied" ? said : "unknown";
+/** A node reports a null outcome for an unknown route, which means that nothing was applied. */
+function parseOutcome(value: unknown): Outcome {
+  if (value === null) return "not_applied";
+  return value === "applied" || value === "not_applied" ? value : "unknown";
 }
 
-/** The problem of RFC 9457 in `body`; null where there is none. */
-function problemIn(body: unknown): (Particulars & { readonly code: string }) | null {
+/** Parses an RFC 9457 problem from `body`, or returns null. */
+function parseProblem(body: unknown): (ErrorDetails & { readonly code: string }) | null {
   if (typeof body !== "object" || body === null) return null;
   const { code, detail, outcome, retryable, ...more } = body as Readonly<Record<string, unknown>>;
   if (typeof code !== "string" || typeof detail !== "string") return null;
-  // Other products word their problems by the same standard.
+  // Other servers use RFC 9457 too, so check that the type is Balsa's.
   if (more.type !== `urn:balsa:problem:${code}`) return null;
   const numbers = {
     currentRevision: more.current_revision,
@@ -265,8 +275,8 @@ function problemIn(body: unknown): (Particulars & { readonly code: string }) | n
     code,
     detail,
     retryable: retryable === true,
-    outcome: outcomeIn(outcome),
+    outcome: parseOutcome(outcome),
     ...(typeof more.holder === "string" && { holder: more.holder }),
-    ...Object.fromEntries(Object.entries(numbers).filter(([, said]) => typeof said === "number")),
+    ...Object.fromEntries(Object.entries(numbers).filter(([, value]) => typeof value === "number")),
   };
 }

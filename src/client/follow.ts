@@ -1,6 +1,6 @@
 /**
- * Follows what a node's machines do, and goes on when the stream breaks: with the same node behind
- * what was heard of it last, with another one from the moment that the first fell silent.
+ * Streams the state machine transitions of a node and reconnects when the stream breaks. On the
+ * same node it resumes after the last transition. On another node it resumes from that time.
  */
 import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
@@ -11,42 +11,44 @@ import { isTransition } from "./responses";
 import { pause } from "./surroundings";
 
 export interface FollowOptions extends CallOptions {
-  /** `raft`, or `replicator/2`, or `replicator` for all of a kind; all machines where absent. */
+  /**
+   * Filters by machine (`raft`, `replicator/2`) or by kind (`replicator`). Default: all machines.
+   */
   readonly machine?: string | undefined;
-  /** The first transition wanted of the node that is asked first; the oldest it keeps if absent. */
+  /** The first sequence number to read from the first node. Default: the oldest retained. */
   readonly from?: number | undefined;
 }
 
-/** What one who follows is told. */
+/** An event yielded by `inspection.follow`. */
 export type Followed =
   | { readonly kind: "opened"; readonly endpoint: string; readonly node: number }
   | { readonly kind: "transition"; readonly endpoint: string; readonly transition: Transition }
-  /** What was between is not kept any more: it goes on with `first_seq`. */
+  /** The transitions starting at `from` were dropped. The stream continues at `first_seq`. */
   | {
       readonly kind: "gap";
       readonly endpoint: string;
       readonly from: number;
       readonly first_seq: number;
     }
-  /** The stream broke, or nobody answered in time; it is tried again. */
+  /** The stream broke or could not be opened in time. The client reconnects. */
   | { readonly kind: "lost"; readonly endpoint: string | null; readonly reason: string };
 
-/** Tells until the signal is aborted. **Errors**: `ClientError` where no try will ever help. */
+/** Yields events until the signal is aborted. Throws a `ClientError` on a permanent failure. */
 export async function* follow(
   calls: Calls,
   options: FollowOptions,
 ): AsyncGenerator<Followed, void, undefined> {
   const { endpoints, surroundings } = calls;
-  const places = new Places(options.from ?? null);
+  const cursors = new Cursors(options.from ?? null);
   while (!options.signal?.aborted) {
     const opened = await openEvents(calls, options, ({ endpoint }) =>
-      places.requestOf(endpoint, options.machine),
+      cursors.buildRequest(endpoint, options.machine),
     );
     if (opened instanceof Error) {
       if (options.signal?.aborted) return;
       yield { kind: "lost", endpoint: null, reason: opened.message };
     } else {
-      const reason = yield* hear(opened, places);
+      const reason = yield* readTransitions(opened, cursors);
       if (options.signal?.aborted) return;
       endpoints.leave(opened.endpoint);
       yield { kind: "lost", endpoint: opened.endpoint, reason };
@@ -55,21 +57,21 @@ export async function* follow(
   }
 }
 
-/** Tells what a stream says, until it ends or nobody listens any more; answers why it ended. */
-async function* hear(
+/** Yields the events of one stream, and returns why it closed. */
+async function* readTransitions(
   stream: EventStream,
-  places: Places,
+  cursors: Cursors,
 ): AsyncGenerator<Followed, string, undefined> {
   const { endpoint, node } = stream;
-  const isNews = places.newsOf(endpoint);
+  const isNew = cursors.newTransitionFilter(endpoint);
   try {
     yield { kind: "opened", endpoint, node };
     for await (const { data, event } of stream.events()) {
       if (event === "transition") {
         const transition: Transition = JSON.parse(data);
         if (!isTransition(transition)) return "it says what no node says";
-        places.note(endpoint, transition);
-        if (isNews(transition)) yield { kind: "transition", endpoint, transition };
+        cursors.record(endpoint, transition);
+        if (isNew(transition)) yield { kind: "transition", endpoint, transition };
       } else if (event === "gap") {
         yield { kind: "gap", endpoint, ...JSON.parse(data) };
       } else if (event === "end") {
@@ -82,32 +84,32 @@ async function* hear(
   }
 }
 
-/** How far each endpoint's own numbers have been heard. */
-class Places {
+/** The last sequence number received from each endpoint. */
+class Cursors {
   private readonly last = new Map<string, number>();
-  /** When the latest happened that was heard of anybody. */
+  /** The time of the latest transition received from any node. */
   private wallMs = Number.NEGATIVE_INFINITY;
 
   constructor(private readonly from: number | null) {}
 
-  requestOf(endpoint: string, machine: string | undefined) {
-    const asked = new URLSearchParams();
-    if (machine !== undefined) asked.set("machine", machine);
-    if (this.from !== null && this.last.size === 0) asked.set("from", `${this.from}`);
+  buildRequest(endpoint: string, machine: string | undefined) {
+    const query = new URLSearchParams();
+    if (machine !== undefined) query.set("machine", machine);
+    if (this.from !== null && this.last.size === 0) query.set("from", `${this.from}`);
     const last = this.last.get(endpoint);
     return {
-      path: `/v1/inspect/transitions?${asked}`,
+      path: `/v1/inspect/transitions?${query}`,
       ...(last !== undefined && { headers: { "last-event-id": `${last}` } }),
     };
   }
 
-  /** Of a node that was not asked before only what others have not lived to tell. */
-  newsOf(endpoint: string): (transition: Transition) => boolean {
+  /** Returns a filter that skips a new node's transitions from before the failover. */
+  newTransitionFilter(endpoint: string): (transition: Transition) => boolean {
     const sinceMs = this.last.has(endpoint) ? Number.NEGATIVE_INFINITY : this.wallMs;
     return ({ wall_ms }) => wall_ms > sinceMs;
   }
 
-  note(endpoint: string, { seq, wall_ms }: Transition): void {
+  record(endpoint: string, { seq, wall_ms }: Transition): void {
     this.last.set(endpoint, seq);
     this.wallMs = Math.max(this.wallMs, wall_ms);
   }

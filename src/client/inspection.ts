@@ -1,4 +1,4 @@
-/** What the machines of a node do, and why it is as it is. */
+/** Diagnostics and state machine inspection. */
 import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
 import type { Shape } from "./checks";
@@ -22,25 +22,27 @@ import {
 } from "./responses";
 
 export interface TransitionsOptions extends CallOptions {
-  /** `raft`, or `replicator/2`, or `replicator` for all of a kind; all machines where absent. */
+  /**
+   * Filters by machine (`raft`, `replicator/2`) or by kind (`replicator`). Default: all machines.
+   */
   readonly machine?: string | undefined;
-  /** The first number wanted; the oldest that is kept where absent. */
+  /** The first sequence number to return. Default: the oldest retained. */
   readonly from?: number | undefined;
-  /** Up to 1,000; 100 where absent. */
+  /** The page size, up to 1,000. Default: 100. */
   readonly limit?: number | undefined;
 }
 
-/** Looks into the node that answers. Every call's **errors**: `ClientError`. */
+/** Inspects the node that responds. Every method can throw a `ClientError`. */
 export class Inspection {
   /** @internal */
   constructor(private readonly calls: Calls) {}
 
-  /** Every machine, its state and a little of what it knows. */
+  /** Returns the state and a summary of the context of every state machine. */
   machines(options: CallOptions = {}): Promise<InspectAnswer> {
     return this.read("machines", isInspectAnswer, { path: "/v1/inspect" }, options);
   }
 
-  /** A page of what the machines did, and why. */
+  /** Returns a page of state transitions with their causes. */
   transitions(options: TransitionsOptions = {}): Promise<TransitionsAnswer> {
     const { from, limit, machine } = { ...options };
     const request = { path: "/v1/inspect/transitions", query: { from, limit, machine } };
@@ -48,15 +50,14 @@ export class Inspection {
   }
 
   /**
-   * What the machines do from now on, and did before: until the signal is aborted, through every
-   * break of the stream. Each node tells its own story; `timeoutMs` is how long one try to hear it
-   * may take.
+   * Yields past and future transitions until the signal is aborted, and reconnects when the stream
+   * breaks. Each node reports only its own transitions. `timeoutMs` limits each connection attempt.
    */
   follow(options: FollowOptions = {}): AsyncGenerator<Followed, void, undefined> {
     return leavable(this.calls, "inspection.follow", options, follow);
   }
 
-  /** The definition of a machine: `raft` where none is named. */
+  /** Returns the statechart definition of a machine. */
   chart(machine = "raft", options: CallOptions = {}): Promise<ChartAnswer> {
     return this.read(
       "chart",
@@ -66,7 +67,7 @@ export class Inspection {
     );
   }
 
-  /** How fast the node goes, and where its peers stand. */
+  /** Returns the node's current throughput and the replication progress of its peers. */
   live(options: CallOptions = {}): Promise<LiveAnswer> {
     return this.read("live", isLiveAnswer, { path: "/v1/inspect/live" }, options);
   }
@@ -76,13 +77,13 @@ export class Inspection {
    * lost it continues on the next endpoint, so check `node` in each sample.
    */
   followLive(options: HearOptions = {}): AsyncGenerator<LiveAnswer, void, undefined> {
-    const requestOf = () => ({ path: "/v1/inspect/live" });
+    const buildRequest = () => ({ path: "/v1/inspect/live" });
     return leavable(this.calls, "inspection.followLive", options, (calls, bounded) =>
-      hearOn(calls, bounded, { hear: readSamples, requestOf }),
+      hearOn(calls, bounded, { read: readSamples, buildRequest }),
     );
   }
 
-  /** Why there is no leader, why writes wait, what keeps a follower behind: in sentences. */
+  /** Explains in plain text why there is no leader, why writes wait or why a follower lags. */
   why(options: CallOptions = {}): Promise<WhyAnswer> {
     return this.read("why", isWhyAnswer, { path: "/v1/why" }, options);
   }
@@ -94,7 +95,7 @@ export class Inspection {
     options: CallOptions,
   ): Promise<Data> {
     this.calls.checkOptions(`inspection.${name}`, options);
-    // These routes answer at once, and take no timeout.
+    // These routes respond immediately and accept no timeout.
     const send = ask({ ...request, isUntimed: true });
     return (await this.calls.run({ repetition: "read", shape, send }, options)).data;
   }

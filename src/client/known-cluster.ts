@@ -1,16 +1,16 @@
-/** Remembers which cluster a client speaks with, because its endpoints may belong to two. */
+/** Tracks the cluster ID, to detect endpoints that belong to different clusters. */
 
 export class KnownCluster {
-  /** Named by the first answer that names one; nodes of older versions name none. */
+  /** The cluster ID from the first response that includes one. Older nodes send none. */
   id: string | null = null;
-  /** The cluster that each endpoint named last. */
-  private readonly named = new Map<string, string>();
+  /** The cluster ID that each endpoint reported last. */
+  private readonly reportedIds = new Map<string, string>();
   /** Clusters that another one has replaced. */
   private readonly replaced = new Set<string>();
 
-  /** Endpoints where the last request has met no node. */
+  /** Endpoints where the last request reached no node. */
   private readonly absent = new Set<string>();
-  /** Endpoints that have named the present cluster at some time. */
+  /** Endpoints that have reported the current cluster ID. */
   private readonly members = new Set<string>();
 
   /** Whether the client has moved on from the cluster `id`, as after a restore. */
@@ -23,39 +23,40 @@ export class KnownCluster {
   }
 
   /**
-   * Notes who answered. Returns what is wrong where that is another cluster, else null.
+   * Records the cluster ID of a response. Returns an error message on a mismatch, or null.
    *
-   * A cluster that was restored from a backup has another id at the same addresses. When no
-   * endpoint is known to belong elsewhere, the client reports the new cluster once, then goes on
-   * with it. It never goes back, because a load balancer before two clusters would alternate.
-   * The new cluster may have fewer nodes, so absent endpoints do not count once the responding
-   * endpoint has itself changed from the old cluster to the new one.
+   * A cluster restored from a backup has a new ID at the same addresses. If no endpoint is known to
+   * belong to another cluster, the client reports the new ID once and then adopts it. It never
+   * switches back, because a load balancer in front of two clusters would make it alternate. The
+   * new
+   * cluster may have fewer nodes, so unreachable endpoints are ignored once the responding endpoint
+   * has itself changed from the old cluster to the new one.
    */
   meet({ headers }: Response, endpoint: string): string | null {
-    const named = headers.get("x-balsa-cluster");
-    if (named === null) return null;
-    this.named.set(endpoint, named);
+    const reported = headers.get("x-balsa-cluster");
+    if (reported === null) return null;
+    this.reportedIds.set(endpoint, reported);
     this.absent.delete(endpoint);
-    const known = this.id ?? named;
-    if (named === known) {
+    const known = this.id ?? reported;
+    if (reported === known) {
       this.id = known;
       this.members.add(endpoint);
       return null;
     }
     const hasChanged = this.members.has(endpoint);
-    const other = [...this.named].find(
-      ([at, cluster]) => cluster !== named && !(hasChanged && this.absent.has(at)),
+    const other = [...this.reportedIds].find(
+      ([at, cluster]) => cluster !== reported && !(hasChanged && this.absent.has(at)),
     );
     if (other !== undefined) {
-      return `${endpoint} belongs to cluster ${named}, but ${other[0]} to cluster ${other[1]}`;
+      return `${endpoint} belongs to cluster ${reported}, but ${other[0]} to cluster ${other[1]}`;
     }
-    if (this.replaced.has(named)) {
-      return `${endpoint} belongs to cluster ${named}, which cluster ${known} had replaced`;
+    if (this.replaced.has(reported)) {
+      return `${endpoint} belongs to cluster ${reported}, which cluster ${known} had replaced`;
     }
     this.replaced.add(known);
-    this.id = named;
+    this.id = reported;
     this.members.clear();
-    for (const [at, cluster] of this.named) if (cluster === named) this.members.add(at);
-    return `${endpoint} belongs to cluster ${named} now, before it was cluster ${known}`;
+    for (const [at, cluster] of this.reportedIds) if (cluster === reported) this.members.add(at);
+    return `${endpoint} belongs to cluster ${reported} now, before it was cluster ${known}`;
   }
 }

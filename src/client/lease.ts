@@ -1,4 +1,4 @@
-/** A lease that renews itself: what a program holds while it runs. */
+/** A lease that the client renews in the background. */
 
 import type { CallOptions } from "./call";
 import { type ClientError, isClientError } from "./errors";
@@ -8,36 +8,35 @@ import { REOPEN_MS_MAX, TIMEOUT_MS_MAX } from "./limits";
 import type { LeaseAnswer } from "./responses";
 import { pause, type Surroundings } from "./surroundings";
 
-/** Renewed when a third of its time is over, and given up a little before the nodes do. */
+/** Fractions of the TTL after which the client renews the lease, and considers it lost. */
 const RENEWED_AFTER = 1 / 3;
 const LOST_AFTER = 0.9;
-/** Leases of a program are renewed at so many moments of that third, those of a moment together. */
-const MOMENTS = 20;
-/** Timers take no more than 24 days. */
+/** Renewal times are rounded to this many slots per interval, so that renewals can be batched. */
+const RENEWAL_SLOTS = 20;
+/** Timers overflow after about 24 days. */
 const PAUSE_MS_MAX = 86_400_000;
 
-/** How long a failed call waits for its lease to be revoked, and how long that is tried. */
+/** How long a failed call waits for its lease to be revoked, and the timeout of that revocation. */
 const ABANDON_WAIT_MS = 500;
 const ABANDON_TIMEOUT_MS = 3_000;
 
-/** What a lease begins with. */
-interface LeaseStart {
-  /** When the request was sent whose answer is known. */
+interface LeaseInit {
+  /** When the last successful grant or renewal was sent. */
   readonly renewedAtMs: number;
   /**
-   * Whether only the word of the nodes ends it, who end none during an outage. Its owner then does
-   * nothing that only one may do: it waits for a lock, or keeps a key set.
+   * If true, the lease is lost only when the cluster says so, and never during an outage. This is
+   * safe only without exclusive work, such as when waiting for a lock or keeping a registration.
    */
   readonly outlastsOutages: boolean;
 }
 
-/** A lease that renews itself until it is ended, or lost. */
+/** A lease that renews itself until it is revoked or lost. */
 export class Lease {
-  /** For `set` and transactions: the keys end with it. */
+  /** Pass this as `lease` to `set` or a transaction to attach a key to the lease. */
   readonly id: string;
   readonly ttlMs: number;
   private readonly lost = new AbortController();
-  /** When the last renewal that was answered had been sent: its time counts from then. */
+  /** When the last successful renewal was sent. The TTL counts from this time. */
   private renewedAtMs: number;
   private readonly outlastsOutages: boolean;
   /** Whether its keys are known to be gone. */
@@ -48,23 +47,23 @@ export class Lease {
     private readonly surroundings: Surroundings,
     private readonly leases: Leases,
     { lease, ttl_ms }: LeaseAnswer,
-    { outlastsOutages, renewedAtMs }: LeaseStart,
+    { outlastsOutages, renewedAtMs }: LeaseInit,
   ) {
     this.id = lease;
     this.ttlMs = ttl_ms;
     this.renewedAtMs = renewedAtMs;
     this.outlastsOutages = outlastsOutages;
-    void this.keep();
+    void this.keepAlive();
   }
 
-  /** Aborted when it is ended, or can no longer be relied on: its keys may be gone. */
+  /** Aborted when the lease is revoked or may have expired. */
   get signal(): AbortSignal {
     return this.lost.signal;
   }
 
-  /** The time until the earliest moment at which it can expire; 0 if its keys are gone. */
+  /** Returns the time until the lease can expire at the earliest, or 0 if its keys are deleted. */
   remainingMs(): number {
-    return this.isGone ? 0 : this.leftMs(1);
+    return this.isGone ? 0 : this.msUntilFraction(1);
   }
 
   /** @internal */
@@ -75,23 +74,24 @@ export class Lease {
 
   /** @internal */
   noteDenied(error: ClientError): void {
-    this.lost.abort(Object.assign(lostBecause(causeOfDenial(error)), { cause: error }));
+    this.lost.abort(Object.assign(leaseLostError(causeOfDenial(error)), { cause: error }));
   }
 
   /**
-   * The same lease once the wait is over, with time enough to rely on. **Errors**: those of a
-   * renewal: `lease_not_found` where it has ended, as while this program was stopped.
+   * Converts the lease of a lock waiter into that of a holder, renewing it if half its TTL has
+   * passed. Throws `lease_not_found` if it has expired, for example while the process was
+   * suspended.
    *
    * @internal
    */
   async afterWait({ signal }: CallOptions): Promise<Lease> {
     const { id: lease, leases, surroundings, ttlMs: ttl_ms } = this;
-    if (this.leftMs(1 / 2) < 1) {
+    if (this.msUntilFraction(1 / 2) < 1) {
       const sentAtMs = surroundings.nowMs();
       await leases.renew(lease, signal === undefined ? {} : { signal });
       this.renewedAtMs = sentAtMs;
     }
-    this.lost.abort(lostBecause("its wait is over"));
+    this.lost.abort(leaseLostError("its wait is over"));
     const { renewedAtMs } = this;
     return new Lease(
       surroundings,
@@ -101,14 +101,14 @@ export class Lease {
     );
   }
 
-  /** Deletes its keys. Where that fails, they end when its time is over. */
+  /** Revokes the lease and deletes its keys. If the call fails, the lease expires after its TTL. */
   async end(options: CallOptions = {}): Promise<void> {
     await this.revoke(options);
   }
 
   /**
-   * Revokes it after a failure or an abort, without holding up the caller during an outage. If the
-   * revocation fails, the lease expires.
+   * Revokes the lease after a failure or an abort, without blocking the caller during an outage. If
+   * the revocation fails, the lease expires.
    *
    * @internal
    */
@@ -120,8 +120,8 @@ export class Lease {
   }
 
   /**
-   * Revokes it after the work that relied on `key`. If that fails, the lease expires.
-   * **Errors**: `lease_not_found` if the key was already gone.
+   * Revokes the lease after the work that relied on `key`. If that fails, the lease expires. Throws
+   * `lease_not_found` if the key was already deleted.
    *
    * @internal
    */
@@ -129,25 +129,26 @@ export class Lease {
     const timeoutMs = Math.min(this.ttlMs, TIMEOUT_MS_MAX);
     const count = await this.revoke({ signal, timeoutMs }).catch(() => null);
     if (count === null && signal?.aborted) await this.abandon();
-    // With a late answer its time may have been over only after the work.
-    const hadTime = this.leftMs(LOST_AFTER) >= 1;
+    // If the response was slow, the lease may have expired after the work had finished.
+    const hadTime = this.msUntilFraction(LOST_AFTER) >= 1;
     if (count === 0 && hadTime) throw deleted(key);
   }
 
   /**
-   * Asks the clock, too: nothing renews the lease, or aborts its signal, while the program blocks
-   * its event loop. **Errors**: `lease_not_found`.
+   * Throws `lease_not_found` if the lease is lost. Also checks the clock, because a blocked event
+   * loop prevents both renewal and the abort of the signal.
    *
    * @internal
    */
   assertKept(): void {
-    if (this.leftMs(LOST_AFTER) < 1) this.lost.abort(lostBecause("it was not renewed in time"));
+    if (this.msUntilFraction(LOST_AFTER) < 1)
+      this.lost.abort(leaseLostError("it was not renewed in time"));
     this.signal.throwIfAborted();
   }
 
-  /** Answers how many keys it had. */
+  /** Returns the number of deleted keys. */
   private async revoke(options: CallOptions): Promise<number> {
-    this.lost.abort(lostBecause("it was ended"));
+    this.lost.abort(leaseLostError("it was ended"));
     try {
       return (await this.leases.revoke(this.id, options)).deleted;
     } catch (error) {
@@ -156,32 +157,32 @@ export class Lease {
     }
   }
 
-  private leftMs(part: number): number {
-    return Math.max(0, this.renewedAtMs + this.ttlMs * part - this.surroundings.nowMs());
+  private msUntilFraction(fraction: number): number {
+    return Math.max(0, this.renewedAtMs + this.ttlMs * fraction - this.surroundings.nowMs());
   }
 
-  /** How long until the next renewal. */
-  private restMs(): number {
-    const momentMs = (this.ttlMs * RENEWED_AFTER) / MOMENTS;
+  /** Returns the time until the next renewal. */
+  private renewalDelayMs(): number {
+    const slotMs = (this.ttlMs * RENEWED_AFTER) / RENEWAL_SLOTS;
     const dueAtMs = this.renewedAtMs + this.ttlMs * RENEWED_AFTER;
-    return Math.floor(dueAtMs / momentMs) * momentMs - this.surroundings.nowMs();
+    return Math.floor(dueAtMs / slotMs) * slotMs - this.surroundings.nowMs();
   }
 
-  private async keep(): Promise<void> {
+  private async keepAlive(): Promise<void> {
     const { signal, surroundings } = this;
     const { clusterId } = this.leases;
     for (;;) {
-      await pause(surroundings, Math.min(PAUSE_MS_MAX, Math.max(0, this.restMs())), signal);
+      await pause(surroundings, Math.min(PAUSE_MS_MAX, Math.max(0, this.renewalDelayMs())), signal);
       if (signal.aborted) return;
-      // A restored cluster may know the lease, but lacks the writes made after the backup.
+      // A restored cluster may have the lease, but lacks the writes made after the backup.
       if (clusterId !== null && clusterId !== this.leases.clusterId) {
-        this.lost.abort(lostBecause("the cluster was replaced, as by a restore"));
+        this.lost.abort(leaseLostError("the cluster was replaced, as by a restore"));
         return;
       }
       const sentAtMs = surroundings.nowMs();
-      const timeoutMs = this.patienceMs(TIMEOUT_MS_MAX);
+      const timeoutMs = this.capTimeoutMs(TIMEOUT_MS_MAX);
       if (timeoutMs < 1) {
-        this.lost.abort(lostBecause("it could not be renewed in time"));
+        this.lost.abort(leaseLostError("it could not be renewed in time"));
         return;
       }
       try {
@@ -189,27 +190,27 @@ export class Lease {
         await this.leases.renewTogether(this.id, { batchTimeoutMs, timeoutMs, signal });
         this.renewedAtMs = sentAtMs;
       } catch (error) {
-        // Any other failure may pass before its time is over.
+        // Other failures may be transient, so they are retried until the lease is lost.
         if (isClientError(error, "lease_not_found")) {
           this.isGone = true;
           this.lost.abort(error);
         }
         if (isClientError(error) && isDenial(error)) this.noteDenied(error);
-        await pause(surroundings, this.patienceMs(REOPEN_MS_MAX), signal);
+        await pause(surroundings, this.capTimeoutMs(REOPEN_MS_MAX), signal);
       }
     }
   }
 
-  /** At most `mostMs`, and no longer than the lease can be relied on. */
-  private patienceMs(mostMs: number): number {
-    return this.outlastsOutages ? mostMs : Math.min(mostMs, this.leftMs(LOST_AFTER));
+  /** Returns `maxMs`, capped at the time for which the lease is still valid. */
+  private capTimeoutMs(maxMs: number): number {
+    return this.outlastsOutages ? maxMs : Math.min(maxMs, this.msUntilFraction(LOST_AFTER));
   }
 }
 
 const deleted = (key: string): ClientError =>
-  lostBecause(`the key ${key} was deleted or overwritten, or its lease was revoked`);
+  leaseLostError(`the key ${key} was deleted or overwritten, or its lease was revoked`);
 
-function lostBecause(reason: string): ClientError {
+function leaseLostError(reason: string): ClientError {
   const detail = `the lease is lost: ${reason}`;
   return fault("lease_not_found", readingFrom(""), { detail, outcome: null, retryable: false });
 }

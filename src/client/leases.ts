@@ -1,4 +1,4 @@
-/** Leases: a key that is set with one is deleted when the lease ends. */
+/** The lease API. Keys attached to a lease are deleted when it expires or is revoked. */
 
 import type { CallOptions, Repetition } from "./call";
 import type { Calls } from "./calls";
@@ -19,27 +19,27 @@ import { pause } from "./surroundings";
 
 const PATH = "/v1/leases";
 
-/** In the API's words, which have at most nine digits. */
-const durationOf = (ms: number): string =>
+/** Formats a duration for the API, which accepts at most nine digits. */
+const formatDuration = (ms: number): string =>
   ms < 1_000_000_000 ? `${Math.ceil(ms)}ms` : `${Math.ceil(ms / 1_000)}s`;
 
 /** Leases that one request renews. */
 interface Batch {
   readonly leases: string[];
   timeoutMs: number;
-  /** Those that there are. */
+  /** The IDs of the leases that were renewed. */
   readonly renewed: Promise<ReadonlySet<string>>;
 }
 
-/** How long a renewal is waited for. */
-interface Patience {
+/** Limits the wait for a renewal. */
+interface WaitOptions {
   readonly signal: AbortSignal;
   readonly timeoutMs: number;
 }
 
-/** Leases that the caller renews. Every call's **errors**: `ClientError`. */
+/** Manages leases that the caller renews. Every method can throw a `ClientError`. */
 export class Leases {
-  /** Takes leases until it is sent. */
+  /** The batch that is collecting renewals and has not been sent yet. */
   private batch: Batch | null = null;
 
   /** @internal */
@@ -54,62 +54,69 @@ export class Leases {
     return this.calls.cluster.id;
   }
 
-  /** At least 2 s. */
+  /**
+   * Creates a lease with a TTL of at least 2 s.
+   *
+   * @example
+   * const { lease } = await client.leases.grant(60_000);
+   * await client.set("sessions/42", "alice", { lease });
+   */
   async grant(ttlMs: number, options: CallOptions = {}): Promise<LeaseAnswer> {
     this.calls.checkOptions("leases.grant", options);
     if (Number.isNaN(Number(ttlMs))) throw refused("ttlMs must be a number of milliseconds");
     const idempotencyKey = this.calls.surroundings.drawIdempotencyKey();
     const headers = { "idempotency-key": idempotencyKey };
-    const json = { ttl: durationOf(ttlMs) };
+    const json = { ttl: formatDuration(ttlMs) };
     return this.run(isLeaseAnswer, { method: "POST", path: PATH, headers, json }, options);
   }
 
-  /** Gives a lease its whole time again. */
+  /** Resets the lease's TTL. */
   async renew(lease: string, options: CallOptions = {}): Promise<LeaseAnswer> {
     this.calls.checkOptions("leases.renew", options);
-    return this.run(isLeaseAnswer, { method: "PUT", path: pathOf(lease) }, options);
+    return this.run(isLeaseAnswer, { method: "PUT", path: leasePath(lease) }, options);
   }
 
   /**
-   * The same, by one request with all others that are renewed within a moment. `batchTimeoutMs` is
-   * for that request, whatever time this lease has left.
+   * Renews a lease in one request with other renewals that are due at the same time.
+   * `batchTimeoutMs` limits that request, independently of this lease's remaining time.
    *
    * @internal
    */
   async renewTogether(
     lease: string,
-    { batchTimeoutMs, ...options }: Patience & { readonly batchTimeoutMs: number },
+    { batchTimeoutMs, ...options }: WaitOptions & { readonly batchTimeoutMs: number },
   ): Promise<void> {
     const batch = this.batch ?? this.beginBatch();
     batch.leases.push(lease);
     batch.timeoutMs = Math.min(batch.timeoutMs, batchTimeoutMs);
     if (batch.leases.length === LEASES_RENEWED_MAX) this.batch = null;
     const renewed = await this.within(options, batch.renewed).catch((error) => {
-      // An older node has no such request; this one may refuse another of the leases.
-      const isForAll =
+      // Renew individually if the node lacks the batch route or has denied another lease in it.
+      const affectsWholeBatch =
         !isClientError(error, "method_not_allowed") && !isClientError(error, "forbidden");
-      if (isForAll) throw error;
+      if (affectsWholeBatch) throw error;
       return null;
     });
     if (renewed?.has(lease)) return;
-    await this.sendRenewal(isLeaseAnswer, { method: "PUT", path: pathOf(lease) }, options);
+    await this.sendRenewal(isLeaseAnswer, { method: "PUT", path: leasePath(lease) }, options);
   }
 
-  /** Ends a lease, and deletes its keys. */
+  /** Revokes a lease and deletes its keys. */
   async revoke(
     lease: string,
     options: CallOptions = {},
   ): Promise<{ lease: string; deleted: number }> {
     this.calls.checkOptions("leases.revoke", options);
-    return this.run(isRevokeAnswer, { method: "DELETE", path: pathOf(lease) }, options);
+    return this.run(isRevokeAnswer, { method: "DELETE", path: leasePath(lease) }, options);
   }
 
+  /** Returns the status of a lease. */
   async get(lease: string, options: CallOptions = {}): Promise<LeaseStatus> {
     this.calls.checkOptions("leases.get", options);
-    return this.run(isLeaseStatus, { path: pathOf(lease) }, options);
+    return this.run(isLeaseStatus, { path: leasePath(lease) }, options);
   }
 
-  /** A page of up to 100, in the order of their numbers. */
+  /** Returns a page of up to 100 leases, ordered by ID. */
   async list(
     options: CallOptions & { readonly after?: string | undefined } = {},
   ): Promise<LeasePage> {
@@ -118,14 +125,14 @@ export class Leases {
     return this.run(isLeasePage, { path: PATH, query: { after } }, options);
   }
 
-  /** What `answer` brings. **Errors**: its own; `outcome_unknown` where the time was up before. */
-  private async within<Answer>(
-    { signal, timeoutMs }: Patience,
-    answer: Promise<Answer>,
-  ): Promise<Answer> {
-    const answered = new AbortController();
-    const ends = AbortSignal.any([signal, answered.signal]);
-    const timeIsUp = pause(this.calls.surroundings, timeoutMs, ends).then(() => {
+  /** Awaits `result`, or throws `outcome_unknown` on timeout. */
+  private async within<Result>(
+    { signal, timeoutMs }: WaitOptions,
+    result: Promise<Result>,
+  ): Promise<Result> {
+    const settled = new AbortController();
+    const stop = AbortSignal.any([signal, settled.signal]);
+    const timeout = pause(this.calls.surroundings, timeoutMs, stop).then(() => {
       const detail = "no node has renewed the lease in time";
       throw fault("outcome_unknown", readingFrom(""), {
         detail,
@@ -133,7 +140,7 @@ export class Leases {
         retryable: true,
       });
     });
-    return Promise.race([answer, timeIsUp]).finally(() => answered.abort());
+    return Promise.race([result, timeout]).finally(() => settled.abort());
   }
 
   private beginBatch(): Batch {
@@ -145,13 +152,13 @@ export class Leases {
       const { leases, timeoutMs } = batch;
       const [only = ""] = leases;
       if (leases.length === 1) {
-        // A request without a body costs the node less, and so does a connection that stays.
-        const alone = { method: "PUT", path: pathOf(only) } as const;
-        return new Set([(await this.sendRenewal(isLeaseAnswer, alone, { timeoutMs })).lease]);
+        // A request without a body is cheaper for the node.
+        const single = { method: "PUT", path: leasePath(only) } as const;
+        return new Set([(await this.sendRenewal(isLeaseAnswer, single, { timeoutMs })).lease]);
       }
       const request = { method: "POST", path: `${PATH}/renew`, json: { leases } } as const;
-      const answer = await this.sendRenewal(isRenewedAnswer, request, { timeoutMs });
-      return new Set(answer.renewed.map(({ lease }) => lease));
+      const result = await this.sendRenewal(isRenewedAnswer, request, { timeoutMs });
+      return new Set(result.renewed.map(({ lease }) => lease));
     });
     const batch: Batch = { leases: [], timeoutMs: TIMEOUT_MS_DEFAULT, renewed };
     this.batch = batch;
@@ -159,8 +166,8 @@ export class Leases {
   }
 
   /**
-   * The outcome of a failed renewal does not matter, so it is retried like a read. A denial loses
-   * the lease, so one node alone must not decide it.
+   * The outcome of a failed renewal does not matter, so it is retried like a read. A denial makes
+   * the client give up the lease, so every endpoint must confirm it.
    */
   private async sendRenewal<Data>(
     shape: Shape<Data>,
@@ -181,4 +188,4 @@ export class Leases {
   }
 }
 
-const pathOf = (lease: string): string => `${PATH}/${encodeURIComponent(lease)}`;
+const leasePath = (lease: string): string => `${PATH}/${encodeURIComponent(lease)}`;

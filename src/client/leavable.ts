@@ -1,9 +1,9 @@
-/** Loops over events that can be left at any time. */
+/** Helpers for async iterators that can be cancelled at any time. */
 import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
 import type { StandardSchema } from "./schema";
 
-/** A loop that throws `error` at its first iteration. */
+/** Returns an iterator that throws `error` on the first iteration. */
 async function* failing<Item>(error: unknown): AsyncGenerator<Item, void, undefined> {
   yield await Promise.reject<Item>(error);
 }
@@ -21,9 +21,9 @@ export function withSchema<Item, Value>(
 }
 
 /**
- * Checks the options of `call`, and starts its loop with an endpoint rotation of its own.
- * Has `return` end the events at once. A generator that waits for an event would handle it only
- * after that event, and keep its connection until then.
+ * Validates the options of `call` and starts its iterator with a separate endpoint rotation.
+ * Overrides `return` to abort immediately. A plain generator would handle `return` only after the
+ * next event, and keep its connection open until then.
  */
 export function leavable<Options extends CallOptions, Item>(
   calls: Calls,
@@ -36,15 +36,15 @@ export function leavable<Options extends CallOptions, Item>(
   } catch (error) {
     return failing(error);
   }
-  const left = new AbortController();
-  const ends = options.signal === undefined ? [] : [options.signal];
+  const cancelled = new AbortController();
+  const signals = options.signal === undefined ? [] : [options.signal];
   const events = begin(calls.apart(), {
     ...options,
-    signal: AbortSignal.any([left.signal, ...ends]),
+    signal: AbortSignal.any([cancelled.signal, ...signals]),
   });
   const finish = events.return.bind(events);
   events.return = (value) => {
-    left.abort();
+    cancelled.abort();
     return finish(value);
   };
   return events;

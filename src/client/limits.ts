@@ -1,49 +1,47 @@
-/** Every limit of a client, by name. */
+/** The limits and default timeouts of the client. */
 
-/** How long a call may take, all its tries together, unless it says otherwise. Units: ms. */
+/** The default timeout of a call, including retries. */
 export const TIMEOUT_MS_DEFAULT = 10_000;
 /**
- * The longest a call may take. Nodes remember an idempotency key for at least 10 minutes: within
- * this bound every try of a write still finds the first one. Units: ms.
+ * The maximum timeout of a call. Nodes keep an idempotency key for at least 10 minutes, so every
+ * retry within this time is deduplicated.
  */
 export const TIMEOUT_MS_MAX = 300_000;
-/** How long one endpoint is waited for before another is asked. Units: ms. */
+/** The default timeout of one attempt, after which the client tries another endpoint. */
 export const TRY_TIMEOUT_MS_DEFAULT = 2_000;
-/** The longest that a node may be told to take for one request. */
-export { TIMEOUT_MS_MAX as TOLD_TIMEOUT_MS_MAX } from "../model/limits";
+/** The maximum timeout that a node accepts for one request. */
+export { TIMEOUT_MS_MAX as SERVER_TIMEOUT_MS_MAX } from "../model/limits";
 /**
- * How much less a node is told it has than it has: it is the one to say what became of the request,
- * and its answer needs time to get here. A tenth of the try, at least this, at most half of it.
- * Units: ms.
+ * The node gets a shorter timeout than the attempt, so that its response, which reports the
+ * outcome, arrives in time. The margin is a tenth of the attempt, at least this and at most half.
  */
 export const MARGIN_MS_MIN = 100;
 /**
- * With less time left nobody is asked once more: a try that is cut off turns a failure that is
- * known into an outcome that is not. Units: ms.
+ * The minimum time needed to start a retry. An attempt that is cut off would turn a known failure
+ * into an unknown outcome.
  */
 export const TRY_MS_MIN = 300;
-/** The longest pause after every endpoint has failed once; it doubles from there. Units: ms. */
+/** The maximum backoff after the first failed round of endpoints. It doubles with each round. */
 export const BACKOFF_MS_MIN = 50;
 export const BACKOFF_MS_MAX = 1_000;
-/** A program whose timer fires so late was stopped, or has blocked its event loop. Units: ms. */
+/** A timer that fires this late means that the process was suspended or its event loop blocked. */
 export const STOPPED_MS_MIN = 500;
-/** How long it then gets to read what has come meanwhile. Units: ms. */
+/** The time allowed for reading pending responses after a suspension. */
 export const READ_MS = 100;
-/** A stream that has been silent for longer is taken for dead; nodes beat every 5 s. Units: ms. */
+/** The idle timeout of a stream. Nodes send a heartbeat every 5 s. */
 export const SILENCE_MS_MAX = 15_000;
-/** How long, at most, a stream that broke is left alone before it is opened again. Units: ms. */
+/** The maximum delay before a broken stream is reopened. */
 export const REOPEN_MS_MAX = 500;
 
-/** How long a lease outlives a program that dies. Units: ms. */
+/** The default TTL of a lease. */
 export const LEASE_TTL_MS_DEFAULT = 10_000;
-/** How long a renewal waits for others that go by the same request. Units: ms. */
+/** How long a renewal waits for others to join its batch. */
 export const RENEWALS_GATHERED_MS = 10;
 export { LEASES_RENEWED_MAX } from "../model/limits";
 /**
- * How long one node is waited for that is to say that a lock is free. One that hangs says nothing,
- * and the lock stays idle meanwhile: no longer than after the crash of a holder. Units: ms.
+ * The timeout of one request that waits for a lock. If the node hangs, a free lock stays unused for
+ * at most this long, which matches the delay after a holder crashes.
  */
 export const LOCK_TRY_MS = LEASE_TTL_MS_DEFAULT;
-/** How many keys and prefixes a watch may have. */
-/** The longest that a node may be told to wait for a lock. */
+/** The maximum lock wait per request, and the maximum number of keys and prefixes per watch. */
 export { LOCK_WAIT_MS_MAX, WATCH_SPANS_MAX } from "../model/limits";

@@ -20,14 +20,14 @@ const POLL_MS_MAX = 10_000;
  */
 const WATCHES_MAX = 32;
 const WATCHES_MAX_IN_BROWSER = 2;
-/** The number of watches of each program. Simulated programs have timers of their own. */
+/** The number of watches per process. Each simulated process has its own timers. */
 const watchCounts = new WeakMap<Timers["after"], { watches: number }>();
 
 interface Guarded extends Acquired {
   readonly lease: Lease;
 }
 
-/** Aborts the lease's signal when the key is gone or access is denied. Ends with the lease. */
+/** Aborts the lease's signal when the key is deleted or access is denied. Stops with the lease. */
 export async function guardLock(calls: Calls, held: Guarded): Promise<void> {
   const { surroundings } = calls;
   const { key, lease } = held;

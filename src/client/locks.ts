@@ -1,4 +1,4 @@
-/** Locks and elections: one holder at a time, in the order in which they came. */
+/** Locks and elections. Waiters acquire a lock one at a time, in arrival order. */
 import type { Acquired } from "./answers";
 import type { Attempt, CallOptions } from "./call";
 import type { Calls } from "./calls";
@@ -13,19 +13,19 @@ import { type Given, txnBody } from "./txn";
 import { decodedItem } from "./values";
 
 export interface LockOptions extends CallOptions {
-  /** How long the lock outlives a program that dies; 10 s where absent, at least 2 s. Units: ms. */
+  /** The TTL of the lock's lease, at least 2 s. Default: 10 s. */
   readonly ttlMs?: number | undefined;
-  /** How long to wait for it; 0 to try once, for as long as it takes where absent. Units: ms. */
+  /** How long to wait for the lock. 0 tries once without waiting. Default: no limit. */
   readonly waitMs?: number | undefined;
-  /** What others are told of the holder. */
+  /** A value that identifies the holder to other clients. */
   readonly value?: Given | undefined;
 }
 
 /**
- * Called while the lock is held. `token` is greater than that of every earlier holder; `signal` is
- * aborted when the lock is lost. `key` lasts as long as the lock and has `token` as its
- * `create_revision`, which a transaction can check. `lease.remainingMs()` is the time left
- * before the lock can pass to another holder.
+ * The function that runs while the lock is held. `token` is a fencing token, greater than that of
+ * every earlier holder. `signal` is aborted when the lock is lost. `key` exists as long as the lock
+ * is held and has `token` as its `create_revision`, which a transaction can check.
+ * `lease.remainingMs()` is the time left before the lock can pass to another holder.
  */
 export type Work<Result> = (
   token: number,
@@ -34,22 +34,22 @@ export type Work<Result> = (
   lease: Pick<Lease, "remainingMs" | "ttlMs">,
 ) => Result | Promise<Result>;
 
-/** Whether another try may help after `error`, though a first one may have been applied. */
+/** Whether a lock request should be retried after `error`, even if it may have been applied. */
 export const mayPass = (error: unknown): boolean =>
   isClientError(error) &&
   error.code !== "lock_held" &&
   (error.facts.retryable || error.facts.outcome === "unknown" || error.code === "wrong_cluster");
 
-/** How long after the end of a wait its last request may still be answered. */
+/** The extra time allowed for the last response after the wait has expired. */
 const WAIT_MARGIN_MS = 3_000;
 
-/** The timeout of a request that is sent with `leftMs` left to wait. */
-export const timeoutOfWait = (leftMs: number): number =>
-  leftMs > LOCK_TRY_MS ? LOCK_TRY_MS : leftMs + WAIT_MARGIN_MS;
+/** Returns the request timeout for a wait that has `remainingMs` left. */
+export const timeoutOfWait = (remainingMs: number): number =>
+  remainingMs > LOCK_TRY_MS ? LOCK_TRY_MS : remainingMs + WAIT_MARGIN_MS;
 
 /**
- * Asks once for a lock, and waits for it. Asked again with the same lease, it finds its place in
- * the queue. **Errors**: `lock_held`, and why the lease was lost.
+ * Requests a lock and waits for it. Calling again with the same lease keeps the queue position.
+ * Throws `lock_held`, or the reason why the lease was lost.
  */
 export async function acquire(
   calls: Calls,
@@ -61,8 +61,9 @@ export async function acquire(
     waitMs,
   }: LockOptions & { readonly waitMs: number },
 ): Promise<Acquired> {
-  const ends = signal === undefined ? lease.signal : AbortSignal.any([signal, lease.signal]);
-  // With a key its place is kept when the request fails.
+  const combinedSignal =
+    signal === undefined ? lease.signal : AbortSignal.any([signal, lease.signal]);
+  // With an idempotency key, the node keeps the queue position when the request fails.
   const headers = {
     "content-type": "application/json",
     "idempotency-key": calls.surroundings.drawIdempotencyKey(),
@@ -70,13 +71,13 @@ export async function acquire(
   const body = txnBody({ lease: lease.id, value });
   const endsAtMs = calls.surroundings.nowMs() + waitMs;
   const send = (attempt: Attempt) => {
-    const leftMs = Math.max(0, Math.ceil(endsAtMs - calls.surroundings.nowMs()));
-    const query = { wait: `${Math.min(leftMs, LOCK_WAIT_MS_MAX)}ms` };
+    const remainingMs = Math.max(0, Math.ceil(endsAtMs - calls.surroundings.nowMs()));
+    const query = { wait: `${Math.min(remainingMs, LOCK_WAIT_MS_MAX)}ms` };
     return ask({ method: "POST", path, query, headers, body })(attempt);
   };
   const call = { repetition: "repeatable", isLong: true, shape: isLockAnswer, send } as const;
   try {
-    return (await calls.run(call, { timeoutMs, signal: ends })).data;
+    return (await calls.run(call, { timeoutMs, signal: combinedSignal })).data;
   } catch (error) {
     lease.signal.throwIfAborted();
     throw error;
@@ -84,31 +85,31 @@ export async function acquire(
 }
 
 /**
- * Tells who leads, at once and whenever that changes, until the signal is aborted. After an outage
- * that `onLost` was told of, the leader is told again.
+ * Yields the current leader and each change until the signal is aborted. If `onLost` is set, the
+ * current leader is yielded again after each reconnection.
  */
 export async function* leaders(
   calls: Calls,
   path: string,
   { onLost, ...options }: HearOptions,
 ): AsyncGenerator<Leader | null, void, undefined> {
-  let told = "";
-  const hear = async function* (stream: EventStream) {
+  let lastEvent = "";
+  const read = async function* (stream: EventStream) {
     for await (const { data, event } of stream.events()) {
       if (event === "end") return String(JSON.parse(data).says);
-      if (event !== "leader" || data === told) continue;
-      const said = calls.readJson(data);
-      if (!isLeaderAnswer(said)) return "it says what no node says";
-      told = data;
-      yield said.leader && decodedItem(said.leader);
+      if (event !== "leader" || data === lastEvent) continue;
+      const message = calls.readJson(data);
+      if (!isLeaderAnswer(message)) return "it says what no node says";
+      lastEvent = data;
+      yield message.leader && decodedItem(message.leader);
     }
     return stream.reason;
   };
-  const lose = (reason: string) => {
+  const handleDisconnect = (reason: string) => {
     if (onLost === undefined) return;
-    told = "";
+    lastEvent = "";
     onLost(reason);
   };
-  const requestOf = ({ timeout }: Attempt) => ({ path: `${path}?timeout=${timeout}` });
-  yield* hearOn(calls, { ...options, onLost: lose }, { hear, requestOf });
+  const buildRequest = ({ timeout }: Attempt) => ({ path: `${path}?timeout=${timeout}` });
+  yield* hearOn(calls, { ...options, onLost: handleDisconnect }, { read, buildRequest });
 }

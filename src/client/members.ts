@@ -1,4 +1,4 @@
-/** Who takes part in the cluster. */
+/** The cluster membership API. */
 
 import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
@@ -8,19 +8,20 @@ import type { MemberAnswer, MembersAnswer, RemovedAnswer } from "./responses";
 import { isMemberAnswer, isMembersAnswer, isRemovedAnswer } from "./responses";
 
 export interface AddMemberOptions extends CallOptions {
-  /** Stays a learner: gets the log, and has no say. */
+  /** Keeps the node a learner, which replicates the log but does not vote. */
   readonly learner?: boolean | undefined;
-  /** Answer once it is what it is to become, or when the time is up. */
+  /** Waits until the node has reached its final role or the call times out. */
   readonly wait?: boolean | undefined;
 }
 
 const PATH = "/v1/cluster/members";
 
-/** Asks about members and changes them. Every call's **errors**: `ClientError`. */
+/** Reads and changes cluster membership. Every method can throw a `ClientError`. */
 export class Members {
   /** @internal */
   constructor(private readonly calls: Calls) {}
 
+  /** Lists all members. */
   async list(options: CallOptions = {}): Promise<MembersAnswer> {
     this.calls.checkOptions("members.list", options);
     const send = ask({ path: PATH });
@@ -28,6 +29,7 @@ export class Members {
       .data;
   }
 
+  /** Returns one member. */
   async get(id: number, options: CallOptions = {}): Promise<MemberAnswer> {
     this.calls.checkOptions("members.get", options);
     const send = ask({ path: `${PATH}/${id}` });
@@ -35,7 +37,13 @@ export class Members {
       .data;
   }
 
-  /** Adds a node at its `host:port` for peers: a learner, promoted by itself once it keeps up. */
+  /**
+   * Adds a node with the peer address `host:port`. It joins as a learner and is promoted
+   * automatically once it has caught up.
+   *
+   * @example
+   * await client.members.add(4, "10.0.0.4:9081", { wait: true });
+   */
   async add(
     id: number,
     peerAddress: string,
@@ -48,21 +56,21 @@ export class Members {
     return this.change(isMemberAnswer, request, options);
   }
 
-  /** Makes a voter of a learner that stays one otherwise. */
+  /** Promotes a learner to a voter. */
   async promote(id: number, options: CallOptions = {}): Promise<MemberAnswer> {
     this.calls.checkOptions("members.promote", options);
     const request = { method: "PUT", path: `${PATH}/${id}`, json: { learner: false } } as const;
     return this.change(isMemberAnswer, request, options);
   }
 
-  /** Has the others dial a member elsewhere. */
+  /** Changes the peer address of a member. */
   async move(id: number, peerAddress: string, options: CallOptions = {}): Promise<MemberAnswer> {
     this.calls.checkOptions("members.move", options);
     const json = { peer_address: peerAddress };
     return this.change(isMemberAnswer, { method: "PUT", path: `${PATH}/${id}`, json }, options);
   }
 
-  /** Removes a member for good; `force`: even if those who are left are no reachable majority. */
+  /** Removes a member permanently. `force` allows it even if no reachable quorum would remain. */
   async remove(
     id: number,
     options: CallOptions & { readonly force?: boolean | undefined } = {},
@@ -73,7 +81,7 @@ export class Members {
     return this.change(isRemovedAnswer, request, options);
   }
 
-  /** A change of the cluster: whoever asks twice might change it twice. */
+  /** Membership changes are not idempotent, so they are not retried after an unknown outcome. */
   private async change<Data>(
     shape: Shape<Data>,
     request: ApiRequest,

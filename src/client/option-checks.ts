@@ -6,7 +6,7 @@ import { refused } from "./faults";
 import type { ClientOptions } from "./options";
 
 interface Rule {
-  /** The options that the call obeys, besides `timeoutMs` and `signal`. */
+  /** The options that the call supports, besides `timeoutMs` and `signal`. */
   readonly own?: readonly string[];
   /** Options of other calls that cannot be ignored, because the caller expects an effect. */
   readonly rejected?: readonly string[];
@@ -77,8 +77,8 @@ const RULES = {
   "inspection.follow": { own: ["machine", "from"], rejected: POSITIONS },
 } satisfies Record<string, Rule>;
 
-const RULE_OF: ReadonlyMap<string, Rule> = new Map(Object.entries(RULES));
-const KNOWN = new Set([...COMMON, ...[...RULE_OF.values()].flatMap(({ own = [] }) => own)]);
+const RULE_BY_CALL: ReadonlyMap<string, Rule> = new Map(Object.entries(RULES));
+const KNOWN = new Set([...COMMON, ...[...RULE_BY_CALL.values()].flatMap(({ own = [] }) => own)]);
 
 /** Names from other clients, in lower case, with the names that have the same purpose here. */
 const SYNONYMS: ReadonlyMap<string, readonly string[]> = new Map([
@@ -95,16 +95,19 @@ const SYNONYMS: ReadonlyMap<string, readonly string[]> = new Map([
   ["auth", ["token"]],
 ]);
 
-type Form = readonly [description: string, fits: (value: unknown) => boolean];
+type TypeCheck = readonly [description: string, fits: (value: unknown) => boolean];
 
 const has = (value: unknown, name: string): boolean => name in Object(value);
 const isText = (value: unknown): boolean => typeof value === "string";
-const TEXTS: Form = ["a string or a list of strings", (value) => [value].flat().every(isText)];
+const TEXTS: TypeCheck = ["a string or a list of strings", (value) => [value].flat().every(isText)];
 /** The string "false" would count as true. */
-const FLAG: Form = ["true or false", (value) => value !== "false" && typeof value !== "object"];
+const FLAG: TypeCheck = [
+  "true or false",
+  (value) => value !== "false" && typeof value !== "object",
+];
 
-/** The forms of values that no node would reject, because they are converted or never sent. */
-const FORMS: ReadonlyMap<string, Form> = new Map([
+/** Type checks for values that a node cannot validate, because they are converted or never sent. */
+const TYPE_CHECKS: ReadonlyMap<string, TypeCheck> = new Map([
   ["signal", ["an AbortSignal", (value) => has(value, "aborted")]],
   ["schema", ["a Standard Schema, such as one of Zod", (value) => has(value, "~standard")]],
   ["onLost", ["a function", (value) => typeof value === "function"]],
@@ -128,19 +131,21 @@ export function flawInOptions(
   options: unknown,
   client: Partial<ClientOptions> = {},
 ): string | null {
-  const { own = [], rejected = [] } = RULE_OF.get(call) ?? {};
+  const { own = [], rejected = [] } = RULE_BY_CALL.get(call) ?? {};
   const names = [...own, ...COMMON];
   if (!isRecord(options)) {
     const example = `{ ${names.join(", ")} }`;
-    return `the options of ${call} must be an object such as ${example}, not ${kindOf(options)}`;
+    const type = describeType(options);
+    return `the options of ${call} must be an object such as ${example}, not ${type}`;
   }
   for (const [name, value] of Object.entries(options)) {
     if (!KNOWN.has(name)) return unknownOption(call, name, names);
     // A null prefix would be sent as the text "null".
     if (value === undefined || (value === null && name !== "prefix")) continue;
     if (names.includes(name)) {
-      const [description, fits] = FORMS.get(`${call}.${name}`) ?? FORMS.get(name) ?? [];
-      if (fits?.(value) === false) return `${name} must be ${description}, not ${kindOf(value)}`;
+      const [description, fits] = TYPE_CHECKS.get(`${call}.${name}`) ?? TYPE_CHECKS.get(name) ?? [];
+      if (fits?.(value) === false)
+        return `${name} must be ${description}, not ${describeType(value)}`;
     } else if (IDENTITY.some((one) => one === name && `${client[one]}` === `${value}`)) {
       // The program passes one configuration object to the client and to its calls.
     } else if (rejected.includes(name)) {
@@ -172,7 +177,7 @@ export function checkFields(
   given: unknown,
   names: readonly string[],
 ): asserts given is Readonly<Record<string, unknown>> {
-  if (!isRecord(given)) throw refused(`${what} must be an object, not ${kindOf(given)}`);
+  if (!isRecord(given)) throw refused(`${what} must be an object, not ${describeType(given)}`);
   for (const [name, value] of Object.entries(given)) {
     if (value === undefined || names.includes(name)) continue;
     throw refused(`${what} has no field ${JSON.stringify(name)}; ${suggestionFor(name, names)}`);
@@ -186,7 +191,7 @@ const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
 const tagOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
 
 /** Never includes the value itself, which may be a secret. */
-function kindOf(value: unknown): string {
+function describeType(value: unknown): string {
   if (value === null || value === undefined || Number.isNaN(value)) return `${value}`;
   const kind = typeof value === "object" && !isRecord(value) ? tagOf(value) : typeof value;
   return `${/^[aeiou]/i.test(kind) ? "an" : "a"} ${kind}`;

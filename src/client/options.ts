@@ -1,4 +1,4 @@
-/** What a client and its calls are told. */
+/** Options of the client and its calls. */
 import type { CallOptions } from "./call";
 import type { Certificates } from "./certificates";
 import type { StandardSchema } from "./schema";
@@ -6,77 +6,81 @@ import type { Surroundings } from "./surroundings";
 
 export interface ClientOptions extends Certificates {
   /**
-   * `host:port`, or `http(s)://host:port`, of nodes of one cluster: asked in this order, each as
-   * long as it answers. Without a scheme it is `https` where `ca` or `cert` is given.
+   * The nodes of one cluster, as `host:port` or `http(s)://host:port`. The client tries them in
+   * order and stays with one until it fails. The default scheme is `https` if `ca` or `cert` is
+   * set.
    */
   readonly endpoints: readonly string[];
-  /** The token of an account, or `name:password`; needed once accounts are enabled. */
+  /** An account's token, or `name:password`. Required when authentication is enabled. */
   readonly token?: string | undefined;
-  /** How long a call may take, all its tries together. 10 s where absent. Units: ms. */
+  /** The timeout of a call, including retries. Default: 10 s. */
   readonly timeoutMs?: number | undefined;
-  /** How long one endpoint is waited for before another is asked. 2 s where absent. Units: ms. */
+  /** The timeout of one attempt, after which the client tries another endpoint. Default: 2 s. */
   readonly tryTimeoutMs?: number | undefined;
   /**
-   * How long a call goes on while no endpoint has a node: all its time where absent, so that it
-   * survives a restart of the cluster. Units: ms.
+   * How long a call retries while no node is reachable. Default: the call's whole timeout, so that
+   * it survives a cluster restart.
    */
   readonly unreachableTimeoutMs?: number | undefined;
-  /** Network, time and chance; those of the runtime where absent. */
+  /** Overrides the runtime's `fetch`, timers and randomness, for example in tests. */
   readonly surroundings?: Partial<Surroundings> | undefined;
 }
 
 /** The option of every call that returns values. */
 export interface SchemaOption<Value> {
-  /** Validates each value and gives it its type; a value that does not fit is `invalid_value`. */
+  /** Validates each value and infers its type. A mismatch throws `invalid_value`. */
   readonly schema?: StandardSchema<Value> | undefined;
 }
 
 export interface ReadOptions<Value> extends CallOptions, SchemaOption<Value> {
-  /** Reads what was there at this revision; `compacted` where that is not kept any more. */
+  /** Reads the key at this revision. Throws `compacted` if the revision is no longer retained. */
   readonly revision?: number | undefined;
 }
 
 export interface WriteOptions extends CallOptions {
-  /** Only if the key still has this `mod_revision`; 0: only if it is absent. */
+  /**
+   * Compare-and-swap: writes only if the key has this `mod_revision`. 0 means it must not exist.
+   */
   readonly ifRevision?: number | undefined;
-  /** With `set`: the key ends with this lease, the `id` of one. */
+  /** Attaches the key to the lease with this ID. Only `set` accepts it. */
   readonly lease?: string | undefined;
   /**
-   * 1 to 128 printable ASCII characters; drawn where absent. With that of an earlier write, from
-   * `error.facts`, this is the same write once more: it happens once, and its outcome is told.
+   * Deduplicates the write. It has 1 to 128 printable ASCII characters and is random by default.
+   * Pass `error.facts.idempotencyKey` to retry a failed write: it is applied at most once, and the
+   * call returns its result.
    */
   readonly idempotencyKey?: string | undefined;
 }
 
 export interface ListOptions extends CallOptions {
-  /** Only keys that begin so. */
+  /** Lists only keys with this prefix. */
   readonly prefix?: string | undefined;
   readonly keysOnly?: boolean | undefined;
-  /** `stale` asks whichever node answers for its own copy. */
+  /** `stale` reads the local state of the node that responds, without a quorum. */
   readonly consistency?: "linearizable" | "stale" | undefined;
-  /** Lists what was there at this revision. */
+  /** Lists the keys as they were at this revision. */
   readonly revision?: number | undefined;
-  /** Items a page, up to 1,000. */
+  /** The page size, up to 1,000. */
   readonly limit?: number | undefined;
 }
 
 export type PageOptions = ListOptions & {
-  /** `next_cursor` of the page before. */
+  /** The `next_cursor` of the previous page. */
   readonly cursor?: string | undefined;
 };
-/** Has every item come with its value. */
+/** Selects the overload in which every item has a value. */
 export type WithValues = { readonly keysOnly?: false | undefined };
 
 export interface HistoryOptions extends CallOptions {
-  /** Only changes before this revision: `next_before` of the page before. */
+  /** Returns only changes before this revision. Pass the previous page's `next_before`. */
   readonly before?: number | undefined;
-  /** Up to 1,000; 100 where absent. */
+  /** The page size, up to 1,000. Default: 100. */
   readonly limit?: number | undefined;
 }
 
 export interface LogOptions extends CallOptions {
-  /** The first index wanted; the first there is where absent. */
+  /** The first log index to return. Default: the oldest retained. */
   readonly from?: number | undefined;
-  /** Up to 1,000; 100 where absent. */
+  /** The page size, up to 1,000. Default: 100. */
   readonly limit?: number | undefined;
 }

@@ -10,7 +10,7 @@ import { decodedItem } from "./values";
 const hasValues = (part: unknown): part is ListAnswer =>
   isListAnswer(part) && part.items.every(({ value }) => value !== undefined);
 
-/** A page of keys in the order of their bytes. */
+/** Reads one page of keys in byte order. */
 export async function readPage(calls: Calls, options: PageOptions): Promise<ListPage> {
   const { consistency, cursor, keysOnly, limit, prefix, revision } = options;
   const query = { consistency, cursor, keys_only: keysOnly, limit, prefix, revision };

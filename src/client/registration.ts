@@ -1,4 +1,4 @@
-/** A key that is there as long as its program runs, such as the address of a service. */
+/** A key that exists as long as its process runs, such as the address of a service. */
 import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
 import { type ClientError, isClientError } from "./errors";
@@ -11,30 +11,30 @@ import { pause } from "./surroundings";
 import { txnBody } from "./txn";
 import type { NewValue, Storable } from "./values";
 
-/** How often a refused registration tries again. */
+/** The retry interval after the cluster has rejected the registration. */
 const REFUSED_RETRY_MS = 2_000;
 
-interface RegistrationParts {
+interface RegistrationOptions {
   readonly calls: Calls;
   readonly key: string;
-  /** Grants a lease that no outage ends. */
+  /** Grants a lease that survives outages. */
   readonly grant: (options: CallOptions) => Promise<Lease>;
 }
 
-/** Keeps a key set until it is ended: where its lease has ended, it sets the key anew. */
+/** Keeps a key set until `end` is called. If its lease expires, the key is set with a new one. */
 export class Registration {
   private readonly ended = new AbortController();
   private lease: Lease | null = null;
-  /** The last operation that was not refused, as JSON, because the caller may change its value. */
+  /** The last valid operation. It is kept as JSON, because the caller may mutate the value. */
   private operation = "";
-  /** Settles when the key was last set, or could not be: one request follows the other. */
-  private turn: Promise<void> = Promise.resolve();
+  /** Serializes writes. Settles when the most recent one has finished. */
+  private lastWrite: Promise<void> = Promise.resolve();
   /** Aborted while the nodes refuse the key. */
   private refused = new AbortController();
   private lost = AbortSignal.any([this.refused.signal, this.ended.signal]);
 
   /** @internal */
-  constructor(private readonly parts: RegistrationParts) {}
+  constructor(private readonly parts: RegistrationOptions) {}
 
   /**
    * Aborted after `end`, or when the nodes refuse the key, as after the token has expired. Its
@@ -48,58 +48,58 @@ export class Registration {
   /** @internal */
   async begin(value: unknown, options: CallOptions): Promise<this> {
     try {
-      await this.put(options, this.operationOf(value));
+      await this.put(options, this.encodeOperation(value));
     } catch (error) {
       this.ended.abort(error);
       await this.lease?.abandon();
       throw error;
     }
-    void this.keep();
+    void this.keepRegistered();
     return this;
   }
 
-  /** Changes the value of the key, such as the health of a service; not after the end. */
+  /** Updates the value of the key. Has no effect after `end`. */
   async set<Value>(
     value: NewValue | (Value & Storable<Value>),
     options: CallOptions = {},
   ): Promise<void> {
     this.parts.calls.checkOptions("registration.set", options);
-    await this.put(options, this.operationOf(value));
+    await this.put(options, this.encodeOperation(value));
   }
 
-  /** Deletes the key. Where that fails, it ends when the time of its lease is over. */
+  /** Deletes the key. If the call fails, the key is deleted when its lease expires. */
   async end(options: CallOptions = {}): Promise<void> {
     this.parts.calls.checkOptions("registration.end", options);
     const facts = { detail: "the registration was ended", outcome: null, retryable: false };
     this.ended.abort(fault("aborted", readingFrom(""), facts));
-    await this.turn;
+    await this.lastWrite;
     if (this.refused.signal.aborted) await this.lease?.abandon();
     else await this.lease?.end(options);
   }
 
-  private operationOf(value: unknown): string {
+  private encodeOperation(value: unknown): string {
     return txnBody({ set: this.parts.key, value });
   }
 
-  /** Sets the key after the requests before; without an `operation`, to its last value. */
+  /** Sets the key after earlier writes have finished. Without `operation`, uses the last value. */
   private put(options: CallOptions, operation?: string): Promise<void> {
-    const ends = options.signal === undefined ? [] : [options.signal];
-    const signal = AbortSignal.any([this.ended.signal, ...ends]);
-    const isSet = this.turn.then(async () => {
+    const signals = options.signal === undefined ? [] : [options.signal];
+    const signal = AbortSignal.any([this.ended.signal, ...signals]);
+    const isSet = this.lastWrite.then(async () => {
       const before = this.operation;
       this.operation = operation ?? before;
       try {
         await this.setWithLease({ ...options, signal });
       } catch (error) {
         if (this.ended.signal.aborted) return;
-        // With a value that no node takes, the key could never be set again.
+        // Restore the previous value, because retries with an invalid one could never succeed.
         if (isClientError(error, "invalid_request") || isClientError(error, "too_large")) {
           this.operation = before;
         }
         throw error;
       }
     });
-    this.turn = isSet.catch(() => {});
+    this.lastWrite = isSet.catch(() => {});
     return isSet;
   }
 
@@ -127,20 +127,20 @@ export class Registration {
     await calls.run(call, options);
   }
 
-  private async keep(): Promise<void> {
+  private async keepRegistered(): Promise<void> {
     const { signal } = this.ended;
     for (let isSet = true; ; ) {
       const delayMs = this.refused.signal.aborted ? REFUSED_RETRY_MS : REOPEN_MS_MAX;
       if (isSet) await whenAborted(this.lease?.signal);
       else await pause(this.parts.calls.surroundings, delayMs, signal);
       if (signal.aborted) return;
-      // Whatever the failure was, another try may help: an operator can grant rights again.
+      // Every failure is retried, because an operator can restore the account's rights.
       try {
         await this.put({});
         isSet = true;
         if (this.refused.signal.aborted) this.resetSignal();
       } catch (error) {
-        if (isClientError(error) && isRefusal(error)) this.refused.abort(this.lostBy(error));
+        if (isClientError(error) && isRefusal(error)) this.refused.abort(this.lostError(error));
         isSet = false;
       }
     }
@@ -151,7 +151,7 @@ export class Registration {
     this.lost = AbortSignal.any([this.refused.signal, this.ended.signal]);
   }
 
-  private lostBy(error: ClientError): ClientError {
+  private lostError(error: ClientError): ClientError {
     const cause = isDenial(error) ? causeOfDenial(error) : error.message;
     const detail = `the registration of ${this.parts.key} is lost: ${cause}`;
     const { endpoint, status } = error.facts;

@@ -1,62 +1,62 @@
-/** Words requests as the API's routes take them, and reads what they answer. */
+/** Builds HTTP requests and parses their responses. */
 import type { Attempt, Reply } from "./call";
 import { isObject, shape } from "./checks";
 import { StrangerError } from "./exchange";
 import { refused } from "./faults";
 
 export interface ApiRequest {
-  /** GET where absent. */
+  /** Default: GET. */
   readonly method?: "POST" | "PUT" | "DELETE";
   readonly path: string;
-  /** What is undefined is left out. */
+  /** Undefined parameters are omitted. */
   readonly query?: Readonly<Record<string, string | number | boolean | undefined>>;
   readonly headers?: Readonly<Record<string, string>>;
   /** Sent as JSON. */
   readonly json?: unknown;
-  /** Sent as it is. */
+  /** Sent unchanged. */
   readonly body?: string | Uint8Array<ArrayBuffer>;
-  /** Whether the route takes a timeout; most do. */
+  /** True for the few routes that accept no `timeout` parameter. */
   readonly isUntimed?: boolean;
 }
 
-/** `key` as the rest of a path. **Errors**: `invalid_request` for one that no path can carry. */
+/** Returns the URL path of a key. Throws `invalid_request` if no URL can hold the key. */
 export const pathOfKey = (key: string): string => pathWith("/v1/kv/", key);
 
-/** The same for other names behind `start`. */
+/** Appends the URL-encoded `key` to the path `start`, with the same validation as `keyPath`. */
 export function pathWith(start: string, key: string): string {
   if (typeof key !== "string") throw refused(`the key is ${typeof key}; a key is a text`);
   if (key === "") throw refused("the key is empty; a key has at least one byte");
   if (!key.isWellFormed()) throw refused("the key has half a surrogate pair");
-  // A URL takes these for "here" and "one up", however they are escaped.
+  // URL parsers treat these as relative path segments, even when they are escaped.
   if (key === "." || key === "..") throw refused(`no URL can name the key ${key}`);
   return start + encodeURIComponent(key);
 }
 
-/** Sends a request whose answer is JSON. */
+/** Returns a function that sends `request` and parses the JSON response. */
 export const ask =
   (request: ApiRequest) =>
   async ({ endpoint, exchange, timeout }: Attempt): Promise<Reply> => {
     const { body, headers, isUntimed, json, method = "GET", path, query } = request;
-    const asked = isUntimed ? query : { timeout, ...query };
-    const response = await exchange.ask(endpoint + path + queryOf(asked), {
+    const parameters = isUntimed ? query : { timeout, ...query };
+    const response = await exchange.ask(endpoint + path + formatQuery(parameters), {
       method,
       headers: { ...(json !== undefined && { "content-type": "application/json" }), ...headers },
       ...(body !== undefined && { body }),
       ...(json !== undefined && { body: JSON.stringify(json) }),
     });
-    if (!response.ok) return { data: null, error: await errorIn(response), response };
+    if (!response.ok) return { data: null, error: await readErrorBody(response), response };
     return { data: await exchange.read(response), error: null, response };
   };
 
-function queryOf(query: ApiRequest["query"] = {}): string {
+function formatQuery(query: ApiRequest["query"] = {}): string {
   const pairs = Object.entries(query).flatMap(([name, value]) =>
     value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`],
   );
   return pairs.length === 0 ? "" : `?${pairs.join("&")}`;
 }
 
-/** The body of a failure: problems are JSON, and other servers answer anything. */
-async function errorIn(response: Response): Promise<unknown> {
+/** Reads an error body as JSON, or as text if a server other than Balsa sent it. */
+async function readErrorBody(response: Response): Promise<unknown> {
   const text = await response.text();
   try {
     return JSON.parse(text);
@@ -67,7 +67,7 @@ async function errorIn(response: Response): Promise<unknown> {
 
 export interface OpenedStream {
   readonly endpoint: string;
-  /** What `numberIn` says. */
+  /** The value of the `numberHeader` header. */
   readonly number: number;
   readonly body: ReadableStream<Uint8Array<ArrayBuffer>>;
 }
@@ -78,19 +78,19 @@ interface StreamRequest {
   readonly headers?: Readonly<Record<string, string>>;
   /** The media type of the stream. */
   readonly type: string;
-  /** A header with a number, by which a node's stream is told from another server's. */
-  readonly numberIn: string;
+  /** A numeric header that distinguishes a node's stream from another server's response. */
+  readonly numberHeader: string;
 }
 
-/** Opens a stream; its content is not read. */
+/** Opens a stream without reading its body. */
 export async function openStream(
   { endpoint, exchange }: Attempt,
-  { headers = {}, numberIn, path, type }: StreamRequest,
+  { headers = {}, numberHeader, path, type }: StreamRequest,
 ): Promise<Reply> {
   const response = await exchange.ask(endpoint + path, { headers }, type);
   const { body } = response;
-  if (!response.ok) return { data: null, error: await errorIn(response), response };
-  const number = Number(response.headers.get(numberIn) || Number.NaN);
+  if (!response.ok) return { data: null, error: await readErrorBody(response), response };
+  const number = Number(response.headers.get(numberHeader) || Number.NaN);
   if (!Number.isSafeInteger(number) || number < 0) {
     await body?.cancel();
     throw new StrangerError(`${response.status} with ${type} of another kind`, response.status);

@@ -6,8 +6,8 @@ import { invalidValue } from "./faults";
 import type { StoredValue } from "./values";
 
 /**
- * A schema of any library that follows Standard Schema (standardschema.dev), such as Zod or
- * Valibot: the part of its interface that reads need.
+ * The part of Standard Schema (standardschema.dev) that the client uses. Zod and Valibot implement
+ * it.
  */
 export interface StandardSchema<Output> {
   readonly "~standard": {
@@ -18,14 +18,14 @@ type Validated<Output> =
   | { readonly value: Output; readonly issues?: undefined }
   | { readonly issues: readonly SchemaIssue[] };
 
-/** The value as `schema` gives it back. **Errors**: `invalid_value` for one that does not fit. */
+/** Returns the output of `schema` for the value. Throws `invalid_value` on a mismatch. */
 export async function validated<Value>(
   key: string,
   value: StoredValue,
   schema: StandardSchema<Value> | undefined,
   outcome: Outcome = null,
 ): Promise<Value> {
-  // Without a schema nothing is known of the value but what the caller says.
+  // Without a schema, the caller's type is trusted.
   if (!schema) return value as Value;
   const result = await schema["~standard"].validate(value);
   if (result.issues === undefined) return result.value;
@@ -38,24 +38,24 @@ interface Item {
 }
 
 /** The item with its validated value. Deletions and keys without values pass unchanged. */
-export async function validatedItem<One extends Item>(
-  item: One,
+export async function validatedItem<Validatable extends Item>(
+  item: Validatable,
   schema: StandardSchema<unknown> | undefined,
   outcome: Outcome = null,
-): Promise<One> {
+): Promise<Validatable> {
   if (!schema || item.value === undefined) return item;
   const value = await validated(item.key ?? "", item.value as StoredValue, schema, outcome);
   return { ...item, value };
 }
 
-/** Validates the items in order, so that the error names the first one that does not fit. */
-export async function validatedItems<One extends Item>(
-  items: readonly One[],
+/** Validates the items in order, so that the error names the first mismatch. */
+export async function validatedItems<Validatable extends Item>(
+  items: readonly Validatable[],
   schema: StandardSchema<unknown> | undefined,
   outcome: Outcome = null,
-): Promise<readonly One[]> {
+): Promise<readonly Validatable[]> {
   if (!schema) return items;
-  const checked: One[] = [];
+  const checked: Validatable[] = [];
   for (const item of items) checked.push(await validatedItem(item, schema, outcome));
   return checked;
 }

@@ -8,21 +8,21 @@ import { refused } from "./faults";
 import { JsonText, type JsonValue } from "./values";
 
 /**
- * The value as it will be stored, in a copy: later changes of the caller's object reach no further
- * try. **Errors**: `invalid_request`, which names the place in the value.
+ * Returns a copy of the value as it will be stored, so that later mutations do not affect retries.
+ * Throws `invalid_request` with the path of any part that JSON cannot represent.
  */
 export function storable(value: unknown): JsonValue | Uint8Array<ArrayBuffer> | JsonText {
   if (value instanceof JsonText) return value;
-  return isBytes(value) ? copyOfBytes(value) : new JsonCopy().of(value);
+  return isBytes(value) ? copyOfBytes(value) : new JsonCopy().copy(value);
 }
 
-/** `Map` for a map, `Object` for a plain object, also where its class is another realm's. */
+/** Returns the built-in tag, such as `Map` or `Object`. Works across realms. */
 const kindOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
 
 const isBytes = (value: unknown): value is Uint8Array =>
   ArrayBuffer.isView(value) && kindOf(value) === "Uint8Array";
 
-/** Keep their content elsewhere than in members, which a program may have added. */
+/** Classes whose content is not in their properties, even if they have some. */
 const CONTAINERS: readonly string[] = ["Map", "Set", "WeakMap", "WeakSet", "Promise"];
 
 function copyOfBytes(value: Uint8Array): Uint8Array<ArrayBuffer> {
@@ -33,112 +33,112 @@ function copyOfBytes(value: Uint8Array): Uint8Array<ArrayBuffer> {
   }
 }
 
-/** Copies a value as JSON has it, and refuses what would become something else. */
+/** Copies a value as JSON, and rejects anything that JSON would change. */
 class JsonCopy {
-  /** Names and indexes that lead to the part at hand. */
+  /** The property names and indexes that lead to the current part. */
   private readonly path: (string | number)[] = [];
-  /** The objects that the part at hand stands in. */
-  private readonly around: object[] = [];
+  /** The objects that contain the current part. */
+  private readonly ancestors: object[] = [];
 
-  of(value: unknown): JsonValue {
+  copy(value: unknown): JsonValue {
     switch (typeof value) {
       case "string":
         if (value.isWellFormed()) return value;
-        throw this.refusal("has half a surrogate pair, which has no UTF-8");
+        throw this.error("has half a surrogate pair, which has no UTF-8");
       case "boolean":
         return value;
       case "number":
-        if (Object.is(value, -0)) throw this.refusal("is -0, which JSON would turn into 0");
+        if (Object.is(value, -0)) throw this.error("is -0, which JSON would turn into 0");
         if (Number.isFinite(value)) return value;
-        throw this.refusal(`is ${value}, which JSON would turn into null`);
+        throw this.error(`is ${value}, which JSON would turn into null`);
       case "bigint":
         // Many programs give BigInt a `toJSON`, because JSON has no form for it.
-        if (hasToJson(value)) return this.inside(Object(value), () => this.of(value.toJSON()));
-        throw this.refusal("is a BigInt, which JSON cannot hold; send it as a string");
+        if (hasToJson(value)) return this.inside(Object(value), () => this.copy(value.toJSON()));
+        throw this.error("is a BigInt, which JSON cannot hold; send it as a string");
       case "object":
-        return value === null ? null : this.inside(value, () => this.ofObject(value));
+        return value === null ? null : this.inside(value, () => this.copyObject(value));
       default:
-        throw this.refusal(
+        throw this.error(
           `is ${value === undefined ? value : `a ${typeof value}`}, which JSON lacks`,
         );
     }
   }
 
   private inside(value: object, copy: () => JsonValue): JsonValue {
-    if (this.around.includes(value)) throw this.refusal("is circular: it contains itself");
-    // Also ends a `toJSON` without end.
-    if (this.around.length === JSON_DEPTH_MAX) {
+    if (this.ancestors.includes(value)) throw this.error("is circular: it contains itself");
+    // The depth limit also stops an endlessly recursive `toJSON`.
+    if (this.ancestors.length === JSON_DEPTH_MAX) {
       throw refused(`value is over ${JSON_DEPTH_MAX} levels deep`);
     }
-    this.around.push(value);
+    this.ancestors.push(value);
     const copied = copy();
-    this.around.pop();
+    this.ancestors.pop();
     return copied;
   }
 
-  private ofObject(value: object): JsonValue {
-    if (Array.isArray(value) && !hasToJson(value)) return this.ofList(value);
-    if (isPlain(value) && !hasToJson(value)) return this.ofMembers(value);
+  private copyObject(value: object): JsonValue {
+    if (Array.isArray(value) && !hasToJson(value)) return this.copyArray(value);
+    if (isPlain(value) && !hasToJson(value)) return this.copyProperties(value);
     if (ArrayBuffer.isView(value) || /ArrayBuffer$/.test(kindOf(value))) {
-      // Numbers of several bytes have another order on another machine: the caller is to choose.
+      // Byte order differs between machines, so the caller must convert multi-byte arrays.
       const advice = isBytes(value) ? "store it as a value of its own" : "give its Uint8Array";
-      throw this.refusal(`is of the class ${kindOf(value)}, which JSON lacks; ${advice}`);
+      throw this.error(`is of the class ${kindOf(value)}, which JSON lacks; ${advice}`);
     }
     if (value instanceof Date && Number.isNaN(value.getTime())) {
-      throw this.refusal("is an invalid Date, which JSON would turn into null");
+      throw this.error("is an invalid Date, which JSON would turn into null");
     }
-    if (hasToJson(value)) return this.of(value.toJSON());
-    if (/^(String|Number|Boolean)$/.test(kindOf(value))) return this.of(value.valueOf());
-    // An instance of a class is stored as its members. Without any, it keeps its content elsewhere.
+    if (hasToJson(value)) return this.copy(value.toJSON());
+    if (/^(String|Number|Boolean)$/.test(kindOf(value))) return this.copy(value.valueOf());
+    // A class instance is stored as its properties. One without any probably has hidden state.
     const isContainer = value instanceof Error || CONTAINERS.includes(kindOf(value));
     if (isContainer || Object.keys(value).length === 0) {
       const name = value.constructor?.name || kindOf(value);
-      throw this.refusal(`is of the class ${name}, whose content JSON would leave out`);
+      throw this.error(`is of the class ${name}, whose content JSON would leave out`);
     }
-    return this.ofMembers(value);
+    return this.copyProperties(value);
   }
 
-  private ofList(list: readonly unknown[]): JsonValue {
-    // Unlike `map`, this visits empty places, too: as undefined.
-    const copies = Array.from(list, (item, at) => this.ofMember(at, item));
+  private copyArray(list: readonly unknown[]): JsonValue {
+    // Unlike `map`, `Array.from` visits the holes of a sparse array, as undefined.
+    const copies = Array.from(list, (item, at) => this.copyProperty(at, item));
     // Indexes come first among the keys.
     const extra = Object.keys(list)[list.length];
     if (extra === undefined) return copies;
-    throw this.refusal(`has the member ${extra} beside its items, which JSON leaves out`);
+    throw this.error(`has the member ${extra} beside its items, which JSON leaves out`);
   }
 
-  private ofMembers(value: object): JsonValue {
+  private copyProperties(value: object): JsonValue {
     const symbols = Object.getOwnPropertySymbols(value);
     if (symbols.some((symbol) => Object.prototype.propertyIsEnumerable.call(value, symbol))) {
-      throw this.refusal("has a member named by a symbol, which JSON leaves out");
+      throw this.error("has a member named by a symbol, which JSON leaves out");
     }
-    // To a program such a member is as good as absent: forms and optional parameters leave them.
+    // Undefined properties are dropped, because programs treat them as absent.
     const members = Object.entries(value).filter(([, part]) => part !== undefined);
-    return Object.fromEntries(members.map(([name, part]) => [name, this.ofMember(name, part)]));
+    return Object.fromEntries(members.map(([name, part]) => [name, this.copyProperty(name, part)]));
   }
 
-  private ofMember(name: string | number, part: unknown): JsonValue {
+  private copyProperty(name: string | number, part: unknown): JsonValue {
     this.path.push(name);
     if (typeof name === "string" && !name.isWellFormed()) {
-      throw this.refusal("has half a surrogate pair in its name");
+      throw this.error("has half a surrogate pair in its name");
     }
-    const copied = this.of(part);
+    const copied = this.copy(part);
     this.path.pop();
     return copied;
   }
 
-  /** `what` follows the place, such as `value.items[3].price`. */
-  private refusal(what: string): ClientError {
+  /** Builds an error that starts with the current path, such as `value.items[3].price`. */
+  private error(problem: string): ClientError {
     const steps = this.path.map((name) =>
       typeof name === "string" && /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u.test(name)
         ? `.${name}`
         : `[${JSON.stringify(name)}]`,
     );
-    return refused(`value${steps.join("")} ${what}`);
+    return refused(`value${steps.join("")} ${problem}`);
   }
 }
 
-/** Made by `{}`, by `JSON.parse` or without a prototype, in whatever realm. */
+/** Whether the object comes from `{}` or `JSON.parse` in any realm, or has no prototype. */
 function isPlain(value: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(value);
   return prototype === null || Object.getPrototypeOf(prototype) === null;

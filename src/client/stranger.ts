@@ -1,11 +1,11 @@
-/** Describes an answer that no node gave, so that a user recognises the server that gave it. */
+/** Describes a response from a server other than Balsa, so that the user can identify it. */
 
-/** How much of a foreign answer is read: the title of a web page stands near its beginning. */
+/** How much of the body is read. The title of a web page is near its start. */
 const READ_BYTES_MAX = 16_384;
-/** What is quoted of it. Units: UTF-16 units. */
+/** The maximum length of a quoted excerpt, in UTF-16 code units. */
 const QUOTE_LENGTH_MAX = 80;
 
-/** Such as `200 with the web page "Log in", from nginx`. **Errors**: those of reading the body. */
+/** Returns a description such as `200 with the web page "Log in", from nginx`. */
 export async function describeAnswer(response: Response): Promise<string> {
   const { headers, status, type } = response;
   // Browsers hide where a redirect leads.
@@ -27,7 +27,7 @@ function describeBody(start: string, headers: Headers): string {
   return type === "" || /text|xml/i.test(type) ? `"${quotable(start)}"` : quotable(type);
 }
 
-/** In one line, without what could steer a terminal. */
+/** Shortens text to one line and removes control characters. */
 export function quotable(text: string): string {
   const line = text.replaceAll(/[\s\p{C}]+/gu, " ").trim();
   if (line.length <= QUOTE_LENGTH_MAX) return line;
@@ -39,8 +39,8 @@ async function readStart({ body }: Response): Promise<string> {
   const utf8 = new TextDecoder();
   let text = "";
   // Leaving the loop early cancels the rest of the body.
-  for await (const piece of body) {
-    text += utf8.decode(piece, { stream: true });
+  for await (const chunk of body) {
+    text += utf8.decode(chunk, { stream: true });
     if (text.length >= READ_BYTES_MAX) break;
   }
   return text;

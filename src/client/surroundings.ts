@@ -1,17 +1,17 @@
-/** What a client needs of the world: the network, time and chance. Tests bring their own. */
+/** The client's runtime dependencies: network, time and randomness. Tests can replace them. */
 
 import { bun } from "../base/bun";
 import { isLoopback, proxyIn } from "./proxy";
 
-/** The part of `fetch` that is used: one request, one answer, no retries of its own. */
+/** The subset of `fetch` that the client uses. It must not retry requests. */
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
 export interface Timers {
-  /** Monotonic, in ms, from an arbitrary start. */
+  /** Returns monotonic time in ms. */
   nowMs(): number;
   /** Wall time in ms since the epoch. */
   wallMs(): number;
-  /** Runs `callback` once after `delayMs`; the function returned takes that back. */
+  /** Runs `callback` once after `delayMs`. Returns a function that cancels the timer. */
   after(delayMs: number, callback: () => void): () => void;
   /**
    * Aborts when a simulated process is discarded, so that pauses whose timers will never fire
@@ -24,15 +24,15 @@ export interface Timers {
 
 export interface Surroundings extends Timers {
   readonly fetch: Fetch;
-  /** The HTTP proxy that `fetch` uses for an endpoint, for messages; none where absent. */
+  /** Returns the HTTP proxy that `fetch` uses for an endpoint. Used only in error messages. */
   readonly proxyOf?: (endpoint: string) => string | null;
-  /** The origin of the web page that the client runs in; null or absent elsewhere. */
+  /** The origin of the web page that the client runs in, if any. */
   readonly pageOrigin?: string | null;
-  /** From 0 up to, but not including, 1. */
+  /** Returns a number from 0 (inclusive) to 1 (exclusive). */
   random(): number;
-  /** Reads the JSON of an answer; `JSON.parse` where absent. */
+  /** Parses the JSON of a response. Default: `JSON.parse`. */
   readonly readJson?: (json: string) => unknown;
-  /** A name that no other write of any client bears. */
+  /** Returns a globally unique idempotency key. */
   drawIdempotencyKey(): string;
 }
 
@@ -41,10 +41,10 @@ const { location } = globalThis as { readonly location?: { readonly origin: stri
 /** An option of Bun's `fetch`, which others ignore. */
 const NO_PROXY = { proxy: false } as const;
 
-/** Bun, Node and browsers alike. */
+/** The default implementation for Bun, Node and browsers. */
 export const realSurroundings: Surroundings = {
   fetch: (url, init) => fetch(url, isLoopback(url) ? { ...init, ...NO_PROXY } : init),
-  // Bun's `fetch` follows the environment; Node's only if it is told to.
+  // Bun's `fetch` uses the proxy environment variables. By default, Node's does not.
   proxyOf: (endpoint) =>
     bun === undefined || isLoopback(endpoint) ? null : proxyIn(bun.env, endpoint),
   pageOrigin: location?.origin ?? null,
@@ -55,7 +55,7 @@ export const realSurroundings: Surroundings = {
     return () => clearTimeout(timer);
   },
   random: () => Math.random(),
-  // Not by `randomUUID`, which browsers keep from pages that came by plain HTTP.
+  // Avoids `randomUUID`, which browsers do not provide to pages served over plain HTTP.
   drawIdempotencyKey: () =>
     Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) =>
       byte.toString(16).padStart(2, "0"),
@@ -70,11 +70,11 @@ export function pause(timers: Timers, delayMs: number, signal?: AbortSignal): Pr
       return;
     }
     const end = () => {
-      takeBack();
+      cancelTimer();
       signal?.removeEventListener("abort", end);
       resolve();
     };
-    const takeBack = timers.after(delayMs, end);
+    const cancelTimer = timers.after(delayMs, end);
     signal?.addEventListener("abort", end, timers.discarded && { signal: timers.discarded });
   });
 }

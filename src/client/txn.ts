@@ -1,4 +1,4 @@
-/** Transactions as a program has them, and as JSON carries them. */
+/** Transaction types, and their validation and JSON encoding. */
 
 import { refused } from "./faults";
 import { checkFields } from "./option-checks";
@@ -7,23 +7,23 @@ import { type StandardSchema, validatedItem, validatedItems } from "./schema";
 import { storable } from "./storable";
 import { base64OfBytes, decodedItem, JsonText, type NewValue } from "./values";
 
-/** What `set` takes. Types cannot tell every object that JSON would change; sending does. */
+/** A value to store. Objects that JSON would change are rejected at runtime. */
 export type Given = NewValue | object;
 
-/** What a condition compares; the numbers of an absent key are 0. */
+/** The fields that a condition can compare. They are 0 for a key that does not exist. */
 export interface Compared {
   readonly value?: Given | undefined;
   readonly version?: number | undefined;
   readonly create_revision?: number | undefined;
   readonly mod_revision?: number | undefined;
-  /** The lease that the key ends with; "0" for none. */
+  /** The ID of the key's lease, or "0" for none. */
   readonly lease?: string | undefined;
 }
-/** Of a `key`, or of every key with a `prefix`; all that it says must hold. */
+/** A condition on one `key` or on every key with a `prefix`. All of its comparisons must hold. */
 export interface Condition extends Compared {
   readonly key?: string | undefined;
   readonly prefix?: string | undefined;
-  /** Present where `key` or `prefix` stands for bytes. */
+  /** Set if `key` or `prefix` is base64-encoded binary. */
   readonly key_encoding?: "base64" | undefined;
   readonly exists?: boolean | undefined;
   readonly gt?: Compared | undefined;
@@ -42,7 +42,7 @@ export type Operation = { readonly key_encoding?: "base64" } & (
     }
   | Txn
 );
-/** Where all conditions of `if` hold, `then` is done, else `else`: at one revision, or nothing. */
+/** Runs `then` if all conditions in `if` hold, and `else` otherwise, atomically at one revision. */
 export interface Txn {
   readonly if?: readonly Condition[] | undefined;
   readonly then?: readonly Operation[] | undefined;
@@ -67,7 +67,7 @@ const CONDITION_FIELDS = [
   ...COMPARED_FIELDS,
   ...RELATIONS,
 ];
-/** The further fields of each operation, by the field that names it. */
+/** The additional fields that each operation accepts. */
 const OPERATION_FIELDS: Readonly<Record<string, readonly string[]>> = {
   set: ["value", "encoding", "lease"],
   delete: [],
@@ -76,7 +76,7 @@ const OPERATION_FIELDS: Readonly<Record<string, readonly string[]>> = {
   list: ["limit", "keys_only"],
 };
 
-/** Rejects unknown fields; the node checks their values. **Errors**: `invalid_request`. */
+/** Throws `invalid_request` for unknown fields. The node validates their values. */
 export function checkTxn(txn: unknown, path = "txn"): void {
   if (txn instanceof JsonText) return;
   checkFields(path, txn, TXN_FIELDS);
@@ -111,7 +111,7 @@ function checkOperation(operation: unknown, path: string): void {
   }
 }
 
-/** The body of a transaction. **Errors**: `invalid_request` for a value that JSON would change. */
+/** Serializes a transaction. Throws `invalid_request` for a value that JSON would change. */
 export function txnBody(part: unknown): string {
   if (part instanceof JsonText) return part.text;
   if (Array.isArray(part)) return `[${part.map(txnBody).join()}]`;
@@ -138,7 +138,7 @@ function valueMembers(value: unknown): string {
   return `"value":"${base64OfBytes(stored)}","encoding":"base64"`;
 }
 
-/** What the operations answered, with values as they were stored. */
+/** Decodes the binary values in the results of a transaction. */
 export const decodedResults = (results: readonly OperationAnswer[]): readonly OperationAnswer[] =>
   results.map((result) => ({
     ...result,
@@ -147,7 +147,7 @@ export const decodedResults = (results: readonly OperationAnswer[]): readonly Op
     ...(result.results && { results: decodedResults(result.results) }),
   }));
 
-/** Validates the values that a transaction has read. **Errors**: `invalid_value`, as `applied`. */
+/** Validates the values that a transaction read. Throws `invalid_value` with outcome `applied`. */
 export async function validatedResults(
   results: readonly OperationAnswer[],
   schema: StandardSchema<unknown> | undefined,

@@ -1,4 +1,4 @@
-/** Values as a program has them and as JSON carries them. */
+/** Value types, and the base64 encoding of binary values. */
 import { JsonText } from "../base/json-parts";
 
 export { JsonText };
@@ -12,15 +12,16 @@ export type JsonValue =
   | readonly JsonValue[]
   | { readonly [name: string]: JsonValue };
 
-/** What a key holds. */
+/** The value of a key: JSON or bytes. */
 export type StoredValue = JsonValue | Uint8Array<ArrayBuffer>;
 
-/** What `set` takes. */
+/** A value that `set` accepts. */
 export type NewValue = StoredValue | JsonText;
 
 /**
- * Finds in a type what no value of it can be stored with: `never` stands in its place. Interfaces
- * are no `JsonValue`, because they lack an index signature. A member that is undefined is left out.
+ * Replaces the parts of a type that cannot be stored with `never`. This is needed because
+ * interfaces lack an index signature and so do not match `JsonValue`. Undefined properties are
+ * allowed.
  */
 export type Storable<Value> = Value extends NewValue | { toJSON(): unknown }
   ? Value
@@ -38,15 +39,15 @@ type Unstorable =
   | ArrayBufferView
   | Error;
 
-/** An item of a response with its value as it was stored: bytes where `encoding` says base64. */
+/** Decodes the value of a response item to bytes if it has an `encoding`. */
 export function decodedItem<Item extends object>(item: Item): Item {
   if (!("encoding" in item && "value" in item)) return item;
   const { encoding: _, ...rest } = item;
-  return { ...rest, value: bytesOfBase64(String(item.value)) } as Item;
+  return { ...rest, value: decodeBase64(String(item.value)) } as Item;
 }
 
-/** Without `Buffer`, which browsers lack. */
+/** Avoids `Buffer`, which browsers lack. */
 export const base64OfBytes = (bytes: Uint8Array): string =>
   btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
-const bytesOfBase64 = (text: string): Uint8Array<ArrayBuffer> =>
+const decodeBase64 = (text: string): Uint8Array<ArrayBuffer> =>
   Uint8Array.from(atob(text), (character) => character.charCodeAt(0));

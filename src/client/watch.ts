@@ -1,4 +1,4 @@
-/** Watches keys, and goes on at another node when a stream breaks: behind what was told last. */
+/** Watches keys. If the stream breaks, resumes on another node after the last emitted revision. */
 
 import type { WatchedRevision } from "./answers";
 import type { Calls } from "./calls";
@@ -10,83 +10,83 @@ import { isWatchEvent, isWatchProgress } from "./responses";
 import { type StandardSchema, validatedItem } from "./schema";
 import { decodedItem } from "./values";
 
-/** What to watch: at least one key or prefix, up to 128. */
+/** Options of a watch. It needs between 1 and 128 keys and prefixes. */
 export interface WatchOptions extends HearOptions {
   readonly key?: string | readonly string[] | undefined;
-  /** All keys that begin so; an empty one is for every key. */
+  /** Watches all keys with this prefix. An empty prefix matches every key. */
   readonly prefix?: string | readonly string[] | undefined;
   /**
-   * First tells all keys as they are, at one revision, then what follows. Where that is no longer
-   * kept, as after a long pause, the watch does not end: it tells what the changes have come to.
-   * These two have no `previous`, and `from` does not matter.
+   * Emits all current keys at one revision first, and ignores `from`. If later changes were
+   * compacted, as after a long pause, the watch reloads the keys and emits the differences instead
+   * of failing. Initial and reloaded events have no `previous`.
    */
   readonly initial?: boolean | undefined;
-  /** The first revision wanted; what comes after the beginning of the watch where absent. */
+  /** The first revision to emit. Default: the next revision after the watch starts. */
   readonly from?: number | undefined;
-  /** With what each key was just before. */
+  /** Includes each key's previous state. */
   readonly previous?: boolean | undefined;
-  /** Also tells, at the beginning and every 5 s, up to where nothing is missing. */
+  /** Also emits an empty progress notification at the start and every 5 s. */
   readonly progress?: boolean | undefined;
 }
 
 /**
- * Tells until the signal is aborted. **Errors**: `ClientError`: `compacted` where changes that come
- * next are not kept, `wrong_cluster` after a restore, and what keeps the watch from beginning.
- * `clusterId` is the cluster whose revision `from` is, if that is known.
+ * Yields revisions until the signal is aborted. Throws `compacted` if the next changes are no
+ * longer retained, `wrong_cluster` after a restore, and any error that prevents the start.
+ * `clusterId` is the cluster that `from` refers to, if known.
  */
 export async function* watch(
   calls: Calls,
   options: WatchOptions,
   clusterId: string | null = null,
 ): AsyncGenerator<WatchedRevision, void, undefined> {
-  const place: Place = { clusterId, next: options.from ?? null };
+  const cursor: WatchCursor = { clusterId, next: options.from ?? null };
   yield* hearOn(calls, options, {
     isBoundToCluster: true,
-    hear: (stream) => hear(calls, stream, place, options.progress === true),
-    requestOf: ({ timeout }) => ({ path: pathOf(options, { from: place.next, timeout }) }),
+    read: (stream) => readRevisions(calls, stream, cursor, options.progress === true),
+    buildRequest: ({ timeout }) => ({ path: watchPath(options, { from: cursor.next, timeout }) }),
   });
 }
 
-interface Place {
-  /** The cluster that `next` is a revision of. */
+interface WatchCursor {
+  /** The cluster that `next` refers to. */
   clusterId: string | null;
-  /** The first revision that was not told; null before anything was. */
+  /** The next revision to emit, or null before the first event. */
   next: number | null;
 }
 
-async function* hear(
+async function* readRevisions(
   calls: Calls,
   stream: EventStream,
-  place: Place,
-  tellsProgress: boolean,
+  cursor: WatchCursor,
+  emitsProgress: boolean,
 ): AsyncGenerator<WatchedRevision, string, undefined> {
-  /** Parts of a revision that is not whole yet: another node would tell it from its beginning. */
+  /** Buffers an incomplete revision, because another node would resend it from the start. */
   const parts: WatchedChange[] = [];
   try {
     // Another call of this client may have moved on to a restored cluster in the meantime.
-    if (calls.cluster.isReplaced(place.clusterId)) {
-      const detail = `cluster ${calls.cluster.id} has replaced cluster ${place.clusterId}`;
+    if (calls.cluster.isReplaced(cursor.clusterId)) {
+      const detail = `cluster ${calls.cluster.id} has replaced cluster ${cursor.clusterId}`;
       const facts = { detail, outcome: null, retryable: false };
       throw fault("wrong_cluster", readingFrom(stream.endpoint), facts);
     }
-    place.clusterId = calls.cluster.id;
+    cursor.clusterId = calls.cluster.id;
     for await (const { data, event } of stream.events()) {
-      const told = calls.readJson(data);
+      const payload = calls.readJson(data);
       if (event === "end") {
-        const { code, compacted_revision: compactedRevision, says: detail } = told as End;
+        const { code, compacted_revision: compactedRevision, says: detail } = payload as EndEvent;
         if (code !== "compacted") return detail;
         const facts = { detail, outcome: null, retryable: false, compactedRevision };
         throw fault(code, readingFrom(stream.endpoint), facts);
       }
-      const isProgress = event !== "change" && isWatchProgress(told);
-      const message = isProgress ? { events: [], ...told } : told;
+      const isProgress = event !== "change" && isWatchProgress(payload);
+      const message = isProgress ? { events: [], ...payload } : payload;
       if (!isWatchEvent(message)) return "it says what no node says";
       const { events, more, revision } = message;
-      parts.push(...events.map(decoded));
+      parts.push(...events.map(decodeChange));
       if (more) continue;
-      place.next = revision + 1;
-      const whole = parts.splice(0);
-      if (whole.length > 0 || tellsProgress) yield { revision, events: whole };
+      cursor.next = revision + 1;
+      const changes = parts.splice(0);
+      if (changes.length > 0 || emitsProgress) yield { revision, events: changes };
     }
     return stream.reason;
   } finally {
@@ -94,18 +94,18 @@ async function* hear(
   }
 }
 
-interface End {
+interface EndEvent {
   readonly code: string;
   readonly says: string;
   readonly compacted_revision: number;
 }
 
-const decoded = ({ previous, ...change }: WatchedChange): WatchedChange => ({
+const decodeChange = ({ previous, ...change }: WatchedChange): WatchedChange => ({
   ...decodedItem(change),
   ...(previous !== undefined && { previous: previous && decodedItem(previous) }),
 });
 
-/** Validates the values of a revision, also the previous ones. **Errors**: `invalid_value`. */
+/** Validates the values of a revision, including previous values. Throws `invalid_value`. */
 export async function validatedRevision<Value>(
   { events, revision }: WatchedRevision,
   schema: StandardSchema<Value> | undefined,
@@ -122,7 +122,7 @@ export async function validatedRevision<Value>(
   return { revision, events: checked as WatchedChange<Value>[] };
 }
 
-/** What is watched. **Errors**: `invalid_request` for what no node takes. */
+/** Returns the watched keys and prefixes. Throws `invalid_request` if they are invalid. */
 export function spansOf({ key = [], prefix = [] }: WatchOptions): {
   readonly keys: readonly string[];
   readonly prefixes: readonly string[];
@@ -139,7 +139,7 @@ export function spansOf({ key = [], prefix = [] }: WatchOptions): {
   return { keys, prefixes };
 }
 
-function pathOf(
+function watchPath(
   options: WatchOptions,
   { from, timeout }: { readonly from: number | null; readonly timeout: string },
 ): string {

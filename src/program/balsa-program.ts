@@ -1,4 +1,4 @@
-/** The command line program with what it has of this process. */
+/** Connects the CLI to the signals, environment and streams of this process. */
 
 import { connect } from "node:net";
 import { setTimeout } from "node:timers/promises";
@@ -15,25 +15,25 @@ import { describeIgnoredSettings, loadEnvFiles } from "./env-files";
 import { RECOVER_FLAGS } from "./flags";
 import { listenForStop } from "./stop-signals";
 
-/** What a shell makes of a program that SIGINT has ended. */
+/** The conventional exit code after SIGINT. */
 const EXIT_INTERRUPTED = 130;
-/** How long an endpoint may take to show a certificate. **Units**: ms. */
+/** The timeout of the TLS handshake in `speaksTls`. */
 const PROBE_MS = 1_000;
 /** A timer with a longer delay fires at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** Does what `args`, without the program's name, ask for; answers the exit code. */
+/** Runs `balsa` with arguments that exclude the program name, and returns the exit code. */
 export function runBalsa(args: readonly string[], inheritance: Inheritance): Promise<number> {
   loadEnvFiles();
   disableDnsCache();
-  // Ctrl-C ends what is under way, which then says what came of it; a second one does not wait.
+  // The first Ctrl-C aborts the command, which reports its outcome. The second exits immediately.
   const interrupted = new AbortController();
   const interrupt = (name: NodeJS.Signals) => {
     if (name === "SIGINT" && interrupted.signal.aborted) process.exit(EXIT_INTERRUPTED);
     interrupted.abort();
   };
   process.on("SIGINT", interrupt);
-  /** Nodes have an end of their own; a signal that came before is not lost. */
+  /** Leaves signal handling to the node, and exits if a SIGINT has already arrived. */
   const handOver = () => {
     process.off("SIGINT", interrupt);
     if (interrupted.signal.aborted) process.exit(EXIT_INTERRUPTED);
@@ -45,19 +45,19 @@ export function runBalsa(args: readonly string[], inheritance: Inheritance): Pro
     node: {
       serveFlags: FLAGS,
       recoverFlags: RECOVER_FLAGS,
-      runDev: async (place) => {
+      runDev: async (options) => {
         listenForStop();
         handOver();
-        return (await import("./dev-cluster")).runDev(place);
+        return (await import("./dev-cluster")).runDev(options);
       },
-      askDev: async (...order) => (await import("./dev")).askDev(...order),
+      askDev: async (...request) => (await import("./dev")).askDev(...request),
       run: async (args) => {
         handOver();
-        // It is much code, which nobody who asks for a key should wait for.
+        // Imported lazily, so that client commands start quickly.
         const { main } = await import("../main");
-        // Settings that have no effect may have named the cluster of this node.
-        const isAsMeant = args[0] !== "recover" && ignoredSettings().length === 0;
-        return main(isAsMeant ? withSingleNode(args, process.env) : args);
+        // Do not default to a single node if an ignored setting may have named a cluster.
+        const mayRunAlone = args[0] !== "recover" && ignoredSettings().length === 0;
+        return main(mayRunAlone ? withSingleNode(args, process.env) : args);
       },
     },
     signal: interrupted.signal,
@@ -98,7 +98,7 @@ function speaksTls(endpoint: string): Promise<boolean> {
   return promise.finally(() => socket.destroy());
 }
 
-/** The node of `balsa serve` without flags, if it runs here and no node of `balsa dev` does. */
+/** Returns the default address of `balsa serve` if it is open and no `balsa dev` port is. */
 async function findSingleNode(): Promise<string | undefined> {
   const isOpen = (address: string) => {
     const { promise, resolve } = Promise.withResolvers<boolean>();

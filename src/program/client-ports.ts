@@ -1,4 +1,4 @@
-/** Puts each front end on a listener. */
+/** Opens the listeners for the HTTP API and the etcd API. */
 
 import type { Api } from "../api/app";
 import { isOpen } from "../api/http/callers";
@@ -13,7 +13,7 @@ import { unauthenticated } from "../model/errors";
 import { IDLE_TIMEOUT_SECONDS } from "../model/limits";
 import { type Listener, type ListenerTls, listen } from "../net/listener";
 
-/** **Errors**: `StartupError`. */
+/** Opens the API port. Throws a `StartupError` on failure. */
 export const listenApi = (api: Api, at: HostAndPort, tls: ListenerTls | null = null): Listener =>
   listen({
     at,
@@ -22,15 +22,15 @@ export const listenApi = (api: Api, at: HostAndPort, tls: ListenerTls | null = n
     tls,
     fetch: api.fetch,
     idleTimeoutSeconds: IDLE_TIMEOUT_SECONDS,
-    fetchUnverified: (request, flaw) =>
-      isOpen(request) ? api.fetch(request) : notAdmitted(flaw, request.method),
+    fetchUnverified: (request, reason) =>
+      isOpen(request) ? api.fetch(request) : notAdmitted(reason, request.method),
     onServer(server) {
       api.server = server;
     },
   });
 
-function notAdmitted(flaw: string, method: string): Response {
-  const error = unauthenticated(`this client is not admitted: ${flaw}`);
+function notAdmitted(reason: string, method: string): Response {
+  const error = unauthenticated(`this client is not admitted: ${reason}`);
   const { body, headers, status } = problemOf(error, method);
   return new Response(body, {
     status,
@@ -48,7 +48,7 @@ export interface EtcdPortOptions {
   readonly certificate?: ListenerTls["certificate"] | null;
 }
 
-/** **Errors**: `StartupError`. */
+/** Opens the etcd port. Throws a `StartupError` on failure. */
 export function listenEtcd({ admit, at, calls, certificate, gateway }: EtcdPortOptions): Listener {
   const acceptCall = etcdGrpc(calls, admit);
   return listen({

@@ -1,4 +1,4 @@
-/** How a node is started: flags and environment in, one frozen `Config` out. */
+/** Parses a node's flags and environment variables into a frozen `Config`. */
 
 import type { AllowedOrigins } from "../api/http/origins";
 import { formatAddress, type HostAndPort, parseHostAndPort } from "../base/addresses";
@@ -31,31 +31,31 @@ export type LogLevel = (typeof LOG_LEVELS)[number];
 
 export interface Config extends TlsConfig, TuningConfig {
   readonly nodeId: NodeId;
-  /** In the order of their ids; null where `--cluster` is absent. */
+  /** The founding members sorted by ID, or null without `--cluster`. */
   readonly founders: readonly Member[] | null;
   readonly clusterToken: string;
-  /** API addresses of members, for a node being added; null where `--join` is absent. */
+  /** The API addresses of existing members, or null without `--join`. */
   readonly join: readonly Address[] | null;
-  /** Where HTTP and, unless null, etcd's API listen. Port 0 lets the system choose. */
+  /** The listen addresses of the HTTP API and the optional etcd API. Port 0 picks a free port. */
   readonly api: HostAndPort;
   readonly etcd: HostAndPort | null;
-  /** The API address that others are told; null for the one it listens at. */
+  /** The advertised API address, or null to advertise the listen address. */
   readonly advertiseApi: Address | null;
-  /** Who may call besides the members' own pages and names. */
+  /** The host names and origins that are allowed in addition to the members' own. */
   readonly allowed: AllowedOrigins;
-  /** Where the peer port listens; null where it is known from the first start, or the cluster. */
+  /** The peer listen address, or null to use the stored or configured one. */
   readonly peer: HostAndPort | null;
   readonly dataDirectory: string;
-  /** A backup to found a new cluster from, at the first start; null for an empty one. */
+  /** The backup to restore on the first start, or null for an empty cluster. */
   readonly restoreFile: string | null;
   readonly logLevel: LogLevel;
-  /** Whether this start turns accounts off. */
+  /** Whether to turn authentication off at startup. */
   readonly disablesAccounts: boolean;
-  /** A file that is told who changes what; null for none. */
+  /** The path of the audit log, or null for none. */
   readonly auditLog: string | null;
 }
 
-/** What a command line asks for. */
+/** The action that a command line requests. */
 export type Invocation =
   | { readonly kind: "run"; readonly config: Config }
   | { readonly kind: "recover"; readonly command: RecoverCommand }
@@ -64,30 +64,30 @@ export type Invocation =
 
 export const API_DEFAULT = "127.0.0.1:8080";
 
-/** Every flag of a node; its variable in the environment bears the same name. */
+/** The flags of a node. Each has a `BALSA_*` environment variable of the same name. */
 export const FLAGS: readonly Flag[] = [
   flag("id", "1 for a single node", "this node's id, a positive integer"),
-  flag("cluster", "this node alone", "at the first start: every founding member as id=host:port"),
+  flag("cluster", "this node alone", "first start only: every founding member as id=host:port"),
   flag("cluster-token", "balsa", "distinguishes two clusters that have the same addresses"),
   flag("join", "none", "instead of --cluster: API addresses of members, for a node being added"),
   flag("api", API_DEFAULT, "where the HTTP API listens"),
   flag("advertise-api", "--api", "the API address that other nodes and the dashboard use"),
-  flag("etcd", "none", "where clients of etcd are served too, such as 127.0.0.1:2379"),
-  flag("allowed-hosts", "none", "more host names that requests may use: name, .domain or *"),
+  flag("etcd", "none", "listen address of the etcd API, such as 127.0.0.1:2379"),
+  flag("allowed-hosts", "none", "additional host names that requests may use: name, .domain or *"),
   flag("allow-origin", "none", "origins of web pages that may call this node, or *"),
-  flag("peer", "own address in --cluster", "where the peer port listens"),
+  flag("peer", "own address in --cluster", "listen address for peer traffic"),
   ...TLS_FLAGS,
   flag("data", "data/<id>", "data directory"),
   ...TUNING_FLAGS,
-  flag("restore", "none", "at the first start: the backup that every founder starts from"),
-  flag("log-level", "info", `lines on standard error: ${LOG_LEVELS.join(", ")}`),
-  flag("disable-accounts", "no", "yes if the last administrator's token is lost: nobody needs one"),
-  flag("audit-log", "none", "a file for a line about each change that clients ask for"),
+  flag("restore", "none", "first start only: the backup that every founding member restores"),
+  flag("log-level", "info", `minimum level of log lines: ${LOG_LEVELS.join(", ")}`),
+  flag("disable-accounts", "no", "yes turns authentication off, to recover from a lost token"),
+  flag("audit-log", "none", "file that records each change that clients request"),
 ];
 
 /**
- * The variables that a node reads, and those of clients, which may share its environment. The last
- * are given to commands that run while a lock is held.
+ * All known variables: those of a node, those of clients, which may share its environment, and
+ * those that `balsa lock` passes to its command.
  */
 export const VARIABLES: ReadonlySet<string> = new Set([
   ...FLAGS.map(({ environment }) => environment),
@@ -96,8 +96,8 @@ export const VARIABLES: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Completes the flags of `balsa serve`: where nothing says that there is another node, this one is
- * a cluster by itself. Its peer port is none of those of `balsa dev`.
+ * Adds the flags for a single-node cluster if `balsa serve` has no `--id`, `--cluster` or `--join`.
+ * The peer port does not conflict with those of `balsa dev`.
  */
 export function withSingleNode(
   args: readonly string[],
@@ -111,7 +111,7 @@ export function withSingleNode(
   return [...args, "--id", "1", "--cluster", "1=127.0.0.1:9080", ...data];
 }
 
-/** Reads a command line without the program's name. **Errors**: `StartupError` `bad_flag`. */
+/** Parses arguments that exclude the program name. Throws `bad_flag` if they are invalid. */
 export function readInvocation(args: readonly string[], environment: Environment): Invocation {
   const isRecovery = args[0] === "recover";
   const flags = isRecovery ? RECOVER_FLAGS : FLAGS;
@@ -123,24 +123,24 @@ export function readInvocation(args: readonly string[], environment: Environment
   return { kind: "run", config: Object.freeze(readConfig(given)) };
 }
 
-type Given = ReadonlyMap<string, string>;
+type FlagValues = ReadonlyMap<string, string>;
 
-/** The value of a flag that has a default. */
-const textOf = (given: Given, name: string): string =>
+/** Returns the value of a flag, or its default. */
+const valueOrDefault = (given: FlagValues, name: string): string =>
   given.get(name) ?? FLAGS.find((known) => known.name === name)?.fallback ?? "";
 
-function readConfig(given: Given): Config {
+function readConfig(given: FlagValues): Config {
   const idText = given.get("id");
   if (idText === undefined) {
     throw badFlag("--id is missing: give this node's number, such as --id 1");
   }
   const id = readId(idText);
-  const api = readAddress("--api", textOf(given, "api"));
+  const api = readAddress("--api", valueOrDefault(given, "api"));
   const advertiseApi = optional(given, "advertise-api", readReachable);
   return {
     nodeId: id,
     founders: readFounders(given.get("cluster"), id),
-    clusterToken: textOf(given, "cluster-token"),
+    clusterToken: valueOrDefault(given, "cluster-token"),
     join: readJoin(given, [formatAddress(api.host, api.port ?? 0), advertiseApi]),
     api,
     advertiseApi,
@@ -151,14 +151,14 @@ function readConfig(given: Given): Config {
     dataDirectory: given.get("data") ?? `data/${id}`,
     ...readTuning(given),
     restoreFile: given.get("restore") ?? null,
-    logLevel: readLogLevel(textOf(given, "log-level")),
+    logLevel: readLogLevel(valueOrDefault(given, "log-level")),
     auditLog: given.get("audit-log") ?? null,
     disablesAccounts: readYes(given, "disable-accounts"),
   };
 }
 
-/** Whom to ask for the cluster; `own` are the addresses of this node's own API. */
-function readJoin(given: Given, own: readonly (Address | null)[]): readonly Address[] | null {
+/** Parses `--join`. `own` lists this node's API addresses, which are not allowed. */
+function readJoin(given: FlagValues, own: readonly (Address | null)[]): readonly Address[] | null {
   const text = given.get("join");
   if (text === undefined) return null;
   for (const name of ["cluster", "restore"]) {
@@ -175,7 +175,7 @@ function readJoin(given: Given, own: readonly (Address | null)[]): readonly Addr
   return addresses;
 }
 
-function readAllowed(given: Given): AllowedOrigins {
+function readAllowed(given: FlagValues): AllowedOrigins {
   const listOf = (name: string) =>
     given
       .get(name)
@@ -228,18 +228,20 @@ function readLogLevel(text: string): LogLevel {
 }
 
 const HELP: string = [
-  "Runs one node: a cluster by itself, or one of several.",
+  "Runs one node, either alone or as a member of a cluster.",
   "",
   "  balsa serve",
   '  balsa serve --id 1 --cluster "1=10.0.0.1:9080,2=10.0.0.2:9080,3=10.0.0.3:9080" \\',
   "              --api 0.0.0.0:8080 --advertise-api 10.0.0.1:8080",
-  "  balsa recover --help    if a majority is lost for good",
+  "  balsa recover --help    after permanent loss of quorum",
   "",
-  "Each flag, its variable in the environment, its meaning and its default:",
+  "Flags, with their environment variables and defaults:",
   "",
-  ...[...FLAGS, toggle("help, -h", "show this"), toggle("version, -v", "show it")].map(
-    describeFlag,
-  ),
+  ...[
+    ...FLAGS,
+    toggle("help, -h", "show this help"),
+    toggle("version, -v", "show the version"),
+  ].map(describeFlag),
   "",
   "Several addresses, host names or origins are separated by commas. Durations: 150ms, 5s, 1h30m.",
 ].join("\n");

@@ -1,7 +1,7 @@
 /**
- * Runs the nodes of a cluster on one machine, side by side, until it is told to stop: `balsa dev`
- * and `npm start`. A node that dies does not stop the others, and is not started again by itself.
- * Signals are passed on once, then every node's graceful stop is awaited.
+ * Runs the nodes of a local cluster for `balsa dev` and `npm start`. A node that dies is not
+ * restarted, and the others keep running. The first stop signal is forwarded to all nodes, and the
+ * runner waits for them to shut down.
  */
 import { existsSync, rmSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
@@ -10,52 +10,52 @@ import { type LogStream, logStreamTo } from "./log-stream";
 import { listenForStop, onStopSignal, RUNNER_VARIABLE } from "./stop-signals";
 
 export interface DevNode {
-  /** Such as `n1`. */
+  /** A name such as `n1`. */
   readonly name: string;
   readonly command: readonly string[];
-  /** `host:port` of its API, to ask whether it is ready; null where that is unknown. */
+  /** The API address for readiness checks, or null if unknown. */
   readonly api: string | null;
-  /** Whom to trust for an API with TLS, as PEM text. */
+  /** The CA certificate as PEM, if the API uses TLS. */
   readonly ca?: string;
 }
 
 export interface DevOptions {
-  /** The folder of the commands. */
+  /** The working directory of the nodes. */
   readonly folder: string;
-  /** Where `dev kill` and `dev start` reach this process, if the folder exists. */
+  /** The control socket for `dev kill` and `dev start`. It is created only if its folder exists. */
   readonly socket: string;
 }
 
-/** How long a slow reader may take for the last lines. **Units**: ms. */
+/** How long to wait for the remaining output to be flushed. */
 const FINISH_MS = 500;
 const READY_POLL_MS = 100;
 const LEADER_MS_MAX = 2_000;
 const COLOURS = ["cyan", "magenta", "yellow", "green", "blue"] as const;
-/** Variables for the allocator, as in the Procfile: memory that was freed is kept for later. */
-const MEMORY = { MIMALLOC_PURGE_DELAY: "-1", MIMALLOC_PURGE_HOLES: "0" };
+/** Makes the allocator keep freed memory for reuse, as the Procfile does. */
+const ALLOCATOR_ENV = { MIMALLOC_PURGE_DELAY: "-1", MIMALLOC_PURGE_HOLES: "0" };
 
-/** Where the runner of the nodes under `data` listens. A path within the folder is short enough. */
+/** Returns the control socket's path. It is relative, because socket paths have a length limit. */
 export const socketIn = (data: string): string => relative("", join(data, "dev.sock"));
 
 /**
- * `balsa dev kill 2`, `balsa dev start 2`; also `kill leader`, and `start all` that do not run.
- * **Errors**: where no runner answers, or it refuses.
+ * Sends `kill` or `start` to the runner. `node` is an ID, `leader` or `all`. Throws if no runner
+ * responds or it rejects the request.
  */
 export async function askDev(data: string, action: string, node: string): Promise<string> {
   const unix = socketIn(data);
   const missing = `no balsa dev or npm start runs the nodes under ${resolve(data)}`;
   if (!existsSync(unix)) throw new Error(missing);
   const init = { unix, method: "POST", proxy: false };
-  const answer = await fetch(`http://localhost/${action}/${node}`, init).catch(() => null);
-  if (answer === null) throw new Error(missing);
-  const text = await answer.text();
-  if (!answer.ok) throw new Error(text);
+  const response = await fetch(`http://localhost/${action}/${node}`, init).catch(() => null);
+  if (response === null) throw new Error(missing);
+  const text = await response.text();
+  if (!response.ok) throw new Error(text);
   return text;
 }
 
 /**
- * Runs `nodes` until a signal, or until all have died by themselves. Returns the exit code.
- * **Errors**: where another runner has them.
+ * Runs `nodes` until a stop signal arrives or all have exited, and returns the exit code. Throws if
+ * another runner is using the socket.
  */
 export async function runNodes(
   nodes: readonly DevNode[],
@@ -67,7 +67,7 @@ export async function runNodes(
   onStopSignal((signal) => runner.stop(signal === "SIGHUP" ? "SIGTERM" : signal));
   listenForStop();
   runner.start("all");
-  void runner.tellReady();
+  void runner.printWhenReady();
   const exitCode = await runner.ended;
   await control?.stop(true);
   if (control !== null) rmSync(socket, { force: true });
@@ -75,11 +75,11 @@ export async function runNodes(
   return exitCode;
 }
 
-/** Takes orders for `runner`; null without a folder. **Errors**: where another one does already. */
+/** Opens the control socket, or returns null if its folder is missing. Throws if it is in use. */
 async function listen(unix: string, runner: Runner) {
   if (!existsSync(dirname(unix))) return null;
-  const answer = existsSync(unix) ? fetch("http://localhost/", { unix, proxy: false }) : null;
-  if (await answer?.catch(() => null)) {
+  const response = existsSync(unix) ? fetch("http://localhost/", { unix, proxy: false }) : null;
+  if (await response?.catch(() => null)) {
     throw new Error(`the nodes under ${resolve(dirname(unix))} run already`);
   }
   // A runner that was killed leaves its socket.
@@ -105,8 +105,8 @@ class Runner {
   readonly #running = new Map<string, Process>();
   #stopSignal: NodeJS.Signals | null = null;
   #isGraceful = true;
-  /** After `kill` somebody may want to start a node again, even when it was the last one. */
-  #isPlayedWith = false;
+  /** Set by `kill`. The runner then stays alive without nodes, so that they can be restarted. */
+  #hasKilledNode = false;
 
   constructor(
     private readonly nodes: readonly DevNode[],
@@ -118,7 +118,7 @@ class Runner {
     this.#end = resolve;
   }
 
-  /** Starts a node, named `n2` or `2`, or `all` that do not run. **Errors**: where it cannot. */
+  /** Starts the node `n2` or `2`, or `all` stopped nodes. Throws if it is unknown or running. */
   start(name: string): string {
     const isDown = (node: DevNode) => !this.#running.has(node.name);
     const nodes = name === "all" ? this.nodes.filter(isDown) : [this.#find(name)];
@@ -126,28 +126,28 @@ class Runner {
     for (const node of nodes) {
       const child = Bun.spawn([...node.command], {
         cwd: this.folder,
-        env: { ...MEMORY, ...process.env, [RUNNER_VARIABLE]: `${process.pid}` },
+        env: { ...ALLOCATOR_ENV, ...process.env, [RUNNER_VARIABLE]: `${process.pid}` },
         stdio: ["ignore", "pipe", "pipe"],
       });
       this.#running.set(node.name, child);
-      this.#tell(node, `runs as process ${child.pid}`);
-      void this.#attend(node, child);
+      this.#printLine(node, `runs as process ${child.pid}`);
+      void this.#supervise(node, child);
     }
     if (nodes.length === 0) return "all nodes run already";
     return nodes.map((node) => `node ${idOf(node)} is started`).join("\n");
   }
 
-  /** Kills a node, or the `leader`, as a crash would. **Errors**: where it does not run. */
+  /** Sends SIGKILL to a node or to the `leader`. Throws if it is not running. */
   async kill(name: string): Promise<string> {
     const node = this.#find(name === "leader" ? await this.#findLeader() : name);
     const child = this.#running.get(node.name);
     if (child === undefined) throw new Error(`node ${idOf(node)} does not run`);
-    this.#isPlayedWith = true;
+    this.#hasKilledNode = true;
     child.kill("SIGKILL");
     return `node ${idOf(node)} is killed`;
   }
 
-  /** Passes a signal on, once. */
+  /** Forwards the first stop signal to all nodes. */
   stop(signal: NodeJS.Signals): void {
     if (this.#stopSignal !== null) return;
     this.#stopSignal = signal;
@@ -155,8 +155,8 @@ class Runner {
     if (this.#running.size === 0) this.#end(0);
   }
 
-  /** Says where the dashboard is, once every node can serve. */
-  async tellReady(): Promise<void> {
+  /** Prints the dashboard URL once every node is ready. */
+  async printWhenReady(): Promise<void> {
     const startedAtMs = performance.now();
     const addresses = this.nodes.flatMap(({ api }) => api ?? []);
     const [first] = addresses;
@@ -200,26 +200,26 @@ class Runner {
     return `${leader.id}`;
   }
 
-  async #attend(node: DevNode, child: Process): Promise<void> {
+  async #supervise(node: DevNode, child: Process): Promise<void> {
     const relayed = Promise.all([child.stdout, child.stderr].map((out) => this.#relay(node, out)));
     await child.exited;
-    // Something that the node started may still hold the other end.
+    // A child process of the node may still hold the pipe open.
     await Promise.race([relayed, Bun.sleep(FINISH_MS)]);
     this.#running.delete(node.name);
     const { exitCode, signalCode } = child;
     const ended = signalCode === null ? `exited ${exitCode}` : `was killed by ${signalCode}`;
     if (this.#stopSignal !== null) {
-      // A node that has only just begun ends at the signal itself, with nothing under way.
+      // A node that is still starting dies from the signal itself, which is a clean stop.
       this.#isGraceful &&= exitCode === 0 || signalCode === this.#stopSignal;
-      this.#tell(node, ended);
+      this.#printLine(node, ended);
     } else {
       const others = this.#running.size > 0 ? "the others go on" : "all are gone";
       // npm sets this variable for what it runs; then `balsa` need not be on the PATH.
       const balsa = process.env.npm_execpath === undefined ? "balsa" : "npx balsa";
       const again = `${balsa} dev start ${idOf(node)}`;
-      this.#tell(node, `${ended}; ${others}. Start it again with: ${again}`);
+      this.#printLine(node, `${ended}; ${others}. Start it again with: ${again}`);
     }
-    if (this.#running.size > 0 || (this.#isPlayedWith && this.#stopSignal === null)) return;
+    if (this.#running.size > 0 || (this.#hasKilledNode && this.#stopSignal === null)) return;
     this.#end(this.#stopSignal !== null && this.#isGraceful ? 0 : 1);
   }
 
@@ -228,12 +228,12 @@ class Runner {
     for await (const text of output.pipeThrough(new TextDecoderStream())) {
       const lines = (rest + text).split("\n");
       rest = lines.pop() ?? "";
-      for (const line of lines) this.#tell(node, line);
+      for (const line of lines) this.#printLine(node, line);
     }
-    if (rest !== "") this.#tell(node, rest);
+    if (rest !== "") this.#printLine(node, rest);
   }
 
-  #tell(node: DevNode, line: string): void {
+  #printLine(node: DevNode, line: string): void {
     const { columns, isTTY } = process.stdout;
     if (!isTTY) {
       this.log.write(`[${node.name}] ${line}\n`);
@@ -246,13 +246,13 @@ class Runner {
   }
 }
 
-/** A node's log line for a person: time, words, and only as much as fits into a line. */
+/** Shortens a log line to its time and message, truncated to `columns`. */
 export function shortLine(line: string, columns: number): string {
-  const [, time, level, words] = /^(\S+T\S+Z) (\w+) +node=\d+ (.*)$/.exec(line) ?? [];
-  if (time === undefined || words === undefined) return line;
+  const [, time, level, message] = /^(\S+T\S+Z) (\w+) +node=\d+ (.*)$/.exec(line) ?? [];
+  if (time === undefined || message === undefined) return line;
   const clock = new Date(time).toTimeString().slice(0, 8);
-  // Warnings say what to do at their end.
-  if (level !== "info") return `${clock} ${level}: ${words}`;
-  const text = `${clock} ${words.split(" | ", 1)[0]}`;
+  // Warnings are not truncated, because they end with the next step.
+  if (level !== "info") return `${clock} ${level}: ${message}`;
+  const text = `${clock} ${message.split(" | ", 1)[0]}`;
   return text.length > columns ? `${text.slice(0, columns - 1)}…` : text;
 }

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import type { Environment } from "./flags";
 
 export interface GivenSettings {
-  /** Where the program was started: the runtime reads the files there. */
+  /** The working directory, from which the runtime reads the files. */
   readonly folder: string;
   readonly environment: Environment;
   /** The variables that have an effect. */
@@ -45,16 +45,16 @@ export function loadEnvFiles(): void {
   }
 }
 
-/** Variables that Docker and Kubernetes set for a service that is named balsa. */
-const OF_A_SERVICE = /^BALSA_(SERVICE|PORT)(_|$)/;
+/** Matches the variables that Docker and Kubernetes set for a service named balsa. */
+const SERVICE_VARIABLE = /^BALSA_(SERVICE|PORT)(_|$)/;
 
-/** One line for each setting, or file of them, that has no effect. */
+/** Returns one warning for each setting or file that has no effect. */
 export function describeIgnoredSettings(given: GivenSettings): readonly string[] {
   const { args = [], environment, known } = given;
   const unknown = Object.keys(environment).filter(
-    (name) => /^BALSA_/i.test(name) && !known.has(name) && !OF_A_SERVICE.test(name),
+    (name) => /^BALSA_/i.test(name) && !known.has(name) && !SERVICE_VARIABLE.test(name),
   );
-  // The runtime puts U+FFFD in the place of bytes that are not UTF-8.
+  // The runtime replaces invalid UTF-8 with U+FFFD.
   const damaged = [
     ...args.filter((arg) => arg.includes("\ufffd")),
     ...[...known].filter((name) => environment[name]?.includes("\ufffd")),
@@ -76,7 +76,7 @@ function describeFile(name: string, { environment, folder }: GivenSettings): rea
   }
   const text = bytes.toString("utf8");
   if (text.includes("\ufffd")) return [`${name} is not UTF-8: save it so, or values are damaged`];
-  // Also behind a word, as in `set NAME=value`.
+  // Also matches after a leading word, as in `set NAME=value`.
   const unset = [...text.matchAll(/^\s*(?:\w+\s+)?(BALSA_\w+)/gm)]
     .filter(([, variable = ""]) => environment[variable] === undefined)
     .map(([, variable]) => `${name} does not set ${variable}: write the line as NAME=value`);
@@ -87,13 +87,13 @@ function describeFile(name: string, { environment, folder }: GivenSettings): rea
 }
 
 /**
- * Whether `value` is what the runtime makes of `written`, and lacks a part of it. The runtime takes
- * a `$` for the beginning of a variable's name, in quotes, too, and puts nothing for an unset one.
+ * Whether variable expansion dropped part of `written`. The runtime expands `$name` even inside
+ * quotes, and replaces an unset variable with nothing.
  */
 function isCut(written: string, value: string | undefined, environment: Environment): boolean {
   let isCut = false;
   const expanded = written
-    // Removes the quotes, and a comment behind the value.
+    // Removes the quotes and a trailing comment.
     .replace(/^(["'`])(.*?)\1\s*(?:#.*)?$|\s*#.*$/, "$2")
     .replaceAll(/\\\$|\$\{?(\w+)\}?/g, (_, name?: string) => {
       if (name === undefined) return "$";

@@ -1,27 +1,27 @@
-/** The end of a process that could not start, or must not go on: one line, and an exit code. */
+/** Exits after a startup or fatal error, with a one-line message and an exit code. */
 import { AssertionError } from "../base/assert";
 import { escapeControls } from "../base/control-characters";
 import { FatalError, StartupError } from "../model/errors";
 import { logStreamTo } from "./log-stream";
 
-/** Exit codes (contract): a start that cannot be, and a fault in flight. */
+/** The exit codes for startup and fatal errors. They are part of the public interface. */
 export const EXIT_STARTUP = 2;
 const EXIT_FATAL = 1;
 
-/** How long a slow reader may take for what the process has said. **Units**: ms. */
+/** How long to wait for the remaining log output to be flushed. */
 const FINISH_MS = 500;
-/** What is quoted of an error's message. **Units**: UTF-16 units. */
+/** The maximum length of a quoted error message, in UTF-16 code units. */
 const MESSAGE_LENGTH_MAX = 4_000;
 
-/** Where a node logs, and says why it ends. */
+/** The node's log stream. */
 export const standardError = logStreamTo(2);
 
 let reason: string | null = null;
 
-/** What ended the process, as it was logged; null where nothing went wrong. */
+/** Returns the logged reason for the exit, or null if there was no error. */
 export const exitReason = (): string | null => reason;
 
-/** Says in one line what ended the process, and ends it. */
+/** Logs `error` on one line and exits. */
 export function exitWith(error: unknown): never {
   if (reason === null) {
     reason = describeEnd(error);
@@ -31,7 +31,7 @@ export function exitWith(error: unknown): never {
   process.exit(error instanceof StartupError ? EXIT_STARTUP : EXIT_FATAL);
 }
 
-/** A code, what happened and what to do next: one line, whatever the error's message holds. */
+/** Formats an error's code, message and next step as a single line. */
 export function describeEnd(error: unknown): string {
   if (error instanceof StartupError) return `${error.code}: ${quote(error.message)}`;
   if (error instanceof FatalError) {
@@ -40,13 +40,13 @@ export function describeEnd(error: unknown): string {
   const next = "next: keep the data directory and report this";
   if (!(error instanceof Error)) return `internal: ${quote(describeUnknown(error))}; ${next}`;
   const code = error instanceof AssertionError ? error.code : "internal";
-  const place = placeOf(error) ?? "at an unknown place";
-  return `${code}: ${quote(error.message)}, ${quote(place)}; ${next}`;
+  const location = findStackFrame(error) ?? "at an unknown place";
+  return `${code}: ${quote(error.message)}, ${quote(location)}; ${next}`;
 }
 
-/** The first frame of the stack that has a line, or else the first; `assert` is no place. */
-function placeOf({ message, stack = "" }: Error): string | null {
-  // The message stands before the frames, and its own lines may look like one.
+/** Returns the first stack frame outside `assert`, preferring one with a line number. */
+function findStackFrame({ message, stack = "" }: Error): string | null {
+  // Skips the message, whose lines could look like stack frames.
   const start = stack.indexOf(message);
   const frames = start < 0 ? stack : stack.slice(start + message.length);
   const found = [...frames.matchAll(/^\s+(at .*)$/gm)]
@@ -63,7 +63,7 @@ function describeUnknown(thrown: unknown): string {
   }
 }
 
-/** `text` within a line, cut where it is long. */
+/** Escapes `text` to a single line and truncates it. */
 function quote(text: string): string {
   const line = escapeControls(text.replace(/[\p{Cc}\u2028\u2029]+\s*/gu, " "));
   return line.length > MESSAGE_LENGTH_MAX ? `${line.slice(0, MESSAGE_LENGTH_MAX)}…` : line;

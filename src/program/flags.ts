@@ -1,4 +1,4 @@
-/** Flags and their variables in the environment: how they are read, and those of `recover`. */
+/** Parses flags and their environment variables, and defines the flags of `recover`. */
 import { type ParseArgsConfig, parseArgs } from "node:util";
 import { type HostAndPort, parseHostAndPort, readReachableAddress } from "../base/addresses";
 import { StartupError } from "../model/errors";
@@ -7,9 +7,9 @@ import { type Address, type NodeId, nodeId } from "../model/types";
 export interface Flag {
   readonly name: string;
   readonly meaning: string;
-  /** The default, or what stands for it; null for a switch, which takes no value. */
+  /** The default value or its description. Null for a switch, which takes no value. */
   readonly fallback: string | null;
-  /** Its variable, which bears the same name; empty where it has none. */
+  /** The name of the environment variable, or empty if there is none. */
   readonly environment: string;
 }
 
@@ -28,11 +28,11 @@ export const toggle = (name: string, meaning: string): Flag => ({
   environment: "",
 });
 
-/** One line of help. */
+/** Formats a flag as one line of help. */
 export const describeFlag = ({ environment, fallback, meaning, name }: Flag): string =>
   `  --${name.padEnd(20)}${environment.padEnd(28)}${meaning}${fallback ? ` (${fallback})` : ""}`;
 
-/** The flags as they were given; a switch has an empty value. **Errors**: `bad_flag`. */
+/** Parses flags into a map, with an empty value for each switch. Throws `bad_flag`. */
 export function readFlags(args: readonly string[], flags: readonly Flag[]): Map<string, string> {
   const options: NonNullable<ParseArgsConfig["options"]> = {
     help: { type: "boolean", short: "h" },
@@ -41,7 +41,7 @@ export function readFlags(args: readonly string[], flags: readonly Flag[]): Map<
   for (const { fallback, name } of flags) {
     options[name] = { type: fallback === null ? "boolean" : "string" };
   }
-  // Not strict, because each message is to say in one line how to correct the command.
+  // Strict mode is off, so that the errors below can explain the fix in one line.
   const { tokens } = parseArgs({ args: [...args], options, strict: false, tokens: true });
   const given = new Map<string, string>();
   for (const token of tokens) {
@@ -63,21 +63,21 @@ export function readFlags(args: readonly string[], flags: readonly Flag[]): Map<
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Adds what the environment says and the command line does not. */
+/** Adds values from the environment for flags that are not on the command line. */
 export function addEnvironment(
   given: Map<string, string>,
   flags: readonly Flag[],
   environment: Environment,
 ): void {
   for (const { name, environment: variable } of flags) {
-    // An empty variable is how a shell or a compose file says "none". `docker run --env-file` also
-    // passes on the carriage returns of a file from Windows.
+    // An empty variable counts as unset. Trimming removes the carriage returns that `docker run
+    // --env-file` keeps from a Windows file.
     const value = environment[variable]?.trim();
     if (!given.has(name) && value) given.set(name, value);
   }
 }
 
-/** What `read` makes of a flag; null where it is not given. */
+/** Parses a flag with `read`, or returns null if it is not set. */
 export function optional<Value>(
   given: ReadonlyMap<string, string>,
   name: string,
@@ -87,14 +87,14 @@ export function optional<Value>(
   return text === undefined ? null : read(`--${name}`, text);
 }
 
-/** A flag that is `yes` or, as where it is not given, `no`. **Errors**: `bad_flag`. */
+/** Parses a `yes` or `no` flag that defaults to `no`. Throws `bad_flag`. */
 export function readYes(given: ReadonlyMap<string, string>, name: string): boolean {
   const text = given.get(name) ?? "no";
   if (!/^(yes|no)$/.test(text)) throw badFlag(`--${name} ${text} is neither yes nor no`);
   return text === "yes";
 }
 
-/** `--id`. **Errors**: `bad_flag`. */
+/** Parses `--id`. Throws `bad_flag`. */
 export function readId(text: string): NodeId {
   const id = parseId(text);
   if (id === null) throw badFlag(`--id ${text} is not a positive integer`);
@@ -106,7 +106,7 @@ export function parseId(text: string): NodeId | null {
   return Number.isSafeInteger(number) ? nodeId(number) : null;
 }
 
-/** **Errors**: `bad_flag`. */
+/** Parses `host:port`. Throws `bad_flag`. */
 export function readAddress(name: string, text: string): HostAndPort {
   const address = parseHostAndPort(text);
   if (address === null || address.port === null) {
@@ -115,39 +115,39 @@ export function readAddress(name: string, text: string): HostAndPort {
   return address;
 }
 
-/** An address that others dial, in its one spelling. **Errors**: `bad_flag`. */
+/** Parses and normalizes an address that other nodes connect to. Throws `bad_flag`. */
 export function readReachable(name: string, text: string): Address {
   const read = readReachableAddress(text);
   if (typeof read === "string") throw badFlag(`${name} ${text} ${read}`);
   return read.address;
 }
 
-export const badFlag = (what: string): StartupError =>
-  new StartupError("bad_flag", `${what}; --help lists the flags`);
+export const badFlag = (problem: string): StartupError =>
+  new StartupError("bad_flag", `${problem}; --help lists the flags`);
 
-/** What `recover` is told on the command line. */
+/** The arguments of `recover`. */
 export interface RecoverCommand {
   readonly dataDirectory: string;
-  /** null: whose directory it is. */
+  /** Null uses the ID stored in the data directory. */
   readonly nodeId: NodeId | null;
-  /** Where the node is to be found from now on; null: where it was. */
+  /** The node's new peer address, or null to keep the current one. */
   readonly peerAddress: Address | null;
-  /** Without it, tells what would be done. */
+  /** If false, recovery is a dry run. */
   readonly isConfirmed: boolean;
-  /** Although something speaks against it. */
+  /** Whether to proceed despite warnings. */
   readonly isForced: boolean;
 }
 
 export const RECOVER_FLAGS: readonly Flag[] = [
   flag("data", "data/<id>", "data directory of the surviving node, which must be stopped"),
   flag("id", "as stored", "the node's id"),
-  // Without a variable: where a node listens is not where others will find it after a repair.
-  { ...flag("peer", "as it was", "its peer address from then on"), environment: "" },
-  toggle("yes", "do it"),
-  toggle("force", "do it even if entries of this node's log are missing"),
+  // `BALSA_PEER` is ignored, because it is a listen address and this one is advertised.
+  { ...flag("peer", "unchanged", "the node's new peer address"), environment: "" },
+  toggle("yes", "perform the recovery"),
+  toggle("force", "recover even if this node's log is missing entries"),
 ];
 
-/** **Errors**: `StartupError` `bad_flag`. */
+/** Parses the flags of `recover`. Throws `bad_flag`. */
 export function readRecovery(given: ReadonlyMap<string, string>): RecoverCommand {
   const id = given.get("id");
   const peer = given.get("peer");
@@ -165,8 +165,8 @@ export function readRecovery(given: ReadonlyMap<string, string>): RecoverCommand
 }
 
 export const RECOVER_HELP: string = [
-  "Makes a surviving node the only voter of its cluster, when a majority is lost for good.",
-  "Acknowledged writes may be lost. Without --yes it only says what it would do.",
+  "Makes a surviving node the only voter of its cluster after permanent loss of quorum.",
+  "Acknowledged writes may be lost. Without --yes, this is a dry run.",
   "",
   "  balsa recover --data data/1 --yes",
   "",

@@ -1,4 +1,4 @@
-/** How a founder learns of its cluster: from the flags that all founders share. */
+/** Derives the identity of a new cluster from the flags that all founding members share. */
 import { createHash } from "node:crypto";
 import { assert } from "../base/assert";
 import { MEMBERS_MAX } from "../machines/raft/change-members";
@@ -7,8 +7,8 @@ import { badFlag } from "./flags";
 import type { JoinInfo } from "./join";
 
 /**
- * SHA-256 of the token, the sorted founders and the checksum of the backup they start from, if any,
- * cut to 128 bits.
+ * Returns the first 128 bits of the SHA-256 of the token, the sorted founding members and the
+ * checksum of the restored backup, if any.
  */
 export function clusterIdOf(
   token: string,
@@ -24,11 +24,11 @@ export interface Founder {
   readonly founders: readonly Member[];
   readonly clusterToken: string;
   readonly nodeId: NodeId;
-  /** A cluster that was founded before there was a limit of members goes on. */
+  /** The member limit applies only on the first start, so that larger old clusters still run. */
   readonly isFirstStart: boolean;
 }
 
-/** **Errors**: `StartupError` `bad_flag` where there are too many founders. */
+/** Throws `bad_flag` if there are too many founding members. */
 export function joinInfoOfFounder(founder: Founder): JoinInfo {
   const { clusterToken, founders, isFirstStart, nodeId } = founder;
   const own = founders.find(({ id }) => id === nodeId);

@@ -1,4 +1,4 @@
-/** What a node serves to clients: its API and, where it is asked for, etcd's. */
+/** Starts the client-facing servers: the HTTP API and, if enabled, the etcd API. */
 
 import type { Logger } from "../actors/logger";
 import type { NodeHandle } from "../actors/node-handle";
@@ -33,15 +33,15 @@ import { type LogStream, logStreamAt } from "./log-stream";
 import { staticFiles } from "./static-files";
 
 export interface FrontEnds {
-  /** Lets requests under way finish for at most `graceMs`, then closes every connection. */
+  /** Lets in-flight requests finish for at most `graceMs`, then closes every connection. */
   stop(graceMs: number): Promise<void>;
 }
 
-/** The API address that others are told. */
+/** Returns the advertised API address. */
 export const apiAddressOf = ({ advertiseApi, api }: Config): Address =>
   advertiseApi ?? formatAddress(api.host, api.port ?? 0);
 
-/** Where etcd's clients are told to find this node: on the machine whose API others reach. */
+/** Returns the advertised etcd URL. A wildcard host is replaced with the advertised API host. */
 export function etcdUrlOf(config: Config): string | null {
   const { etcd } = config;
   if (etcd === null) return null;
@@ -50,26 +50,26 @@ export function etcdUrlOf(config: Config): string | null {
   return `${scheme}://${formatAddress(isWildcard(etcd.host) ? host : etcd.host, etcd.port ?? 0)}`;
 }
 
-/** A node without a leader says what it knows by then. Units: ms. */
-const EXPOSURE_MS = 30_000;
+/** How long to wait for the node to catch up before checking its access settings. */
+const CATCH_UP_TIMEOUT_MS = 30_000;
 
-interface Surroundings {
-  /** null for ports without TLS. */
+interface FrontEndDependencies {
+  /** Null if the ports do not use TLS. */
   readonly certificate: CertificateFiles | null;
   readonly logger: Logger;
   readonly observatory: Observatory;
   readonly cryptography: Cryptography;
 }
 
-/** **Errors**: `StartupError`. */
+/** Starts the servers. Throws a `StartupError` on failure. */
 export function serveClients(
   config: Config,
   node: NodeHandle,
-  { certificate, cryptography, logger, observatory }: Surroundings,
+  { certificate, cryptography, logger, observatory }: FrontEndDependencies,
 ): FrontEnds {
   const onInternalError = (error: unknown) =>
     logger("error", "a request failed", { error: describeEnd(error) });
-  const audit = config.auditLog === null ? null : auditTo(config.auditLog, config.nodeId);
+  const audit = config.auditLog === null ? null : openAuditLog(config.auditLog, config.nodeId);
   const service = new Service(node, {
     clock: bunClock,
     cryptography,
@@ -103,18 +103,18 @@ export function serveClients(
   };
 }
 
-/** Once this node knows the accounts, turns them off if it is told to, and warns if it is open. */
+/** After the node has caught up, applies `--disable-accounts` and warns about unprotected ports. */
 async function prepareAccess(
   config: Config,
   node: NodeHandle,
   { audit, logger }: { readonly audit: Audit | null; readonly logger: Logger },
 ): Promise<void> {
-  await catchUp(node, EXPOSURE_MS);
+  await catchUp(node, CATCH_UP_TIMEOUT_MS);
   if (config.disablesAccounts && node.access.isEnabled) {
     const { access, index: basis } = node.access;
     const open = { ...access, isEnabled: false };
     const command = { op: "access", idempotencyKey: null, basis, access: open } as const;
-    const context = { account: OPERATOR, timeoutMs: EXPOSURE_MS };
+    const context = { account: OPERATOR, timeoutMs: CATCH_UP_TIMEOUT_MS };
     const outcome = await new Promise<Outcome>((resolve) =>
       node.execute({ kind: "access", command }, context, (end) => {
         if (end instanceof RequestError) resolve("unknown");
@@ -130,14 +130,14 @@ async function prepareAccess(
   if (exposure !== null) logger("warn", exposure);
 }
 
-/** Who reaches the ports for clients, and whether others could listen. */
+/** Returns whether the client ports are reachable from other machines, and whether they use TLS. */
 export const reachOf = ({ api, apiCertificate, etcd }: Config): Reachability => ({
   isReachable: [api, etcd].some((port) => port !== null && !isLoopback(port.host)),
   hasTls: apiCertificate !== null,
 });
 
-/** Appends a line to `file` for each record. **Errors**: `StartupError`. */
-function auditTo(file: string, node: NodeId): Audit {
+/** Opens an audit log that appends one line per record. Throws a `StartupError` on failure. */
+function openAuditLog(file: string, node: NodeId): Audit {
   let stream: LogStream;
   try {
     stream = logStreamAt(file);

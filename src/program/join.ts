@@ -1,4 +1,4 @@
-/** How a node that is being added learns of its cluster: from the API of any member. */
+/** Lets a new node fetch the cluster's identity from the API of any member. */
 import { rootCertificates } from "node:tls";
 import { Value } from "@sinclair/typebox/value";
 import type { Logger } from "../actors/logger";
@@ -16,17 +16,17 @@ import {
   nodeId,
 } from "../model/types";
 
-/** Between two rounds of asking. Units: ms. */
-const ASK_AGAIN_MS = 1000;
-/** A member that has not answered by then does not answer. Units: ms. */
-const ANSWER_MS = 3000;
+/** The delay between rounds of requests. */
+const RETRY_MS = 1000;
+/** The minimum timeout of a request to a member. */
+const REQUEST_TIMEOUT_MS = 3000;
 
-/** What a blank node must know to take part. */
+/** The information that a node with an empty data directory needs to join. */
 export interface JoinInfo {
   readonly clusterId: ClusterId;
-  /** The configuration that the log begins with; this node is not among them. */
+  /** The initial configuration of the log. */
   readonly founders: Configuration;
-  /** Where the others will look for it. */
+  /** The address at which the other members connect to this node. */
   readonly peerAddress: Address;
 }
 
@@ -34,57 +34,57 @@ type MembersView = typeof MembersAnswer.static;
 
 export interface JoinOptions {
   readonly nodeId: NodeId;
-  /** API addresses of members, asked in this order. */
+  /** The API addresses of members, tried in this order. */
   readonly addresses: readonly Address[];
   readonly logger: Logger;
-  /** Asks a member who takes part. Errors: any, in words for people. */
+  /** Fetches the member list. Its error messages are logged. */
   ask(address: Address): Promise<MembersView>;
   pause(delayMs: number): Promise<void>;
 }
 
 /**
- * Asks until this node is a member. Errors: `StartupError` `bad_flag` for an id that was removed,
- * `wiped` for one that has taken part already: this node is blank.
+ * Polls until this node has been added as a member. Throws `bad_flag` if its ID was removed, and
+ * `wiped` if the ID has been active before, because this node has no data.
  */
 export async function awaitMembership(options: JoinOptions): Promise<JoinInfo> {
-  let told = "";
+  let loggedReason = "";
   for (;;) {
     const reasons: string[] = [];
     for (const address of options.addresses) {
-      const answer = await joinThrough(address, options);
-      if (typeof answer !== "string") return answer;
-      reasons.push(answer);
+      const result = await joinThrough(address, options);
+      if (typeof result !== "string") return result;
+      reasons.push(result);
     }
     const reason = reasons.join("; ");
-    if (reason !== told) options.logger("warn", `waiting to join: ${reason}`);
-    told = reason;
-    await options.pause(ASK_AGAIN_MS);
+    if (reason !== loggedReason) options.logger("warn", `waiting to join: ${reason}`);
+    loggedReason = reason;
+    await options.pause(RETRY_MS);
   }
 }
 
-/** What the member at `address` says, or why this node cannot join yet. */
+/** Returns the join information from `address`, or the reason why this node cannot join yet. */
 async function joinThrough(address: Address, options: JoinOptions): Promise<JoinInfo | string> {
   let view: MembersView;
   try {
     view = await options.ask(address);
   } catch (error) {
-    return `${address} does not answer (${reasonOf(error)})`;
+    return `${address} does not answer (${describeError(error)})`;
   }
-  return joinInfoIn(view, options.nodeId) ?? addIt(address, options.nodeId);
+  return extractJoinInfo(view, options.nodeId) ?? describeHowToAdd(address, options.nodeId);
 }
 
-/** The code of a failed connection says it best; all else has a message. */
-function reasonOf(error: unknown): string {
+/** Prefers the error code of a failed connection to its message. */
+function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const code = "code" in error && typeof error.code === "string" ? error.code : error.message;
   return code === "ECONNRESET" ? `${code}; if it speaks TLS, this node needs certificates` : code;
 }
 
-const addIt = (address: Address, id: NodeId): string =>
+const describeHowToAdd = (address: Address, id: NodeId): string =>
   `node ${id} is not a member yet, add it: POST /v1/cluster/members ` +
   `{"id":${id},"peer_address":"host:port of its peer port"} at ${address}`;
 
-function joinInfoIn(view: MembersView, id: NodeId): JoinInfo | null {
+function extractJoinInfo(view: MembersView, id: NodeId): JoinInfo | null {
   if (view.committed && view.removed.includes(id)) {
     throw new StartupError(
       "bad_flag",
@@ -114,53 +114,53 @@ function joinInfoIn(view: MembersView, id: NodeId): JoinInfo | null {
   };
 }
 
-/** How a member is asked. */
+/** Options for fetching the member list. */
 export interface Asking {
   readonly token?: string | undefined;
-  /** This node's certificate and whom it trusts; null for one without TLS. */
+  /** This node's certificate and trusted CAs, or null without TLS. */
   readonly credentials?: Credentials | null;
-  /** Whether a member may be asked without TLS, too. */
+  /** Whether to fall back to plain HTTP. */
   readonly acceptsPlain?: boolean;
   /** The upper bound for a round trip. */
   readonly electionTimeoutMs?: number;
 }
 
-/** Asks a member over HTTP. Errors: what went wrong, in one line. */
+/** Fetches the member list over HTTP. Throws an error with a one-line message. */
 export async function askMembers(
   address: Address,
   { acceptsPlain = false, credentials = null, electionTimeoutMs = 0, token }: Asking = {},
 ): Promise<MembersView> {
   // One round trip each for TCP, TLS, the request, and the reports that the member gathers.
-  const timeoutMs = Math.max(ANSWER_MS, 4 * electionTimeoutMs);
-  const ask = (scheme: string, tls = {}) =>
+  const timeoutMs = Math.max(REQUEST_TIMEOUT_MS, 4 * electionTimeoutMs);
+  const request = (scheme: string, tls = {}) =>
     fetch(`${scheme}://${address}/v1/cluster/members`, {
       ...(token && { headers: { authorization: authorizationOf(token) } }),
       signal: AbortSignal.timeout(timeoutMs),
-      // The nodes reach each other without one, whatever `http_proxy` says.
+      // Nodes connect directly, regardless of `http_proxy`.
       proxy: false,
       ...tls,
     });
-  const askSecurely = ({ ca, ...own }: Credentials) =>
+  const requestWithTls = ({ ca, ...own }: Credentials) =>
     // The API may have the certificate of a public authority.
-    ask("https", {
+    request("https", {
       tls: { ...own, ca: [...rootCertificates, ...(ca ? [ca] : [])], rejectUnauthorized: true },
     });
   const response =
     credentials === null
-      ? await ask("http")
-      : await askSecurely(credentials).catch((error) => {
-          if (acceptsPlain) return ask("http");
+      ? await request("http")
+      : await requestWithTls(credentials).catch((error) => {
+          if (acceptsPlain) return request("http");
           throw error;
         });
   const body: unknown = await response.json().catch(() => null);
-  // A later version may tell more.
+  // Newer releases may add fields.
   const known: unknown = Value.Clean(MembersAnswer, structuredClone(body));
   if (response.ok && Value.Check(MembersAnswer, known)) return known;
-  throw new Error(`it answers ${response.status}${detailOf(body)}`);
+  throw new Error(`it answers ${response.status}${formatDetail(body)}`);
 }
 
-/** What a problem says; nothing of what is none. */
-function detailOf(body: unknown): string {
+/** Formats the detail of an error response. */
+function formatDetail(body: unknown): string {
   const { detail }: Partial<typeof Problem.static> = typeof body === "object" && body ? body : {};
   return typeof detail === "string" ? `: ${detail}` : ", which is not a list of members";
 }

@@ -1,12 +1,12 @@
 /**
- * Standard output or error as a log is written to it: a write neither fails, nor blocks, nor piles
- * up in memory, because a node must not depend on the program that reads its log.
+ * A log output whose writes never throw, block or buffer without limit, so that a node does not
+ * depend on the program that reads its log.
  */
 import { constants, openSync, writeSync } from "node:fs";
 
-/** What waits for a slow reader; further lines are lost. **Units**: bytes. */
+/** The size of the buffer for a slow reader. Further lines are dropped. */
 export const WAITING_BYTES_MAX = 1024 * 1024;
-/** How often a reader that had no room is tried again. **Units**: ms. */
+/** The retry interval while the pipe is full. */
 const RETRY_MS = 20;
 const LINE_END = Buffer.from("\n");
 
@@ -15,15 +15,15 @@ export class LogStream {
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
   #timer: ReturnType<typeof setTimeout> | null = null;
-  /** A part of the next line is written already. */
+  /** Whether the first buffered line is partly written. */
   #isWithinLine = false;
 
-  /** `descriptor` is an open file; a write to it must not block. */
+  /** `descriptor` must be open for non-blocking writes. */
   constructor(descriptor: number) {
     this.#descriptor = descriptor;
   }
 
-  /** False where `text` is lost: nobody reads any more, the disk is full, or too much waits. */
+  /** Returns false if `text` is dropped because of a closed pipe, a full disk or a full buffer. */
   write(text: string): boolean {
     const bytes = Buffer.from(text);
     if (this.#waitingBytes + bytes.length > WAITING_BYTES_MAX) return false;
@@ -32,7 +32,7 @@ export class LogStream {
     return this.#timer !== null || this.#flush();
   }
 
-  /** Blocks until everything is written, but not longer than `timeoutMs`: the process ends. */
+  /** Flushes before exit, blocking for at most `timeoutMs`. */
   finish(timeoutMs: number): void {
     const endMs = performance.now() + timeoutMs;
     while (this.#flush() && this.#waiting.length > 0 && performance.now() < endMs) {
@@ -40,7 +40,7 @@ export class LogStream {
     }
   }
 
-  /** Writes what the reader has room for. False where what waited is lost. */
+  /** Writes as much as possible. Returns false if an error discarded the buffer. */
   #flush(): boolean {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = null;
@@ -54,11 +54,11 @@ export class LogStream {
       }
       return true;
     } catch (error) {
-      if (isForNow(error)) {
+      if (isTemporary(error)) {
         this.#timer = setTimeout(() => this.#flush(), RETRY_MS).unref();
         return true;
       }
-      // All of it is lost, but a line that was begun is ended before the next one.
+      // Drops the buffer, but terminates a partly written line before the next one.
       this.#waiting = this.#isWithinLine ? [LINE_END] : [];
       this.#waitingBytes = this.#waiting.length;
       return false;
@@ -66,8 +66,8 @@ export class LogStream {
   }
 }
 
-/** Whether the reader has no room at the moment. */
-const isForNow = (error: unknown): boolean =>
+/** Whether the write can be retried later. */
+const isTemporary = (error: unknown): boolean =>
   error instanceof Error && "code" in error && (error.code === "EAGAIN" || error.code === "EINTR");
 
 /** The log that goes to standard output (1) or standard error (2). */
@@ -75,8 +75,8 @@ export const logStreamTo = (descriptor: 1 | 2): LogStream =>
   new LogStream(openWithoutBlocking(descriptor));
 
 /**
- * Once the runtime has a stream for it, a pipe or a socket refuses what it has no room for instead
- * of blocking. A terminal, which Ctrl-S may stop, does so only where it is opened for that.
+ * Returns a non-blocking descriptor. The runtime makes a pipe or socket non-blocking when it
+ * creates the stream. A terminal, which Ctrl-S can pause, must be reopened with `O_NONBLOCK`.
  */
 function openWithoutBlocking(descriptor: 1 | 2): number {
   const stream = descriptor === 1 ? process.stdout : process.stderr;
@@ -90,8 +90,8 @@ function openWithoutBlocking(descriptor: 1 | 2): number {
 }
 
 /**
- * A log that is appended to `file`, which may be a pipe, and which only its owner may read.
- * **Errors**: those of opening it, also where a pipe has no reader.
+ * Opens a file or pipe for appending. A new file is readable only by its owner. Throws if it cannot
+ * be opened, as for a pipe without a reader.
  */
 export function logStreamAt(file: string): LogStream {
   const { O_APPEND, O_CREAT, O_NONBLOCK, O_WRONLY } = constants;

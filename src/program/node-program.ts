@@ -1,4 +1,6 @@
-/** The composition root: config, store, links, node, API, in this order; and the way out. */
+/**
+ * The composition root. Creates the config, store, peer links, node and API, and shuts them down.
+ */
 
 import { randomBytes, randomInt } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -38,11 +40,11 @@ import { announcedAddress, firstPeerPort, givenAddresses, listenAddress } from "
 import { recover } from "./recover";
 import { onStopSignal } from "./stop-signals";
 
-/** SIGTERM to exit; what is not done by then is cut. Units: ms. */
+/** The time from SIGTERM until the process exits, even if shutdown is incomplete. */
 const STOP_TIMEOUT_MS = 4500;
-/** How long clients are told to go elsewhere before the door closes. Units: ms. */
-const FAREWELL_MS = 500;
-/** How long requests under way may finish when the node stops. Units: ms. */
+/** How long a stopping node keeps its port open to direct clients to other nodes. */
+const SHUTDOWN_NOTICE_MS = 500;
+/** How long in-flight requests may take to finish during shutdown. */
 const DRAIN_MS = 1500;
 
 async function run(config: Config): Promise<void> {
@@ -61,7 +63,7 @@ async function run(config: Config): Promise<void> {
     logger,
     network: tcpNetwork(certificates.peer, config),
     certificates: Object.values(certificates).filter((one) => one !== null),
-    beginning: await beginningOf(config, directory, { certificates, logger }),
+    joinInfo: await resolveJoinInfo(config, directory, { certificates, logger }),
     sessionKey: cryptography.publicKey,
     onRemoved: removal.resolve,
   });
@@ -78,8 +80,10 @@ async function run(config: Config): Promise<void> {
   stop(await removal.promise);
 }
 
-/** What a first start must be told; null where it is not, and for a later start. */
-async function beginningOf(
+/**
+ * Returns the join information from `--cluster` or, on the first start, `--join`. Otherwise null.
+ */
+async function resolveJoinInfo(
   config: Config,
   directory: DataDirectory,
   { certificates, logger }: { readonly certificates: NodeCertificates; readonly logger: Logger },
@@ -93,17 +97,17 @@ async function beginningOf(
   if (addresses === null || !isFirstStart) return null;
   const pause = (delayMs: number) => Bun.sleep(delayMs);
   const { credentials = null } = certificates.peer ?? certificates.api ?? {};
-  const asking = { acceptsPlain, credentials, token: process.env.BALSA_TOKEN };
-  const ask = (address: Address) => askMembers(address, { ...asking, electionTimeoutMs });
+  const requestOptions = { acceptsPlain, credentials, token: process.env.BALSA_TOKEN };
+  const ask = (address: Address) => askMembers(address, { ...requestOptions, electionTimeoutMs });
   return awaitMembership({ nodeId, addresses, logger, ask, pause });
 }
 
-interface NodeSurroundings {
+interface NodeDependencies {
   readonly directory: DataDirectory;
   readonly logger: Logger;
   readonly network: StreamNetwork;
   readonly certificates: readonly CertificateTerm[];
-  readonly beginning: JoinInfo | null;
+  readonly joinInfo: JoinInfo | null;
   readonly sessionKey: string;
   readonly onRemoved: (line: string) => void;
 }
@@ -113,15 +117,15 @@ interface WatchedNode {
   readonly observatory: Observatory;
 }
 
-/** Opens the store and builds the node that lives in it. Errors: `StartupError`, `FatalError`. */
-function createNode(config: Config, surroundings: NodeSurroundings): WatchedNode {
-  const { beginning, certificates, directory, logger, network, onRemoved } = surroundings;
+/** Opens the store and creates the node. Throws a `StartupError` or a `FatalError`. */
+function createNode(config: Config, dependencies: NodeDependencies): WatchedNode {
+  const { joinInfo, certificates, directory, logger, network, onRemoved } = dependencies;
   const { clusterToken, nodeId, restoreFile } = config;
   const opened = openStore(directory, {
     nodeId,
-    clusterId: beginning?.clusterId ?? null,
-    founders: beginning?.founders ?? null,
-    ...(beginning && { peerPort: firstPeerPort(config, beginning.peerAddress) }),
+    clusterId: joinInfo?.clusterId ?? null,
+    founders: joinInfo?.founders ?? null,
+    ...(joinInfo && { peerPort: firstPeerPort(config, joinInfo.peerAddress) }),
     clusterIdOf: ({ voters }, backup) => clusterIdOf(clusterToken, voters, backup),
     restoreFrom: restoreFile === null ? null : backupFile(restoreFile),
     drawDiskId: () => diskId(randomBytes(16).toString("hex")),
@@ -145,7 +149,7 @@ function createNode(config: Config, surroundings: NodeSurroundings): WatchedNode
     certificates,
     look: () => node.situation(),
   });
-  // However the process ends from here on: the next start can tell.
+  // Records why the process exited, so that the next start can report it.
   process.on("exit", () => {
     const reason = exitReason();
     if (reason === null) observatory.end("stopped", "this node has stopped in good order");
@@ -170,7 +174,7 @@ function createNode(config: Config, surroundings: NodeSurroundings): WatchedNode
     limits: defaultLimits,
     apiAddress: apiAddressOf(config),
     etcdUrl: etcdUrlOf(config),
-    sessionKey: surroundings.sessionKey,
+    sessionKey: dependencies.sessionKey,
     peerAddress: announcedAddress(listen, identity) ?? given.get(nodeId) ?? null,
     givenAddresses: given,
     onFailure: exitWith,
@@ -179,22 +183,22 @@ function createNode(config: Config, surroundings: NodeSurroundings): WatchedNode
   return { node, observatory };
 }
 
-/** The node says whom to dial. */
+/** Creates the peer links. The node supplies the peer addresses later. */
 const createLinks = (
   listen: Address,
   { diskId, incarnation }: Identity,
-  ways: Pick<PeerLinksOptions, "limits" | "network" | "watch">,
+  options: Pick<PeerLinksOptions, "limits" | "network" | "watch">,
 ): PeerLinks =>
   new PeerLinks({
-    ...ways,
+    ...options,
     listen,
     clock: bunClock,
     seed: `${diskId}/${incarnation}`,
-    // Before the loop looks at its sockets again, where as many requests may wait as have clients.
+    // Flushes before the event loop polls its sockets, where many client requests may be waiting.
     scheduleFlush: queueMicrotask,
   });
 
-/** Opens a directory that is there already: opening another would make it. */
+/** Runs `recover`. Checks for the data directory first, because opening it would create it. */
 async function runRecovery(command: RecoverCommand): Promise<number> {
   const { dataDirectory } = command;
   if (!existsSync(join(dataDirectory, IDENTITY_FILE))) {
@@ -210,8 +214,8 @@ async function runRecovery(command: RecoverCommand): Promise<number> {
 }
 
 /**
- * Hands over, finishes what is in flight, flushes, exits 0; once, however often it is asked.
- * Returns the same for a node that was removed, told in a line for people.
+ * Shuts down once on a stop signal: transfers leadership, drains requests, flushes and exits with
+ * 0. Returns a function that logs a message and shuts down after the node was removed.
  */
 function stopOnSignals({
   logger,
@@ -222,12 +226,12 @@ function stopOnSignals({
   removal: string,
 ) => void {
   let isStopping = false;
-  const stop = async (reason: LogFacts, takeLeave: () => Promise<void>) => {
+  const stop = async (reason: LogFacts, leaveCluster: () => Promise<void>) => {
     if (isStopping) return;
     isStopping = true;
     logger("info", "stopping", reason);
     setTimeout(() => process.exit(0), STOP_TIMEOUT_MS).unref();
-    await takeLeave();
+    await leaveCluster();
     observatory.end("stopped", "this node has stopped in good order");
     await server.stop(DRAIN_MS);
     await node.stop();
@@ -236,23 +240,23 @@ function stopOnSignals({
   };
   const handOver = async () => {
     await node.handOver();
-    await Bun.sleep(FAREWELL_MS);
+    await Bun.sleep(SHUTDOWN_NOTICE_MS);
   };
   onStopSignal((signal) => stop({ signal }, handOver));
   return (removal) => {
     standardError.write(`balsa: ${removal}\n`);
-    // No leader hears it any more: whoever waits here had better ask another, at once.
+    // A removed node cannot reach a leader, so fail waiting requests now and let clients fail over.
     stop({}, () => node.stop());
   };
 }
 
-/** Does what `args`, without the program's name, ask for; answers the exit code. */
+/** Runs the node program with arguments that exclude the program name. Returns the exit code. */
 export async function runNodeProgram(args: readonly string[]): Promise<number> {
   disableDnsCache();
-  // A broken assumption anywhere stops the node, in one line like every other end.
+  // An uncaught error stops the node, with the same one-line message as other fatal errors.
   process.on("uncaughtException", exitWith);
   process.on("unhandledRejection", exitWith);
-  // Whoever reads what the node says may go away: that is no fault of the node.
+  // A closed log pipe must not stop the node.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});
   const given = { folder: process.cwd(), environment: process.env, known: VARIABLES, args };
   for (const line of describeIgnoredSettings(given)) {

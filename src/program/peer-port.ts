@@ -1,4 +1,4 @@
-/** Where a node's peer port listens, and where the others are told to find it. */
+/** Determines a node's peer listen address and the address that it advertises. */
 import { recoveredConfigurations } from "../actors/raft-input";
 import { formatAddress, isWildcard, parseHostAndPort } from "../base/addresses";
 import { hasBindings } from "../machines/raft/context";
@@ -7,7 +7,7 @@ import { type Address, type Member, membersOf, type NodeId } from "../model/type
 import type { FirstPeerPort, Identity, Recovered } from "../store/ports";
 import type { Config } from "./config";
 
-/** The peer port of a first start; `configured` is the address that the others know. */
+/** Returns the peer port for the first start. `configured` is its address in the membership. */
 export const firstPeerPort = ({ peer }: Config, configured: Address): FirstPeerPort => ({
   listen: peer === null ? configured : formatAddress(peer.host, peer.port ?? 0),
   configured,
@@ -15,7 +15,7 @@ export const firstPeerPort = ({ peer }: Config, configured: Address): FirstPeerP
 
 const sorted = (ids: Iterable<NodeId>) => [...ids].sort((a, b) => a - b);
 
-/** As `--cluster` writes it. */
+/** Formats members in the syntax of `--cluster`. */
 const clusterFlag = (members: readonly Member[]): string =>
   members
     .toSorted((a, b) => a.id - b.id)
@@ -23,9 +23,9 @@ const clusterFlag = (members: readonly Member[]): string =>
     .join(",");
 
 /**
- * The addresses in a `--cluster` that is not that of the first start: its members have moved. It
- * must name those in the log, and the cluster must have had a leader: one that never began is
- * founded anew instead. **Errors**: `StartupError` `wrong_cluster`.
+ * Returns the new addresses if `--cluster` differs from that of the first start, which means that
+ * members have moved. Throws `wrong_cluster` unless the flag lists exactly the current members and
+ * the cluster has had a leader. A cluster that never had one should be created again instead.
  */
 export function givenAddresses(
   { dataDirectory, founders }: Config,
@@ -38,9 +38,9 @@ export function givenAddresses(
   const { configuration } = configurations.at(-1) ?? configurations[0];
   const given = new Map(founders.map(({ id, peerAddress }) => [id, peerAddress]));
   const members = sorted(membersOf(configuration).map(({ id }) => id)).join();
-  const hasBegun = hasBindings(configuration);
-  if (hasBegun && sorted(given.keys()).join() === members) return given;
-  const moved = hasBegun ? `; if its members have moved, name the nodes ${members}` : "";
+  const hasHadLeader = hasBindings(configuration);
+  if (hasHadLeader && sorted(given.keys()).join() === members) return given;
+  const moved = hasHadLeader ? `; if its members have moved, name the nodes ${members}` : "";
   throw new StartupError(
     "wrong_cluster",
     `${dataDirectory} was founded with --cluster "${first}", not "${clusterFlag(founders)}": ` +
@@ -49,8 +49,8 @@ export function givenAddresses(
 }
 
 /**
- * `--peer`, or where `given` says that this node is, or as at the first start, or as the founders
- * have it. **Errors**: `StartupError` `bad_flag` where nobody says.
+ * Returns the first available of `--peer`, this node's address in `given`, the stored listen
+ * address and its founding address. Throws `bad_flag` if there is none.
  */
 export function listenAddress(
   { peer }: Config,
@@ -67,14 +67,13 @@ export function listenAddress(
   throw new StartupError("bad_flag", `${what}: give it with --peer host:port`);
 }
 
-/** Whether a node that listens at `listen` now has listened elsewhere before. */
+/** Whether `listen` differs from the node's earlier listen address. */
 const hasMoved = (listen: Address, before: FirstPeerPort): boolean =>
   before.listen !== null && (listen !== before.listen || before.configured === null);
 
 /**
- * What a node that listens at `listen` tells the others; null where what they know still holds. One
- * that has never moved says nothing: an operator may have told them better, behind a proxy or by
- * another name.
+ * Returns the address to advertise, or null to keep the configured one. A node that has never moved
+ * advertises nothing, because the operator may have configured a proxy or another host name.
  */
 export function announcedAddress(listen: Address, before: FirstPeerPort): Address | null {
   const { host, port } = parseHostAndPort(listen) ?? { host: "", port: null };

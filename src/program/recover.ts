@@ -1,6 +1,6 @@
 /**
- * The way out when a majority is lost for good: one surviving node becomes the only voter of its
- * cluster. Raft has no such rule and can have none: what the others acknowledged goes with them.
+ * Recovers from permanent loss of quorum by making one surviving node the only voter. This is
+ * outside Raft's guarantees: writes that only the lost nodes acknowledged are lost.
  */
 import { AssertionError, assert } from "../base/assert";
 import { encodeEntry } from "../codec/entries";
@@ -22,29 +22,29 @@ import { type OpenedStore, openStore } from "../store/directory/open-store";
 import type { FileSystem, Identity, Recovered } from "../store/ports";
 import type { RecoverCommand } from "./flags";
 
-/** What is to be done to a stopped node. */
+/** The planned recovery of a stopped node. */
 export interface Recovery {
   readonly configuration: Configuration;
   readonly index: LogIndex;
   readonly term: Term;
-  /** What speaks against it, in words for people; empty where nothing does. */
+  /** Warnings that block the recovery unless it is forced. */
   readonly doubts: readonly string[];
-  /** What would be done, and what that may cost; a line each. */
+  /** Lines that describe the recovery and its risks. */
   readonly story: readonly string[];
 }
 
 export interface RecoverySurroundings {
-  /** Units: ms since the epoch. */
+  /** The wall time in ms since the epoch. */
   readonly wallMs: number;
-  /** One line for the person who asked. */
+  /** Prints a line for the operator. */
   tell(line: string): void;
-  /** Called at most once: nothing goes on then. */
+  /** Called at most once, on a fatal storage error. */
   onFatal(error: FatalError): void;
 }
 
 /**
- * Tells what recovery would do to a node's directory, and does it if that is confirmed and nothing
- * speaks against it, or it is forced; true when it was done. **Errors**: as of `openStore`.
+ * Prints the recovery plan, and applies it if it is confirmed and either has no warnings or is
+ * forced. Returns whether it was applied. Throws the errors of `openStore`.
  */
 export async function recover(
   directory: FileSystem,
@@ -71,13 +71,13 @@ export async function recover(
   const doubts = [...recovery.doubts];
   if (distrust !== null) doubts.push(`${distrust.reason}: another survivor holds the right one`);
   for (const line of story) tell(line);
-  for (const doubt of doubts) tell(`warning: ${doubt}`);
+  for (const warning of doubts) tell(`warning: ${warning}`);
   if (!isConfirmed || (doubts.length > 0 && !isForced)) {
     await new Promise<void>(close);
     tell(`nothing was changed; with ${doubts.length > 0 ? "--yes --force" : "--yes"} it is done`);
     return false;
   }
-  // Before the rest, or the next start would discard what is recovered.
+  // This must come first, or the next start would discard the recovered data.
   removeDistrust(directory);
   const whenDurable = (then: () => void) => {
     onDurable = then;
@@ -88,16 +88,15 @@ export async function recover(
 }
 
 /**
- * A configuration with the survivor as its only voter, at the end of the survivor's log and in a
- * term of its own. `moved` is where it is to be found from now on; null where it was.
- * **Errors**: `StartupError` `bad_flag` where nobody knows its address.
+ * Plans a configuration entry with the survivor as the only voter, at the end of its log and in a
+ * new term. `moved` is its new peer address, if any. Throws `bad_flag` if the address is unknown.
  */
 export function planRecovery(
   { identity, recovered }: Pick<OpenedStore, "identity" | "recovered">,
   moved: Address | null,
 ): Recovery {
   const { diskId, nodeId: id } = identity;
-  const before = configurationIn(identity, recovered);
+  const before = latestConfiguration(identity, recovered);
   const own = membersOf(before).find((member) => member.id === id);
   const peerAddress = moved ?? own?.peerAddress ?? identity.configured ?? identity.listen;
   if (peerAddress === null) {
@@ -121,14 +120,14 @@ export function planRecovery(
   const ids = lost.map((member) => member.id);
   return {
     ...recovery,
-    doubts: doubtsAbout(recovered, id, before),
-    story: tell(recovery, { identity, recovered, lost: ids }),
+    doubts: findWarnings(recovered, id, before),
+    story: describeRecovery(recovery, { identity, recovered, lost: ids }),
   };
 }
 
 /**
- * Does it, durably, and closes the store: `done` is called then. A crash on the way leaves the node
- * as it was, or in a higher term without a vote.
+ * Applies the recovery durably, closes the store and calls `done`. A crash leaves the node either
+ * unchanged or in a higher term without a vote.
  */
 export function carryOut(
   recovery: Recovery,
@@ -139,19 +138,19 @@ export function carryOut(
     whenDurable,
   }: {
     readonly wallMs: number;
-    /** Calls back once the log that is appended to is on the disk. */
+    /** Calls back once the appended entry is durable. */
     readonly whenDurable: (then: () => void) => void;
     readonly done: () => void;
   },
 ): void {
   const { configuration, index, term } = recovery;
-  // Time in the log passes only while somebody leads.
+  // Log time advances only while there is a leader.
   const timeMs = lastTimeMs(recovered, store) || wallMs;
   const entry = encodeEntry({ kind: "configuration", configuration }, { index, term, timeMs });
-  // The term first: a log never holds an entry of a term that is still to come.
+  // The term is persisted first, because the log must never hold an entry of a later term.
   store.persistHardState({ term, votedFor: null }, () => {
     whenDurable(() => {
-      // Nobody is left who could bring back what this node has forgotten.
+      // No other node remains to restore the entries that this node has lost.
       store.clearForgotten();
       store.close(done);
     });
@@ -159,8 +158,11 @@ export function carryOut(
   });
 }
 
-/** The latest in the log, committed or not (Raft §6). */
-function configurationIn({ founders }: Identity, { entries, snapshot }: Recovered): Configuration {
+/** Returns the latest configuration in the log, committed or not (Raft §6). */
+function latestConfiguration(
+  { founders }: Identity,
+  { entries, snapshot }: Recovered,
+): Configuration {
   const latest = entries.findLast(({ configuration }) => configuration !== null)?.configuration;
   return latest ?? snapshot?.configuration.configuration ?? founders;
 }
@@ -175,7 +177,7 @@ function lastTimeMs({ entries, snapshot }: Recovered, store: OpenedStore["store"
   return entry.timeMs;
 }
 
-function doubtsAbout(recovered: Recovered, id: NodeId, before: Configuration): readonly string[] {
+function findWarnings(recovered: Recovered, id: NodeId, before: Configuration): readonly string[] {
   const doubts: string[] = [];
   if (recovered.forgottenUpTo !== null) {
     const { index } = lastEntryOf(recovered);
@@ -192,8 +194,8 @@ function doubtsAbout(recovered: Recovered, id: NodeId, before: Configuration): r
   return doubts;
 }
 
-/** What people must know before they do it. */
-function tell(
+/** Describes the recovery and its risks for the operator. */
+function describeRecovery(
   { configuration, index, term }: Pick<Recovery, "configuration" | "index" | "term">,
   about: {
     readonly identity: Identity;

@@ -41,7 +41,7 @@ async function build(): Promise<Assets> {
 const FILES = ["page.js", "page.css", "layout.js", "streams.js", "icon.svg"] as const;
 type PageFiles = Readonly<Record<(typeof FILES)[number], Uint8Array<ArrayBuffer>>>;
 
-/** A file that `npm run build:binary` put into this program; undefined outside of one. */
+/** Returns a file that `npm run build:binary` embedded, or undefined outside the binary. */
 const embedded = (name: string): Blob | undefined =>
   Bun.embeddedFiles.find((file) => "name" in file && file.name === `${name}.embedded`);
 
@@ -52,7 +52,7 @@ async function embeddedFiles(): Promise<PageFiles> {
 
 /** Bundles the page from its sources. */
 export async function pageFiles(): Promise<PageFiles> {
-  // Looked up first: a failure beside a bundle under way would leave that without a listener.
+  // Resolved first, because throwing after a bundle has started would leave its promise unhandled.
   const workerPath = packaged("elkjs/lib/elk-worker.min.js");
   const [page, streams, worker, icon] = await Promise.all([
     bundle("page.tsx", "page.css"),
@@ -86,13 +86,13 @@ async function bundle(...entries: readonly string[]) {
 const TYPES = { js: SCRIPT_TYPE, css: "text/css; charset=utf-8", svg: "image/svg+xml" } as const;
 
 async function asset(
-  concept: string,
+  baseName: string,
   extension: keyof typeof TYPES,
   plain: Uint8Array<ArrayBuffer>,
 ): Promise<Asset> {
   const hash = Bun.CryptoHasher.hash("sha256", plain, "hex").slice(0, HASH_LENGTH);
   return {
-    name: `${concept}-${hash}.${extension}`,
+    name: `${baseName}-${hash}.${extension}`,
     type: TYPES[extension],
     plain,
     gzipped: new Uint8Array(await compress(plain)),

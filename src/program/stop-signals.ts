@@ -1,7 +1,6 @@
 /**
- * The signals that stop a node. This file imports nothing that takes long and runs first, because a
- * signal that nobody listens for ends the process without a word, or is lost where the process is
- * the first one of a container.
+ * Handles the signals that stop a node. This module loads first and has no slow imports, because an
+ * unhandled signal kills the process silently, or is ignored if it is PID 1 of a container.
  */
 import { readFileSync } from "node:fs";
 import { isHangupIgnored } from "../base/hangup";
@@ -10,10 +9,10 @@ const STOP_SIGNALS = ["SIGTERM", "SIGINT", "SIGHUP"] as const;
 export type StopSignal = (typeof STOP_SIGNALS)[number];
 
 let isListening = false;
-/** At first nothing is under way that a stop would have to finish. */
+/** Until the node has started, there is nothing to shut down. */
 let stop: (signal: StopSignal) => void = () => process.exit(0);
 
-/** From now on a signal ends the process with exit code 0, or does what `onStopSignal` was told. */
+/** Installs the signal handlers. They exit with 0 until `onStopSignal` sets a callback. */
 export function listenForStop(): void {
   if (isListening) return;
   isListening = true;
@@ -30,13 +29,13 @@ export function listenForStop(): void {
   }, STARTER_POLL_MS).unref();
 }
 
-/** `balsa dev` gives its process id to the nodes that it starts: they stop when it is killed. */
+/** `balsa dev` passes its PID in this variable, so that its nodes stop when it is killed. */
 export const RUNNER_VARIABLE = "RUNNER_OF_BALSA";
 const STARTER_POLL_MS = 300;
 
 /**
- * The processes that this one must not outlive: `balsa dev`, or npm, which passes few signals on,
- * with the shell of `npx` between. Null without any, or where the system does not tell.
+ * Returns the PIDs that this process must not outlive: `balsa dev`, or npm and the shell of `npx`,
+ * which forward few signals. Returns null if there are none or the system does not report them.
  */
 function findStarter(): string | null {
   const parent = process.ppid;
@@ -55,7 +54,7 @@ function findStarter(): string | null {
   }
 }
 
-/** Calls `onSignal` for every signal from now on, also for one that repeats another. */
+/** Calls `onSignal` for every later stop signal, including repeated ones. */
 export function onStopSignal(onSignal: (signal: StopSignal) => void): void {
   stop = onSignal;
 }

@@ -1,27 +1,27 @@
-/** The flags of certificates: whose a node shows, and whom it demands of others. */
+/** Parses the TLS flags. */
 import type { CertificatePaths } from "../base/certificates";
 import { badFlag, type Flag, flag, readYes } from "./flags";
 
 export interface TlsConfig {
-  /** null for an API without TLS. */
+  /** Null if the API does not use TLS. */
   readonly apiCertificate: CertificatePaths | null;
-  /** null for links without TLS. */
+  /** Null if peer connections do not use TLS. */
   readonly peerCertificate: CertificatePaths | null;
-  /** Whether both ports also take connections without TLS, while a cluster moves to it. */
+  /** Whether both ports also accept plaintext connections, during a migration to TLS. */
   readonly acceptsPlain: boolean;
 }
 
 export const TLS_FLAGS: readonly Flag[] = [
-  flag("tls-cert", "none: no TLS", "certificate of the API, a PEM file that may be renewed"),
-  flag("tls-key", "none", "its private key"),
-  flag("tls-client-ca", "none", "clients must show a certificate of an authority in this file"),
-  flag("peer-tls-ca", "none: no TLS", "the authorities of the nodes: links between them use TLS"),
-  flag("peer-tls-cert", "--tls-cert", "this node's certificate for the others, named node-<id>"),
-  flag("peer-tls-key", "--tls-key", "its private key"),
-  flag("accept-plain", "no", "yes while a cluster moves to TLS: connections without it, too"),
+  flag("tls-cert", "none: no TLS", "PEM certificate of the API; reloaded when the file changes"),
+  flag("tls-key", "none", "private key for --tls-cert"),
+  flag("tls-client-ca", "none", "require client certificates signed by a CA in this file"),
+  flag("peer-tls-ca", "none: no TLS", "CA certificates of the nodes; enables TLS between them"),
+  flag("peer-tls-cert", "--tls-cert", "this node's peer certificate, named node-<id>"),
+  flag("peer-tls-key", "--tls-key", "private key for --peer-tls-cert"),
+  flag("accept-plain", "no", "yes also accepts plaintext, during a migration to TLS"),
 ];
 
-/** **Errors**: `StartupError` `bad_flag`. */
+/** Parses the TLS flags. Throws `bad_flag`. */
 export function readTls(given: ReadonlyMap<string, string>): TlsConfig {
   const peerCa = given.get("peer-tls-ca") ?? null;
   const apiCertificate = readPaths(

@@ -1,6 +1,6 @@
 /**
- * A folder with the certificates of a cluster: `ca.crt` and `ca.key` of its authority, and the same
- * pair for every node and client that it vouches for.
+ * Manages a folder of certificates: `ca.crt` and `ca.key` for the CA, and a certificate and key for
+ * each node and client.
  */
 import { X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, renameSync, statSync, writeFileSync } from "node:fs";
@@ -27,7 +27,7 @@ import {
 export type Holder = Pick<CertificateOptions, "hosts" | "isServer" | "name">;
 
 export interface Issued {
-  /** Paths, with that of the folder before them. */
+  /** The paths of the written files, including the folder. */
   readonly files: readonly string[];
   readonly notAfter: Date;
   /** Certificate files that were not renewed, because `balsa certs` did not make them here. */
@@ -36,7 +36,7 @@ export interface Issued {
 
 const DAY_MS = 24 * 3_600_000;
 const AUTHORITY_DAYS = 3_650;
-/** Clocks of other machines may be behind. **Units**: ms. */
+/** Certificates are backdated to tolerate clock skew between machines. */
 const BACKDATED_MS = 3_600_000;
 const FIRST_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----\r?\n?/;
 const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
@@ -48,30 +48,30 @@ export class CertificateFolder {
   ) {}
 
   /**
-   * Writes a certificate and a key for each of `holders`, and those of the authority where the
-   * folder has none. **Errors**: `UsageError` where one of the files exists; then none is written.
+   * Writes a certificate and a key for each of `holders`, and creates the CA if there is none.
+   * Throws a `UsageError` without writing anything if one of the files exists.
    */
   add(holders: readonly Holder[], days: number): Issued {
     const names = holders.map(({ name }) => name);
-    const taken = names.flatMap(filesOf).find((file) => existsSync(join(this.folder, file)));
+    const taken = names.flatMap(fileNames).find((file) => existsSync(join(this.folder, file)));
     if (taken !== undefined) {
       throw new UsageError(`${join(this.folder, taken)} exists already; --renew renews it`);
     }
     mkdirSync(this.folder, { recursive: true });
-    const isNew = !filesOf("ca").some((file) => existsSync(join(this.folder, file)));
+    const isNew = !fileNames("ca").some((file) => existsSync(join(this.folder, file)));
     if (isNew) this.#writeNew("ca", this.#newAuthority());
     const authority = this.#authority();
     const validity = this.#validity(days, authority.notAfter);
     for (const holder of holders) {
       this.#writeNew(holder.name, issue({ ...holder, ...validity }, authority));
     }
-    const files = [...(isNew ? ["ca"] : []), ...names].flatMap(filesOf);
+    const files = [...(isNew ? ["ca"] : []), ...names].flatMap(fileNames);
     return { ...validity, files: files.map((file) => join(this.folder, file)), skipped: [] };
   }
 
   /**
-   * Renews the certificates that `add` issued with this folder's CA. Keys and other files stay.
-   * **Errors**: `UsageError` where there is none, or no authority.
+   * Renews the certificates that `add` issued with this folder's CA, keeping their keys. Throws a
+   * `UsageError` if there is no such certificate or no CA.
    */
   renew(days: number): Issued {
     const authority = this.#authority();
@@ -87,13 +87,13 @@ export class CertificateFolder {
     }
     const renewed = files.map((path) => {
       const { certificate: old, key } = readPair(path);
-      const holder = holderIn(new X509Certificate(old));
+      const holder = readHolder(new X509Certificate(old));
       const { certificate } = issue({ ...holder, ...validity, key }, authority);
       // Keeps what was appended to the file, such as the CA's certificate.
       return { path, text: old.replace(FIRST_CERTIFICATE, certificate) };
     });
     for (const { path, text } of renewed) {
-      // A node that reads it meanwhile finds the old one or the new one, whole.
+      // The rename is atomic, so a running node never reads a partial certificate.
       const temporary = `${path}.${crypto.randomUUID()}`;
       writeFileSync(temporary, text, { flag: "wx", mode: statSync(path).mode });
       renameSync(temporary, path);
@@ -102,13 +102,13 @@ export class CertificateFolder {
   }
 
   #newAuthority(): KeyAndCertificate {
-    // Two authorities that a file holds together must differ by name.
+    // CAs in one bundle file need distinct names.
     const name = `Balsa CA ${crypto.randomUUID().slice(0, 8)}`;
     const notAfter = new Date(this.nowMs + AUTHORITY_DAYS * DAY_MS);
     return makeAuthority({ name, notBefore: new Date(this.nowMs - BACKDATED_MS), notAfter });
   }
 
-  /** **Errors**: `UsageError` if certificates signed by this CA would not verify. */
+  /** Loads the CA. Throws a `UsageError` if certificates signed by it would not verify. */
   #authority(): KeyAndCertificate & { readonly notAfter: Date } {
     const path = join(this.folder, "ca.crt");
     const pair = readPair(path);
@@ -124,7 +124,7 @@ export class CertificateFolder {
     return { ...pair, notAfter: new Date(expiryMsOf(certificate)) };
   }
 
-  /** No certificate is valid for longer than that of its authority. */
+  /** Computes the validity period, which never extends beyond that of the CA. */
   #validity(days: number, authorityNotAfter: Date) {
     const endMs = Math.min(this.nowMs + days * DAY_MS, authorityNotAfter.getTime());
     if (endMs <= this.nowMs) {
@@ -136,13 +136,13 @@ export class CertificateFolder {
   }
 
   #writeNew(name: string, { certificate, key }: KeyAndCertificate): void {
-    const [certificateFile = "", keyFile = ""] = filesOf(name);
+    const [certificateFile = "", keyFile = ""] = fileNames(name);
     writeFileSync(join(this.folder, keyFile), key, { flag: "wx", mode: 0o600 });
     writeFileSync(join(this.folder, certificateFile), certificate, { flag: "wx" });
   }
 }
 
-/** Reads `NAME.crt` and `NAME.key`. **Errors**: one is missing, or they do not belong together. */
+/** Reads `NAME.crt` and `NAME.key`. Throws if one is missing or they do not match. */
 function readPair(path: string): KeyAndCertificate {
   const keyPath = path.replace(/crt$/, "key");
   const missing = [path, keyPath].find((one) => !existsSync(one));
@@ -161,21 +161,21 @@ function isRenewable(path: string, issuer: X509Certificate): boolean {
     const certificate = certificateIn(readPem(path), path);
     return isMadeByBalsa(certificate) && isSignedBy(certificate, issuer);
   } catch {
-    // Not a certificate in PEM, so not one of ours. It is reported as skipped.
+    // Balsa writes only PEM certificates, so this file is reported as skipped.
     return false;
   }
 }
 
-const filesOf = (name: string): readonly string[] => [`${name}.crt`, `${name}.key`];
+const fileNames = (name: string): readonly string[] => [`${name}.crt`, `${name}.key`];
 
-const commonNameOf = ({ subject }: X509Certificate): string =>
+const readCommonName = ({ subject }: X509Certificate): string =>
   /^CN=(.*)$/m.exec(subject)?.[1] ?? "";
 
-/** Reads a certificate that `issue` has made. */
-function holderIn(certificate: X509Certificate): Holder {
+/** Extracts the holder from a certificate that `issue` created. */
+function readHolder(certificate: X509Certificate): Holder {
   const names = certificate.subjectAltName?.split(", ") ?? [];
   return {
-    name: commonNameOf(certificate),
+    name: readCommonName(certificate),
     hosts: names.map((name) => name.replace(/^(DNS|IP Address):/, "")),
     isServer: certificate.keyUsage?.includes(SERVER_AUTH) ?? false,
   };

@@ -1,4 +1,4 @@
-/** auth: accounts, and what they may do. */
+/** The `auth` command, which manages authentication and accounts. */
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import type { Account, MadeAccount, Rights } from "../../client/index";
 import { readTerm } from "../arguments";
@@ -9,11 +9,10 @@ import type { Terminal } from "../terminal";
 import { readText } from "../values";
 import { escapeControls } from "../wording";
 
-/** Adds it to `program`. */
 export function addAuth(program: CommandUnknownOpts, run: Run): void {
   const auth = program
     .command("auth")
-    .description("list accounts; subcommands add and change them, and have every request need one")
+    .description("list accounts; subcommands manage accounts and authentication")
     .action(() => run(list));
   withExamples(auth, [
     "balsa auth enable",
@@ -23,25 +22,27 @@ export function addAuth(program: CommandUnknownOpts, run: Run): void {
   ]);
   auth
     .command("enable")
-    .description("have every request need an account; print the first administrator's token")
-    .argument("[name]", "the administrator's", "admin")
+    .description("turn authentication on and print the first administrator's token")
+    .argument("[name]", "name of the administrator account", "admin")
     .action((name) =>
       run(async (context) => {
         const { client, signal } = context;
-        const answer = await client.accounts.enable(name, { signal });
-        const { administrator } = answer;
-        // Not on standard output, which scripts take for the token.
+        const result = await client.accounts.enable(name, { signal });
+        const { administrator } = result;
+        // Goes to standard error, because scripts read the token from standard output.
         if (administrator === null && !context.isJson) context.terminal.tell(NO_NEW_TOKEN);
-        return say(context, answer, () => (administrator === null ? "" : tokenOf(administrator)));
+        return say(context, result, () =>
+          administrator === null ? "" : formatToken(administrator),
+        );
       }),
     );
   auth
     .command("disable")
-    .description("let everybody do everything; the accounts stay")
+    .description("turn authentication off; accounts are kept")
     .action(() =>
       run(async (context) => {
-        const answer = await context.client.accounts.disable({ signal: context.signal });
-        return say(context, answer, () => "disabled: everybody may do everything\n");
+        const result = await context.client.accounts.disable({ signal: context.signal });
+        return say(context, result, () => "disabled: everybody may do everything\n");
       }),
     );
   addChanges(auth, run);
@@ -58,8 +59,8 @@ function addPasswd(auth: CommandUnknownOpts, run: Run): void {
       run(async (context) => {
         const { client, signal, terminal } = context;
         const password = await readPassword(terminal, name);
-        const answer = await client.accounts.setPassword(name, password, { signal });
-        return say(context, answer, () => `changed the password of ${name}\n`);
+        const result = await client.accounts.setPassword(name, password, { signal });
+        return say(context, result, () => `changed the password of ${name}\n`);
       }),
     );
 }
@@ -67,15 +68,18 @@ function addPasswd(auth: CommandUnknownOpts, run: Run): void {
 const collect = (prefix: string, before: readonly string[]): string[] => [...before, prefix];
 const none: string[] = [];
 const readRight = () =>
-  new Option("--read <prefix>", "keys that it may read; '' for all; may be repeated")
+  new Option("--read <prefix>", "key prefix that it may read; '' for all keys; repeatable")
     .argParser(collect)
     .default(none);
 const writeRight = () =>
-  new Option("--write <prefix>", "keys that it may write, likewise")
+  new Option("--write <prefix>", "key prefix that it may write; '' for all keys; repeatable")
     .argParser(collect)
     .default(none);
 const clusterRight = () =>
-  new Option("--cluster <right>", "operate: members and snapshots; administer: accounts, too")
+  new Option(
+    "--cluster <right>",
+    "operate: manage members and snapshots; administer: also accounts",
+  )
     .choices(["none", "operate", "administer"] as const)
     .default("none" as const);
 
@@ -88,32 +92,32 @@ function addChanges(auth: CommandUnknownOpts, run: Run): void {
     .addOption(writeRight())
     .addOption(clusterRight())
     .option("--expires <duration>", "how long its token is valid, such as 90d", readTerm)
-    .option("--password", "a user, whose password is asked for, or read from standard input")
-    .option("--certificate", "for clients whose certificate has this name")
+    .option("--password", "authenticate with a password, from a prompt or standard input")
+    .option("--certificate", "authenticate with a client certificate that has this name")
     .action((name, options) => run((context) => add(context, name, options)));
   auth
     .command("grant")
-    .description("give an account other rights in place of those it has")
+    .description("replace the rights of an account")
     .argument("<name>", "the account")
     .addOption(readRight())
     .addOption(writeRight())
     .addOption(clusterRight())
     .action((name, rights) =>
       run(async (context) => {
-        const answer = await context.client.accounts.grant(name, rights, {
+        const result = await context.client.accounts.grant(name, rights, {
           signal: context.signal,
         });
-        return say(context, answer, () => renderTable([answer], COLUMNS, context));
+        return say(context, result, () => renderTable([result], COLUMNS, context));
       }),
     );
   auth
     .command("remove")
-    .description("remove an account; what it has under way ends within a second")
+    .description("remove an account; its open requests are closed within a second")
     .argument("<name>", "the account")
     .action((name) =>
       run(async (context) => {
-        const answer = await context.client.accounts.remove(name, { signal: context.signal });
-        return say(context, answer, () => `${name} is removed\n`);
+        const result = await context.client.accounts.remove(name, { signal: context.signal });
+        return say(context, result, () => `${name} is removed\n`);
       }),
     );
 }
@@ -127,7 +131,7 @@ interface AddOptions extends Rights {
 async function add(context: Context, name: string, options: AddOptions): Promise<undefined> {
   const { certificate, expires, password: isUser, ...rights } = options;
   const { client, signal, terminal, wallMs } = context;
-  // Never an argument, which everybody on the machine sees.
+  // The password is never an argument, because other users can see the process list.
   const password = isUser && (await readPassword(terminal, name));
   const account = {
     name,
@@ -136,9 +140,9 @@ async function add(context: Context, name: string, options: AddOptions): Promise
     ...(password !== undefined && { password }),
     ...(expires !== undefined && { expires_at: new Date(wallMs() + expires).toISOString() }),
   };
-  const answer = await client.accounts.add(account, { signal });
-  return say(context, answer, () =>
-    answer.token === null ? `${name} is added\n` : tokenOf(answer),
+  const result = await client.accounts.add(account, { signal });
+  return say(context, result, () =>
+    result.token === null ? `${name} is added\n` : formatToken(result),
   );
 }
 
@@ -151,10 +155,10 @@ async function readPassword(terminal: Terminal, name: string): Promise<string> {
 
 const NO_NEW_TOKEN = "balsa: enabled; there is an administrator already, so no token was made";
 
-/** Alone, so that a script can take it as it is. */
-const tokenOf = ({ token }: MadeAccount): string => `${token}\n`;
+/** Prints only the token, so that scripts can capture it. */
+const formatToken = ({ token }: MadeAccount): string => `${token}\n`;
 
-const prefixesOf = (prefixes: readonly string[]): string =>
+const formatPrefixes = (prefixes: readonly string[]): string =>
   prefixes.map((prefix) => (prefix === "" ? "(all)" : escapeControls(prefix))).join(" ") || "-";
 
 const COLUMNS: readonly Column<Account>[] = [
@@ -162,15 +166,15 @@ const COLUMNS: readonly Column<Account>[] = [
   { heading: "SHOWS", cell: ({ proof }) => proof },
   { heading: "EXPIRES", cell: ({ expires_at }) => expires_at ?? "-" },
   { heading: "CLUSTER", cell: ({ cluster }) => cluster },
-  { heading: "READS", cell: ({ read }) => prefixesOf(read) },
-  { heading: "WRITES", cell: ({ write }) => prefixesOf(write) },
+  { heading: "READS", cell: ({ read }) => formatPrefixes(read) },
+  { heading: "WRITES", cell: ({ write }) => formatPrefixes(write) },
 ];
 
 async function list(context: Context): Promise<undefined> {
-  const answer = await context.client.accounts.list({ signal: context.signal });
-  const { enabled, items } = answer;
+  const result = await context.client.accounts.list({ signal: context.signal });
+  const { enabled, items } = result;
   const state = enabled ? "" : "Nobody needs an account: balsa auth enable changes that\n";
-  return say(context, answer, () =>
+  return say(context, result, () =>
     items.length === 0 ? state : `${state}${renderTable(items, COLUMNS, context)}`,
   );
 }

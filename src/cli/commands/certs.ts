@@ -1,4 +1,4 @@
-/** certs: a private authority, and certificates for nodes and clients. */
+/** The `certs` command, which creates a private CA and certificates for nodes and clients. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { isWildcard, parseHostAndPort } from "../../base/addresses";
 import { readPositive } from "../arguments";
@@ -9,7 +9,7 @@ import { UsageError } from "../exit-codes";
 import { escapeControls } from "../wording";
 
 const DAYS_DEFAULT = 365;
-/** A node's own machine is asked by these names. */
+/** Every node certificate includes these names, for connections from the same machine. */
 const LOOPBACK = ["localhost", "127.0.0.1", "::1"];
 
 interface CertsOptions {
@@ -19,16 +19,15 @@ interface CertsOptions {
   readonly renew?: true | undefined;
 }
 
-/** Adds it to `program`. */
 export function addCerts(program: CommandUnknownOpts, run: Run): void {
   const certs = program
     .command("certs")
-    .description("make a private certificate authority, and certificates for nodes and clients")
-    .argument("[nodes...]", "id=host of each node; several hosts, and the ports of --cluster, too")
-    .option("--client <name...>", "also a certificate for a client of this name")
-    .option("--out <folder>", "where the files are written", "certs")
+    .description("create a private certificate authority and certificates for nodes and clients")
+    .argument("[nodes...]", "id=host of each node; repeat an id for more hosts; ports are ignored")
+    .option("--client <name...>", "also create a client certificate with this name")
+    .option("--out <folder>", "output folder", "certs")
     .option("--days <count>", "how long the certificates are valid", readPositive, DAYS_DEFAULT)
-    .option("--renew", "renew the certificates that this command made; their keys stay")
+    .option("--renew", "renew the certificates that this command created, keeping their keys")
     .action((nodes, options) => run((context) => makeCertificates(context, nodes, options)));
   withExamples(certs, [
     'balsa certs "1=10.0.0.1:9080,2=10.0.0.2:9080,3=10.0.0.3:9080" --client app',
@@ -55,17 +54,19 @@ async function makeCertificates(
     const reason = "balsa certs did not issue it with this folder's CA";
     context.terminal.tell(`balsa: skipped ${escapeControls(file)}: ${reason}`);
   }
-  return say(context, { files, not_after: notAfter.toISOString() }, () => inWords(issued, out));
+  return say(context, { files, not_after: notAfter.toISOString() }, () =>
+    formatIssued(issued, out),
+  );
 }
 
-function inWords({ files, notAfter }: Issued, out: string): string {
+function formatIssued({ files, notAfter }: Issued, out: string): string {
   const end = `valid until ${notAfter.toISOString().slice(0, 10)}`;
   const hasNewAuthority = files.includes(`${out}/ca.key`);
   const advice = hasNewAuthority ? `Keep ${out}/ca.key safe, and away from the nodes.\n` : "";
   return `${files.join("\n")}\n${end}\n${advice}`;
 }
 
-/** `1=a:9080,2=b`: what `--cluster` takes, with or without ports, and with more than one host. */
+/** Parses the `--cluster` syntax, such as `1=a:9080,2=b`. Ports are optional and IDs may repeat. */
 function nodeHolders(nodes: readonly string[]): readonly Holder[] {
   const hosts = new Map<string, string[]>();
   for (const text of nodes.flatMap((part) => part.split(","))) {

@@ -1,4 +1,4 @@
-/** transfer, snapshot, backup: what an operator has the cluster do. */
+/** The `transfer`, `snapshot` and `backup` commands. */
 import { randomUUID } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
 import { type FileHandle, open as openFile, rename, rm } from "node:fs/promises";
@@ -12,32 +12,31 @@ import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
 import { sized } from "../wording";
 
-/** Adds them to `program`. */
 export function addClusterCommands(program: CommandUnknownOpts, run: Run): void {
   const transfer = program
     .command("transfer")
     .description("transfer leadership to another voter")
-    .argument("[node]", "its id (default: the voter that is furthest ahead)", readPositive)
+    .argument("[node]", "id of the new leader (default: the most up-to-date voter)", readPositive)
     .action((node) =>
       run(async (context) => {
         const { client, signal } = context;
-        const answer = await client.transferLeadership(node ?? null, { signal });
-        return say(context, answer, () => `node ${answer.leader_id} leads\n`);
+        const result = await client.transferLeadership(node ?? null, { signal });
+        return say(context, result, () => `node ${result.leader_id} leads\n`);
       }),
     );
   withExamples(transfer, ["balsa transfer", "balsa transfer 3"]);
 
   const snapshot = program
     .command("snapshot")
-    .description("take a snapshot now, on the first node that answers")
+    .description("take a snapshot on the first node that responds")
     .action(() =>
       run(async (context) => {
         const { client, signal } = context;
-        const answer = await client.snapshot({ signal });
-        const { bytes, index, node, term } = answer;
+        const result = await client.snapshot({ signal });
+        const { bytes, index, node, term } = result;
         return say(
           context,
-          answer,
+          result,
           () =>
             `node ${node} has a snapshot of ${sized(bytes)} at entry ${index} of term ${term}\n`,
         );
@@ -46,13 +45,12 @@ export function addClusterCommands(program: CommandUnknownOpts, run: Run): void 
   withExamples(snapshot, ["balsa snapshot", "balsa snapshot --endpoints 127.0.0.1:8082"]);
 }
 
-/** Adds it to `program`. */
 export function addBackup(program: CommandUnknownOpts, run: Run): void {
   const backup = program
     .command("backup")
     .description("write a consistent backup of all keys to a file")
     .argument("<file>", "the new file, or - for standard output")
-    .option("--force", "replace a file that exists")
+    .option("--force", "overwrite an existing file")
     .action((file, { force }) =>
       run(async (context) => {
         if (file === "-") return stream(context);
@@ -63,7 +61,7 @@ export function addBackup(program: CommandUnknownOpts, run: Run): void {
   withExamples(backup, ["balsa backup balsa.backup", "balsa backup - | gzip > balsa.backup.gz"]);
 }
 
-/** With `--timeout` all of it has so long; without, a large backup takes as long as it needs. */
+/** `--timeout` limits the whole download. Without it, a backup may take as long as it needs. */
 const open = ({ client, signal, timeoutMs }: Context): Promise<Backup> =>
   client.backup({ signal, ...(timeoutMs !== undefined && { timeoutMs }) });
 
@@ -73,10 +71,10 @@ async function stream(context: Context): Promise<undefined> {
     throw new UsageError("a backup is binary: name a file, or redirect standard output");
   }
   const { stream } = await open(context);
-  for await (const piece of stream) await terminal.write(piece);
+  for await (const chunk of stream) await terminal.write(chunk);
 }
 
-/** Never replaces a device or pipe: `/dev/null` would become a plain file for everybody. */
+/** Never replaces a device or pipe, which would turn `/dev/null` into a regular file. */
 function assertReplaceable(file: string, isForced: boolean): void {
   const found = statSync(file, { throwIfNoEntry: false });
   if (found === undefined) {
@@ -94,14 +92,14 @@ function assertReplaceable(file: string, isForced: boolean): void {
 }
 
 /**
- * Under another name until it is whole and on disk, so that only a whole backup replaces another:
- * the client's stream ends with an error where anything is missing. A backup holds all keys and
- * values, so only its owner may read it, even if others could read the file that it replaces.
+ * Writes to a temporary file and renames it after fsync, so that an incomplete backup never
+ * replaces a good one. A backup contains all keys and values, so only its owner may read it,
+ * regardless of the permissions of the file that it replaces.
  */
 async function save(context: Context, file: string): Promise<undefined> {
   context.holdUntilStopped();
   const backup = await open(context);
-  // Under a name of its own, because another backup to the same file may be under way.
+  // The name is unique, because another backup to the same file may be running.
   const partial = `${file}.${randomUUID()}.partial`;
   const handle = await openFile(partial, "wx", 0o600);
   let bytes: number;
@@ -116,19 +114,19 @@ async function save(context: Context, file: string): Promise<undefined> {
     throw error;
   }
   const { revision } = backup;
-  const answer = { file, bytes, revision };
+  const result = { file, bytes, revision };
   return say(
     context,
-    answer,
+    result,
     () => `${escapeControls(file)}: ${sized(bytes)} at revision ${revision}\n`,
   );
 }
 
 async function copy({ stream }: Backup, handle: FileHandle): Promise<number> {
   let bytes = 0;
-  for await (const piece of stream) {
-    await handle.writeFile(piece);
-    bytes += piece.byteLength;
+  for await (const chunk of stream) {
+    await handle.writeFile(chunk);
+    bytes += chunk.byteLength;
   }
   return bytes;
 }

@@ -1,4 +1,4 @@
-/** txn, history, compact: many keys at once, and what was there before. */
+/** The `txn`, `history` and `compact` commands. */
 import { readFile } from "node:fs/promises";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { escapeControls } from "../../base/control-characters";
@@ -11,7 +11,6 @@ import { type Column, renderTable } from "../table";
 import { readJson, shownValue, toJson } from "../values";
 import { idempotencyKey } from "./keys";
 
-/** Adds them to `program`. */
 export function addHistoryCommands(program: CommandUnknownOpts, run: Run): void {
   addTxn(program, run);
   addHistory(program, run);
@@ -21,15 +20,15 @@ export function addHistoryCommands(program: CommandUnknownOpts, run: Run): void 
 function addTxn(program: CommandUnknownOpts, run: Run): void {
   const txn = program
     .command("txn")
-    .description("change and read many keys at one revision, or nothing")
-    .argument("[file]", "JSON with if, then and else; standard input where absent, or -", "-")
+    .description("run an atomic transaction on several keys")
+    .argument("[file]", "JSON file with if, then and else, or - for standard input", "-")
     .addOption(idempotencyKey())
     .action((file, options) =>
       run(async (context) => {
         const { client, signal, terminal } = context;
-        const bytes = file === "-" ? await terminal.readInput() : await contentOf(file);
-        const answer = await client.txn(readJson(bytes, "the transaction"), { ...options, signal });
-        return say(context, answer, () => inWords(answer));
+        const bytes = file === "-" ? await terminal.readInput() : await readInputFile(file);
+        const result = await client.txn(readJson(bytes, "the transaction"), { ...options, signal });
+        return say(context, result, () => formatTxnResult(result));
       }),
     );
   withExamples(txn, [
@@ -38,7 +37,7 @@ function addTxn(program: CommandUnknownOpts, run: Run): void {
   ]);
 }
 
-async function contentOf(file: string): Promise<Uint8Array> {
+async function readInputFile(file: string): Promise<Uint8Array> {
   try {
     return await readFile(file);
   } catch (error) {
@@ -47,7 +46,7 @@ async function contentOf(file: string): Promise<Uint8Array> {
   }
 }
 
-function inWords({ results, revision, succeeded }: TxnAnswer): string {
+function formatTxnResult({ results, revision, succeeded }: TxnAnswer): string {
   const decided = succeeded ? "did then" : "did else, because a condition does not hold";
   const lines = results?.map(toJson).map(escapeControls) ?? [
     "the results are too large, or no longer kept",
@@ -71,26 +70,26 @@ const COLUMNS: readonly Column<KeyChange>[] = [
 function addHistory(program: CommandUnknownOpts, run: Run): void {
   const history = program
     .command("history")
-    .description("show the changes of a key that are kept, newest first")
+    .description("show the retained history of a key, newest first")
     .argument("<key>")
     .option("--before <revision>", "only changes before this revision", readPositive)
     .option("--limit <count>", "at most this many, up to 1000 (default: 100)", readPositive)
     .action((key, { before, limit }) =>
       run(async (context) => {
         const { client, signal } = context;
-        const asked = {
+        const options = {
           ...(before !== undefined && { before }),
           ...(limit !== undefined && { limit }),
           signal,
         };
-        const page = await client.history(key, asked);
-        return say(context, page, () => changesInWords(context, page));
+        const page = await client.history(key, options);
+        return say(context, page, () => formatHistory(context, page));
       }),
     );
   withExamples(history, ["balsa history name", "balsa get name --revision 7"]);
 }
 
-function changesInWords(context: Context, { items, next_before: before }: HistoryPage): string {
+function formatHistory(context: Context, { items, next_before: before }: HistoryPage): string {
   if (items.length === 0) return "no change is kept\n";
   const rest = before === null ? "" : `--before ${before} shows older ones\n`;
   return renderTable(items, COLUMNS, context) + rest;
@@ -99,13 +98,13 @@ function changesInWords(context: Context, { items, next_before: before }: Histor
 function addCompact(program: CommandUnknownOpts, run: Run): void {
   const compact = program
     .command("compact")
-    .description("forget what only reads before a revision can see")
-    .argument("<revision>", "the oldest revision that can still be read then", readPositive)
+    .description("delete history older than a revision")
+    .argument("<revision>", "the oldest revision to keep", readPositive)
     .action((revision) =>
       run(async (context) => {
         const { client, signal } = context;
-        const answer = await client.compact(revision, { signal });
-        return say(context, answer, () => `revisions before ${revision} are forgotten\n`);
+        const result = await client.compact(revision, { signal });
+        return say(context, result, () => `revisions before ${revision} are forgotten\n`);
       }),
     );
   withExamples(compact, ["balsa compact 900"]);

@@ -1,4 +1,4 @@
-/** inspect: what the machines of all nodes do, as one story; or where they stand. */
+/** The `inspect` command, which shows the state machine transitions or states of all nodes. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { escapeControls } from "../../base/control-characters";
 import {
@@ -16,22 +16,21 @@ import { type Column, renderTable } from "../table";
 import type { Paint } from "../terminal";
 import { ago, hanging } from "../wording";
 
-/** Transitions of each node's past that are told first, where nobody says how many. */
+/** The default number of past transitions to print per node. */
 const TAIL_DEFAULT = 10;
-/** The most on a page. */
+/** The maximum page size. */
 const TAIL_MAX = 1_000;
 
-/** How long a node is waited for before the others' story begins. Units: ms. */
-const PAST_MS_MAX = 1_000;
+/** How long to wait for a node's history before printing that of the others. */
+const HISTORY_TIMEOUT_MS = 1_000;
 
-/** Adds it to `program`. */
 export function addInspect(program: CommandUnknownOpts, run: Run): void {
   const inspect = program
     .command("inspect")
-    .description("follow the state machines of every node until Ctrl-C, with reasons")
+    .description("follow the state machine transitions of every node until Ctrl-C")
     .argument(
       "[machine]",
-      "such as raft, replicator/2, or replicator for all of a kind (default: all)",
+      "a machine (raft, replicator/2) or a kind of machine (replicator) (default: all)",
     )
     .option(
       "--tail <count>",
@@ -39,27 +38,27 @@ export function addInspect(program: CommandUnknownOpts, run: Run): void {
       readPositive,
     )
     .option("--once", "print past transitions and exit")
-    .option("--states", "print the present state of every machine instead")
+    .option("--states", "print the current state of every machine instead")
     .action((machine, { once, states, tail }) =>
       run(async (context) => {
         const clients = context.client.endpoints.map((endpoint) => context.clientOf(endpoint));
-        if (states === true) return tellStates(context, clients);
-        const wanted = machine === undefined ? {} : { machine };
+        if (states === true) return printStates(context, clients);
+        const filter = machine === undefined ? {} : { machine };
         const count = Math.min(tail ?? TAIL_DEFAULT, TAIL_MAX);
-        const pasts = await Promise.all(
-          clients.map((client) => pastOf(client, { ...wanted, count }, context)),
+        const histories = await Promise.all(
+          clients.map((client) => readHistory(client, { ...filter, count }, context)),
         );
         assertOneCluster(clients);
-        const items = pasts.flatMap((past) => past.items);
+        const items = histories.flatMap((history) => history.items);
         for (const item of items.toSorted((a, b) => a.wall_ms - b.wall_ms)) {
-          await tell(context, item);
+          await printTransition(context, item);
         }
-        const hasAnswer = pasts.some(({ nextFrom }) => nextFrom !== null);
-        if (machine !== undefined && hasAnswer && items.length === 0) {
+        const hasResponse = histories.some(({ nextFrom }) => nextFrom !== null);
+        if (machine !== undefined && hasResponse && items.length === 0) {
           context.terminal.tell(`balsa: no transitions of ${machine}; --states lists the machines`);
         }
-        if (once === true) return hasAnswer ? EXIT.ok : EXIT.failed;
-        await Promise.all(pasts.map((past) => followOn(context, past, wanted)));
+        if (once === true) return hasResponse ? EXIT.ok : EXIT.failed;
+        await Promise.all(histories.map((history) => followNode(context, history, filter)));
         return EXIT.ok;
       }),
     );
@@ -71,41 +70,45 @@ export function addInspect(program: CommandUnknownOpts, run: Run): void {
   ]);
 }
 
-/** Two clusters' stories in one would mislead. **Errors**: `UsageError`. */
+/** Throws a `UsageError` if the nodes belong to different clusters. */
 function assertOneCluster(clients: readonly Client[]): void {
   const [first, ...others] = clients.filter(({ clusterId }) => clusterId !== null);
-  const stranger = others.find(({ clusterId }) => clusterId !== first?.clusterId);
-  if (first === undefined || stranger === undefined) return;
-  const [one, other] = [first, stranger].map(
+  const mismatch = others.find(({ clusterId }) => clusterId !== first?.clusterId);
+  if (first === undefined || mismatch === undefined) return;
+  const [one, other] = [first, mismatch].map(
     ({ clusterId, endpoints }) => `${endpoints[0]} belongs to cluster ${clusterId}`,
   );
   throw new UsageError(`${one}, but ${other}: --endpoints takes the nodes of one`);
 }
 
-/** What a node has done, and where its story goes on. */
-interface Past {
+/** The past transitions of a node, and the position from which to follow it. */
+interface NodeHistory {
   readonly client: Client;
   readonly items: readonly Transition[];
-  /** null for a node that did not answer: then what happens from `sinceMs` on. */
+  /** Null if the node did not respond. It is then followed from `sinceMs`. */
   readonly nextFrom: number | null;
   readonly sinceMs: number;
 }
 
-async function pastOf(
+async function readHistory(
   client: Client,
   { count, machine }: { readonly machine?: string; readonly count: number },
   { signal, terminal, wallMs }: Context,
-): Promise<Past> {
-  const asked = { ...(machine !== undefined && { machine }), timeoutMs: PAST_MS_MAX, signal };
+): Promise<NodeHistory> {
+  const options = {
+    ...(machine !== undefined && { machine }),
+    timeoutMs: HISTORY_TIMEOUT_MS,
+    signal,
+  };
   const sinceMs = wallMs();
   try {
-    const { first_seq, last_seq } = await client.inspection.machines(asked);
-    // Those of one machine may lie anywhere among what is kept.
+    const { first_seq, last_seq } = await client.inspection.machines(options);
+    // With a machine filter, matches can be anywhere in the retained transitions.
     let nextFrom = machine === undefined ? Math.max(first_seq, last_seq - count + 1) : first_seq;
     const items: Transition[] = [];
     do {
       const page = await client.inspection.transitions({
-        ...asked,
+        ...options,
         from: nextFrom,
         limit: TAIL_MAX,
       });
@@ -120,33 +123,33 @@ async function pastOf(
   }
 }
 
-async function tell(context: Context, transition: Transition): Promise<void> {
+async function printTransition(context: Context, transition: Transition): Promise<void> {
   const { isJson, terminal } = context;
   const line = isJson ? `${JSON.stringify(transition)}\n` : transitionLine(transition, context);
   await terminal.write(line);
 }
 
-/** One node's story from now on; what befalls the stream is said on the other stream, once. */
-async function followOn(
+/** Follows one node, and reports each disconnection and reconnection once on standard error. */
+async function followNode(
   context: Context,
-  { client, nextFrom, sinceMs }: Past,
-  wanted: { readonly machine?: string },
+  { client, nextFrom, sinceMs }: NodeHistory,
+  filter: { readonly machine?: string },
 ): Promise<void> {
   const { paint, signal, terminal } = context;
   const [endpoint = ""] = client.endpoints;
   const note = (what: string) =>
     terminal.tell(paint("dim", `balsa: ${endpoint} ${escapeControls(what)}`));
-  const options = { ...wanted, ...(nextFrom !== null && { from: nextFrom }), signal };
+  const options = { ...filter, ...(nextFrom !== null && { from: nextFrom }), signal };
   let isLost = nextFrom === null;
   for await (const followed of client.inspection.follow(options)) {
     switch (followed.kind) {
       case "transition": {
-        const isNews = nextFrom !== null || followed.transition.wall_ms >= sinceMs;
-        if (isNews) await tell(context, followed.transition);
+        const isNew = nextFrom !== null || followed.transition.wall_ms >= sinceMs;
+        if (isNew) await printTransition(context, followed.transition);
         break;
       }
       case "gap":
-        note(whatIsMissing(followed));
+        note(describeGap(followed));
         break;
       case "opened":
         if (isLost) note(`answers: node ${followed.node}`);
@@ -159,55 +162,55 @@ async function followOn(
   }
 }
 
-/** Numbers that were never given out are those of a life that the node has forgotten. */
-const whatIsMissing = ({ first_seq, from }: Extract<Followed, { kind: "gap" }>): string =>
+/** A sequence number beyond the node's own means that the node has restarted its numbering. */
+const describeGap = ({ first_seq, from }: Extract<Followed, { kind: "gap" }>): string =>
   from < first_seq
     ? `keeps nothing from ${from} to ${first_seq - 1} any more`
     : `has begun anew: it knows nothing of ${from} any more`;
 
-type Standing = InspectAnswer["machines"][number] & { readonly node: number };
+type MachineRow = InspectAnswer["machines"][number] & { readonly node: number };
 
-const COLUMNS: readonly Column<Standing>[] = [
+const COLUMNS: readonly Column<MachineRow>[] = [
   { heading: "NODE", cell: ({ node }) => `${node}`, isNumber: true },
   { heading: "MACHINE", cell: ({ machine }) => machine },
   { heading: "STATE", cell: ({ state }) => state },
   { heading: "FOR", cell: ({ in_state_ms }) => ago(in_state_ms), isNumber: true },
-  { heading: "KNOWS", cell: ({ context }) => knowledge(context) },
+  { heading: "KNOWS", cell: ({ context }) => formatContext(context) },
 ];
 
-/** What is small, in the order it is told. */
-const knowledge = (context: Readonly<Record<string, unknown>>): string =>
+/** Formats a machine's context as `name=value` pairs, omitting empty values. */
+const formatContext = (context: Readonly<Record<string, unknown>>): string =>
   Object.entries(context)
     .filter(([, value]) => value !== null && (!Array.isArray(value) || value.length > 0))
     .map(([name, value]) => `${name}=${typeof value === "string" ? value : JSON.stringify(value)}`)
     .join(" ");
 
-async function tellStates(context: Context, clients: readonly Client[]): Promise<ExitCode> {
+async function printStates(context: Context, clients: readonly Client[]): Promise<ExitCode> {
   const { signal, terminal } = context;
-  const looks = await Promise.allSettled(
-    clients.map((client) => client.inspection.machines({ timeoutMs: PAST_MS_MAX, signal })),
+  const results = await Promise.allSettled(
+    clients.map((client) => client.inspection.machines({ timeoutMs: HISTORY_TIMEOUT_MS, signal })),
   );
   assertOneCluster(clients);
-  const answers: InspectAnswer[] = [];
-  for (const look of looks) {
-    if (look.status === "fulfilled") answers.push(look.value);
-    else if (isClientError(look.reason))
-      terminal.tell(`balsa: ${escapeControls(look.reason.message)}`);
-    else throw look.reason;
+  const responses: InspectAnswer[] = [];
+  for (const result of results) {
+    if (result.status === "fulfilled") responses.push(result.value);
+    else if (isClientError(result.reason))
+      terminal.tell(`balsa: ${escapeControls(result.reason.message)}`);
+    else throw result.reason;
   }
-  await say(context, { nodes: answers }, () => {
-    const rows = answers.flatMap(({ machines, node }) =>
+  await say(context, { nodes: responses }, () => {
+    const rows = responses.flatMap(({ machines, node }) =>
       machines.map((machine) => ({ ...machine, node })),
     );
     return renderTable(rows, COLUMNS, context);
   });
-  return answers.length > 0 ? EXIT.ok : EXIT.failed;
+  return responses.length > 0 ? EXIT.ok : EXIT.failed;
 }
 
-/** `acceptance/2`, the longest in a cluster of nine. */
+/** The width of `acceptance/2`, the longest name in a cluster of nine nodes. */
 const MACHINE_COLUMNS = 12;
 
-/** When, where, what, and why. */
+/** Formats the time, node, machine, new state and reason of a transition. */
 function transitionLine(
   { machine, node, reason, term, to, wall_ms }: Transition,
   { paint, terminal }: Pick<Context, "paint" | "terminal">,
@@ -222,17 +225,17 @@ function transitionLine(
   return hanging(`${head.join("  ")}  `, `${state}${inTerm}: ${escapeControls(reason)}`, terminal);
 }
 
-/** Nodes are told apart at a glance. */
+/** Each node gets its own colour. */
 const NODE_COLOURS = ["magenta", "cyan", "yellow", "blue", "green"] as const;
 
-/** The protocol's roles stand out; the rest is told plainly. */
+/** Highlights Raft roles and leaves other states plain. */
 function paintState(paint: Paint, machine: string, state: string): string {
   if (machine !== "raft") return state;
   if (state.startsWith("leader")) return paint(["bold", "green"], state);
   return /candidate/i.test(state) ? paint(["bold", "yellow"], state) : paint("bold", state);
 }
 
-/** The reader's own time of day, to the millisecond. */
+/** Formats the local time of day with milliseconds. */
 export function timeOf(wallMs: number): string {
   const at = new Date(wallMs);
   const digits = (value: number, count: number) => `${value}`.padStart(count, "0");

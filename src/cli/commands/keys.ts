@@ -1,4 +1,4 @@
-/** get, set, delete: one key. */
+/** The `get`, `set` and `delete` commands. */
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { isClientError, JsonText, type KeyValue, type NewValue } from "../../client/index";
 import { readExitCode, readPositive, readRevision } from "../arguments";
@@ -17,7 +17,6 @@ import {
 } from "../values";
 import { listKeys } from "./list";
 
-/** Adds them to `program`. */
 export function addKeyCommands(program: CommandUnknownOpts, run: Run): void {
   addGet(program, run);
   addSet(program, run);
@@ -27,13 +26,13 @@ export function addKeyCommands(program: CommandUnknownOpts, run: Run): void {
 function addGet(program: CommandUnknownOpts, run: Run): void {
   const get = program
     .command("get")
-    .description("print a key's value; into a pipe or file, exactly as it was stored")
+    .description("print a key's value; redirected output is exactly the stored value")
     .argument("[key]")
     .addOption(prefixOption("list the keys with this prefix, as list does"))
     .option("--keys-only", "with --prefix: print keys without values")
     .option("--limit <count>", "with --prefix: at most this many keys", readPositive)
-    .option("--stale", "read one node's copy without asking the leader; its age goes to stderr")
-    .option("--revision <revision>", "the value at this revision", readPositive)
+    .option("--stale", "read one node's local state; print its maximum age to stderr")
+    .option("--revision <revision>", "read the value at this revision", readPositive)
     .action((arg, { prefix, ...options }) =>
       run(async (context) => {
         const { isPrefix, text: key } = keyOrPrefix(arg, prefix);
@@ -41,29 +40,29 @@ function addGet(program: CommandUnknownOpts, run: Run): void {
         const { keysOnly, limit, revision, stale } = options;
         if (keysOnly || limit) throw new UsageError("--keys-only and --limit need --prefix");
         const { client, signal, terminal } = context;
-        const asked = { signal, ...(revision !== undefined && { revision }) };
-        if (stale !== true) return tellFound(context, key, await client.get(key, asked));
-        const { item, staleness_ms } = await client.getStale(key, asked);
+        const readOptions = { signal, ...(revision !== undefined && { revision }) };
+        if (stale !== true) return printItem(context, key, await client.get(key, readOptions));
+        const { item, staleness_ms } = await client.getStale(key, readOptions);
         terminal.tell(
           staleness_ms === "unknown" ? "of unknown age" : `at most ${staleness_ms} ms old`,
         );
-        return tellFound(context, key, item);
+        return printItem(context, key, item);
       }),
     );
   withExamples(get, ["balsa get name", "balsa get img/logo > logo.png", "balsa get name --json"]);
 }
 
-async function tellFound(context: Context, key: string, found: KeyValue | null) {
+async function printItem(context: Context, key: string, found: KeyValue | null) {
   const { isJson, terminal } = context;
-  if (found === null) return tellAbsent(context, key);
+  if (found === null) return reportNotFound(context, key);
   if (isJson) await terminal.write(`${toJson(found)}\n`);
-  // A prompt belongs on a line of its own; a file gets the value and nothing else.
+  // Only a terminal gets a trailing newline. A file or pipe gets the exact value.
   else if (terminal.isInteractive) await terminal.write(`${printableValue(found.value)}\n`);
   else await terminal.write(rawValue(found.value));
   return EXIT.ok;
 }
 
-function tellAbsent({ isJson, terminal }: Context, key: string): ExitCode {
+function reportNotFound({ isJson, terminal }: Context, key: string): ExitCode {
   const detail = `there is no key ${JSON.stringify(key)}`;
   const code = "key_not_found";
   terminal.tell(isJson ? JSON.stringify({ code, detail }) : `balsa: ${detail}`);
@@ -73,26 +72,26 @@ function tellAbsent({ isJson, terminal }: Context, key: string): ExitCode {
 const ifRevision = () =>
   new Option(
     "--if-revision <revision>",
-    "only if it still has this revision; 0: only if absent",
+    "compare-and-swap: only if the key has this revision; 0: only if absent",
   ).argParser(readRevision);
 export const idempotencyKey = () =>
   new Option(
     "--idempotency-key <key>",
-    "the key of an earlier attempt: repeats that write, at most once",
+    "retry an earlier write with this key; it is applied at most once",
   );
 
 const conflictCode = () =>
   new Option(
     "--conflict-code <code>",
-    "the exit code if the revision is another one (default: 1)",
+    "exit code if the revision does not match (default: 1)",
   ).argParser(readExitCode);
 
-/** Sends a write; where its condition does not hold, the command ends with the code `conflict`. */
-async function written<Answer>(
+/** Awaits a write. Returns the exit code `conflict` if it is set and the condition failed. */
+async function awaitWrite<Result>(
   { isJson, terminal }: Context,
-  write: Promise<Answer>,
+  write: Promise<Result>,
   conflict: number | undefined,
-): Promise<Answer | number> {
+): Promise<Result | number> {
   try {
     return await write;
   } catch (error) {
@@ -102,8 +101,12 @@ async function written<Answer>(
   }
 }
 
-/** What a write is told besides its key. */
-const conditions = (options: { ifRevision?: number; idempotencyKey?: string; lease?: string }) => ({
+/** Converts the flags of a write to client options. */
+const toWriteOptions = (options: {
+  ifRevision?: number;
+  idempotencyKey?: string;
+  lease?: string;
+}) => ({
   ...(options.lease !== undefined && { lease: options.lease }),
   ...(options.ifRevision !== undefined && { ifRevision: options.ifRevision }),
   ...(options.idempotencyKey !== undefined && { idempotencyKey: options.idempotencyKey }),
@@ -115,19 +118,19 @@ function addSet(program: CommandUnknownOpts, run: Run): void {
     .description("set a key")
     .argument("<key>")
     .argument("<value>", "the value, or - to read it from standard input")
-    .addOption(new Option("--as <kind>", "what the value is").choices(VALUE_KINDS).default("text"))
-    .option("--lease <lease>", "the key ends with this lease")
+    .addOption(new Option("--as <kind>", "type of the value").choices(VALUE_KINDS).default("text"))
+    .option("--lease <lease>", "attach the key to this lease")
     .addOption(ifRevision())
     .addOption(idempotencyKey())
     .addOption(conflictCode())
     .action((key, value, { as, conflictCode: conflict, ...options }) =>
       run(async (context) => {
         const { client, signal, terminal } = context;
-        const stored = await valueGiven(value, as, terminal.readInput);
-        const write = client.set(key, stored, { ...conditions(options), signal });
-        const answer = await written(context, write, conflict);
-        if (typeof answer === "number") return answer;
-        return say(context, answer, () => `set at revision ${answer.revision}\n`);
+        const stored = await readValueArgument(value, as, terminal.readInput);
+        const write = client.set(key, stored, { ...toWriteOptions(options), signal });
+        const result = await awaitWrite(context, write, conflict);
+        if (typeof result === "number") return result;
+        return say(context, result, () => `set at revision ${result.revision}\n`);
       }),
     );
   withExamples(set, [
@@ -138,7 +141,7 @@ function addSet(program: CommandUnknownOpts, run: Run): void {
   ]);
 }
 
-async function valueGiven(
+async function readValueArgument(
   value: string,
   kind: string,
   readInput: () => Promise<Uint8Array<ArrayBuffer>>,
@@ -161,12 +164,12 @@ function addDelete(program: CommandUnknownOpts, run: Run): void {
         const { isPrefix, text: key } = keyOrPrefix(arg, prefix);
         if (isPrefix) return deletePrefix(context, key, options.idempotencyKey);
         const { client, isJson, signal } = context;
-        const write = client.delete(key, { ...conditions(options), signal });
-        const answer = await written(context, write, conflict);
-        if (typeof answer === "number") return answer;
-        const { deleted, revision } = answer;
-        if (!deleted && !isJson) return tellAbsent(context, key);
-        await say(context, answer, () => `deleted at revision ${revision}\n`);
+        const write = client.delete(key, { ...toWriteOptions(options), signal });
+        const result = await awaitWrite(context, write, conflict);
+        if (typeof result === "number") return result;
+        const { deleted, revision } = result;
+        if (!deleted && !isJson) return reportNotFound(context, key);
+        await say(context, result, () => `deleted at revision ${revision}\n`);
         return deleted ? EXIT.ok : EXIT.notFound;
       }),
     );
@@ -182,8 +185,8 @@ async function deletePrefix(context: Context, prefix: string, idempotencyKey: st
   if (prefix === "") throw new UsageError("the prefix is empty, which would delete every key");
   const { client, signal } = context;
   const txn = new JsonText(`{"then":[{"delete_prefix":${JSON.stringify(prefix)}}]}`);
-  const answer = await client.txn(txn, { idempotencyKey, signal });
-  const count = answer.results?.[0]?.deleted;
+  const result = await client.txn(txn, { idempotencyKey, signal });
+  const count = result.results?.[0]?.deleted;
   const keys = count === 1 ? "1 key" : `${count ?? "the"} keys`;
-  return say(context, answer, () => `deleted ${keys} at revision ${answer.revision}\n`);
+  return say(context, result, () => `deleted ${keys} at revision ${result.revision}\n`);
 }

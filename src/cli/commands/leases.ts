@@ -1,4 +1,4 @@
-/** lease: keys that are set with one end with it. */
+/** The `lease` command. */
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { escapeControls } from "../../base/control-characters";
 import { isClientError, type LeaseStatus } from "../../client/index";
@@ -8,7 +8,6 @@ import { withExamples } from "../examples";
 import { type Column, renderTable } from "../table";
 import { ago, shownKey } from "../wording";
 
-/** Adds it to `program`. */
 export function addLease(program: CommandUnknownOpts, run: Run): void {
   const lease = program
     .command("lease")
@@ -21,25 +20,25 @@ export function addLease(program: CommandUnknownOpts, run: Run): void {
   ]);
   lease
     .command("grant")
-    .description("grant a lease, and print its number")
-    .argument("<ttl>", "how long it lasts without being renewed, at least 2s", readDuration)
+    .description("grant a lease and print its id")
+    .argument("<ttl>", "time to live, at least 2s", readDuration)
     .action((ttl) =>
       run(async (context) => {
         const { client, signal } = context;
-        const answer = await client.leases.grant(ttl, { signal });
-        return say(context, answer, () => `${answer.lease}\n`);
+        const result = await client.leases.grant(ttl, { signal });
+        return say(context, result, () => `${result.lease}\n`);
       }),
     );
   lease
     .command("keep")
-    .description("renew a lease until Ctrl-C; its keys stay until its time is over")
-    .argument("<lease>", "its number")
+    .description("renew a lease until Ctrl-C; it then expires after its TTL")
+    .argument("<lease>", "lease id")
     .option("--once", "renew it once and exit")
     .action((id, { once }) => run((context) => (once ? renewOnce : keep)(context, id)));
   lease
     .command("show")
     .description("show a lease's TTL, the time it has left, and its keys")
-    .argument("<lease>", "its number")
+    .argument("<lease>", "lease id")
     // etcdctl needs this option to show the keys.
     .addOption(new Option("--keys").hideHelp())
     .action((id) =>
@@ -50,26 +49,29 @@ export function addLease(program: CommandUnknownOpts, run: Run): void {
     );
   lease
     .command("revoke")
-    .description("end a lease, and delete its keys")
-    .argument("<lease>", "its number")
+    .description("revoke a lease and delete its keys")
+    .argument("<lease>", "lease id")
     .action((id) =>
       run(async (context) => {
         const { client, signal } = context;
-        const answer = await client.leases.revoke(id, { signal });
-        return say(context, answer, () => `ended with ${answer.deleted} keys\n`);
+        const result = await client.leases.revoke(id, { signal });
+        return say(context, result, () => `ended with ${result.deleted} keys\n`);
       }),
     );
 }
 
 async function renewOnce(context: Context, id: string): Promise<undefined> {
-  const answer = await context.client.leases.renew(id, { signal: context.signal });
-  return say(context, answer, () => `renewed for ${ago(answer.ttl_ms)}\n`);
+  const result = await context.client.leases.renew(id, { signal: context.signal });
+  return say(context, result, () => `renewed for ${ago(result.ttl_ms)}\n`);
 }
 
-/** Timers take no more than 24 days. */
+/** Timers overflow after about 24 days. */
 const PAUSE_MS_MAX = 86_400_000;
 
-/** Three renewals in its time: two may be lost. Goes on without a leader: no time counts then. */
+/**
+ * Renews every third of the TTL, so that two renewals may fail. Keeps retrying without a leader,
+ * because leases do not expire during that time.
+ */
 async function keep({ client, pause, signal }: Context, id: string): Promise<undefined> {
   while (!signal.aborted) {
     try {
@@ -77,9 +79,9 @@ async function keep({ client, pause, signal }: Context, id: string): Promise<und
       await pause(Math.min(PAUSE_MS_MAX, ttlMs / 3));
     } catch (error) {
       if (signal.aborted) break;
-      const mayPass =
+      const isTransient =
         isClientError(error) && (error.facts.retryable || error.facts.outcome === "unknown");
-      if (!mayPass) throw error;
+      if (!isTransient) throw error;
     }
   }
   return undefined;

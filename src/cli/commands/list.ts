@@ -1,4 +1,4 @@
-/** list: keys in order, page by page, so that a store of any size can be listed. */
+/** The `list` command. It prints page by page, so that it works for a store of any size. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { escapeControls } from "../../base/control-characters";
 import type { ListedKey, ListOptions } from "../../client/index";
@@ -10,15 +10,14 @@ import { type Column, renderTable } from "../table";
 import { shownValue, toJson } from "../values";
 import { shownKey } from "../wording";
 
-/** Adds it to `program`. */
 export function addList(program: CommandUnknownOpts, run: Run): void {
   const list = program
     .command("list")
-    .description("list keys, in the order of their bytes")
+    .description("list keys in byte order")
     .argument("[prefix]", "only keys with this prefix")
     .option("--keys-only", "print keys without values, one per line")
-    .option("--stale", "read one node's copy without asking the leader")
-    .option("--revision <revision>", "the keys at this revision", readPositive)
+    .option("--stale", "read one node's local state, which may be out of date")
+    .option("--revision <revision>", "list the keys at this revision", readPositive)
     .option("--limit <count>", "at most this many keys (default: all)", readPositive)
     .addOption(prefixOption("only keys with this prefix"))
     .action((arg, { prefix: option, ...options }) =>
@@ -47,36 +46,40 @@ export function listKeys(
   prefix: string | undefined,
   { keysOnly, limit, revision, stale }: ListFlags,
 ): Promise<undefined> {
-  const asked = {
+  const listOptions = {
     ...(prefix !== undefined && { prefix }),
     ...(keysOnly === true && { keysOnly }),
     ...(stale === true && { consistency: "stale" as const }),
     ...(revision !== undefined && { revision }),
     signal: context.signal,
   };
-  const pages = pagesOf(context, asked, limit ?? Number.POSITIVE_INFINITY);
-  return context.isJson ? tellJson(context, pages) : tellRows(context, pages, asked);
+  const pages = readPages(context, listOptions, limit ?? Number.POSITIVE_INFINITY);
+  return context.isJson ? printJson(context, pages) : printRows(context, pages, listOptions);
 }
 
-/** The most that a node puts on a page. */
+/** The maximum page size of the API. */
 const PAGE_ITEMS_MAX = 1_000;
 
-async function* pagesOf({ client }: Context, asked: ListOptions, limit: number) {
-  let left = limit;
+async function* readPages({ client }: Context, listOptions: ListOptions, limit: number) {
+  let remaining = limit;
   let cursor: string | null = null;
   do {
     const at: { readonly cursor?: string } = cursor === null ? {} : { cursor };
-    const page = await client.page({ ...asked, ...at, limit: Math.min(left, PAGE_ITEMS_MAX) });
+    const page = await client.page({
+      ...listOptions,
+      ...at,
+      limit: Math.min(remaining, PAGE_ITEMS_MAX),
+    });
     yield page.items;
-    left -= page.items.length;
-    cursor = left > 0 ? page.next_cursor : null;
+    remaining -= page.items.length;
+    cursor = remaining > 0 ? page.next_cursor : null;
   } while (cursor !== null);
 }
 
 type Pages = AsyncIterable<readonly ListedKey[]>;
 
-/** One document, whose items are written as they come. */
-async function tellJson({ terminal }: Context, pages: Pages): Promise<undefined> {
+/** Streams the items as one JSON document. */
+async function printJson({ terminal }: Context, pages: Pages): Promise<undefined> {
   let before = '{"items":[';
   for await (const items of pages) {
     for (const item of items) {
@@ -94,8 +97,8 @@ const COLUMNS: readonly Column<ListedKey>[] = [
   { heading: "VALUE", cell: ({ value }) => (value === undefined ? "" : shownValue(value)) },
 ];
 
-/** Each page is a table of its own: the widths of what is still to come are not known. */
-async function tellRows(
+/** Prints one table per page, because the column widths of later pages are unknown. */
+async function printRows(
   context: Context,
   pages: Pages,
   { keysOnly }: ListOptions,

@@ -1,4 +1,4 @@
-/** lock, elect: a command that runs while this process holds something alone. */
+/** The `lock` and `elect` commands, which run a program while holding a lock or leadership. */
 import { hostname } from "node:os";
 import { type Command, type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { escapeControls } from "../../base/control-characters";
@@ -11,51 +11,50 @@ import { tellFailure } from "../failure";
 import { shownValue, toJson } from "../values";
 import { shownKey } from "../wording";
 
-/** Adds them to `program`. */
 export function addLockCommands(program: CommandUnknownOpts, run: Run): void {
-  const lock = withHolding(
+  const lock = withLockOptions(
     program
       .command("lock")
-      .description("run a command while nobody else holds a lock")
+      .description("run a command while holding a lock")
       .argument("<name>")
-      .argument("<command...>", "the command, behind --"),
+      .argument("<command...>", "the command to run, after --"),
   ).action((name, command, options) =>
-    run((context) => hold(context, { kind: "lock", name, command, ...options })),
+    run((context) => runWithLock(context, { kind: "lock", name, command, ...options })),
   );
   withExamples(lock, [
     "balsa lock backup -- ./backup.sh",
     "balsa lock backup --wait 0ms --conflict-code 5 -- ./backup.sh",
   ]);
-  const elect = withHolding(
+  const elect = withLockOptions(
     program
       .command("elect")
-      .description("run a command while this one leads, or follow who does")
+      .description("run a command as the leader of an election, or follow the leader")
       .argument("<name>")
-      .argument("[command...]", "the command, behind --; without one the leaders are told"),
+      .argument("[command...]", "the command to run, after --; omit it to print each new leader"),
   ).action((name, command, options) =>
     run((context) =>
       command.length === 0
         ? followLeaders(context, name)
-        : hold(context, { kind: "elect", name, command, ...options }),
+        : runWithLock(context, { kind: "elect", name, command, ...options }),
     ),
   );
   withExamples(elect, ["balsa elect scheduler -- ./scheduler", "balsa elect scheduler"]);
 }
 
-/** Their options are the same: what differs is the word. */
-const withHolding = <Args extends unknown[]>(command: Command<Args>) =>
+/** Adds the options that `lock` and `elect` share. */
+const withLockOptions = <Args extends unknown[]>(command: Command<Args>) =>
   command
-    .option("--ttl <duration>", "how long it outlives a crash (default: 10s)", readDuration)
-    .option("--wait <duration>", "how long to wait; 0ms tries once (default: for ever)", readWait)
-    .option("--value <text>", "what others are told of the holder (default: host and process)")
+    .option("--ttl <duration>", "TTL of the lock's lease (default: 10s)", readDuration)
+    .option("--wait <duration>", "how long to wait; 0ms tries once (default: no limit)", readWait)
+    .option("--value <text>", "value that identifies the holder (default: host name and pid)")
     .addOption(
       new Option(
         "--conflict-code <code>",
-        "the exit code if another one holds it (default: 1)",
+        "exit code if another client holds the lock (default: 1)",
       ).argParser(readExitCode),
     );
 
-interface Holding {
+interface LockRequest {
   readonly kind: "lock" | "elect";
   readonly name: string;
   readonly command: readonly string[];
@@ -65,11 +64,11 @@ interface Holding {
   readonly wait?: number;
 }
 
-/** Ends with the exit code of the command, which is ended when the lock is lost. */
-async function hold(context: Context, holding: Holding): Promise<number> {
+/** Runs the command under the lock and returns its exit code. Losing the lock terminates it. */
+async function runWithLock(context: Context, request: LockRequest): Promise<number> {
   const { client, isJson, runCommand, signal, terminal } = context;
-  const { command, conflictCode, kind, name, ttl, wait } = holding;
-  const { value = `${hostname()} ${process.pid}` } = holding;
+  const { command, conflictCode, kind, name, ttl, wait } = request;
+  const { value = `${hostname()} ${process.pid}` } = request;
   const onLeftovers = (pids: readonly number[]) => {
     const detail =
       `terminating what the command left running (process ${pids.join(", ")}); ` +
@@ -100,14 +99,14 @@ async function hold(context: Context, holding: Holding): Promise<number> {
 
 async function followLeaders(context: Context, name: string) {
   const { client, isJson, signal, terminal } = context;
-  const { onHeard, onLost } = outageTeller(context, "this command");
-  const inWords = (leader: Leader | null) =>
+  const { onConnected, onLost } = outageTeller(context, "this command");
+  const formatLeader = (leader: Leader | null) =>
     leader === null
       ? "nobody leads"
       : `${leader.token}  ${escapeControls(shownKey(leader))}  ${shownValue(leader.value)}`;
   for await (const leader of client.leaders(name, { onLost, signal })) {
-    onHeard();
-    await terminal.write(`${isJson ? toJson(leader) : inWords(leader)}\n`);
+    onConnected();
+    await terminal.write(`${isJson ? toJson(leader) : formatLeader(leader)}\n`);
   }
   return EXIT.ok;
 }

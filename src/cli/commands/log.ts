@@ -1,4 +1,4 @@
-/** log: the committed log, entry by entry. */
+/** The `log` command, which prints committed entries of the Raft log. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import type { LogItem, LogPage } from "../../client/index";
 import { readPositive } from "../arguments";
@@ -7,14 +7,12 @@ import { withExamples } from "../examples";
 import { type Column, renderTable } from "../table";
 import { shownValue } from "../values";
 
-/** Entries that are shown where nobody says how many. */
 const ENTRIES_DEFAULT = 20;
 
-/** Adds it to `program`. */
 export function addLog(program: CommandUnknownOpts, run: Run): void {
   const log = program
     .command("log")
-    .description("show committed log entries of one node: the last ones, or those from an index")
+    .description("show a node's committed log entries (default: the most recent)")
     .option("--from <index>", "the index of the first entry", readPositive)
     .option(
       "--limit <count>",
@@ -23,7 +21,7 @@ export function addLog(program: CommandUnknownOpts, run: Run): void {
     )
     .action(({ from, limit }) =>
       run(async (context) => {
-        const page = await pageOf(context, from ?? null, limit ?? ENTRIES_DEFAULT);
+        const page = await readLogPage(context, from ?? null, limit ?? ENTRIES_DEFAULT);
         return say(context, page, () => renderTable(page.items, COLUMNS, context));
       }),
     );
@@ -34,8 +32,8 @@ export function addLog(program: CommandUnknownOpts, run: Run): void {
   ]);
 }
 
-/** The last entries are found by asking for the first there is: that tells both ends. */
-async function pageOf(
+/** Without `from`, reads the first entry to find the log's bounds, and then the last page. */
+async function readLogPage(
   { client, signal }: Context,
   from: number | null,
   limit: number,
@@ -46,7 +44,7 @@ async function pageOf(
   return client.log({ from: Math.max(first, commit_index - limit + 1), limit, signal });
 }
 
-/** What the entries of commands that changed nothing are marked with. */
+/** Labels for entries that had no effect. */
 const NO_EFFECT: Readonly<Record<NonNullable<LogItem["reason"]>, string>> = {
   precondition_failed: "condition failed",
   key_not_found: "no such key",
@@ -56,7 +54,7 @@ const NO_EFFECT: Readonly<Record<NonNullable<LogItem["reason"]>, string>> = {
   idempotency_mismatch: "idempotency key used before",
 };
 
-function commandOf({ command, reason, took_effect }: LogItem): string {
+function formatCommand({ command, reason, took_effect }: LogItem): string {
   if (took_effect === null) return `${command} (effect unknown)`;
   return reason === null ? command : `${command} (${NO_EFFECT[reason]})`;
 }
@@ -64,7 +62,7 @@ function commandOf({ command, reason, took_effect }: LogItem): string {
 const COLUMNS: readonly Column<LogItem>[] = [
   { heading: "INDEX", cell: ({ index }) => `${index}`, isNumber: true },
   { heading: "TERM", cell: ({ term }) => `${term}`, isNumber: true },
-  { heading: "COMMAND", cell: commandOf },
+  { heading: "COMMAND", cell: formatCommand },
   {
     heading: "VALUE",
     cell: ({ command, value }) => (command.startsWith("SET ") ? shownValue(value) : ""),

@@ -1,4 +1,4 @@
-/** members: who takes part, and changes of that. */
+/** The `members` command, which lists and changes cluster membership. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import type { MemberAnswer, MembersAnswer } from "../../client/index";
 import { readPositive } from "../arguments";
@@ -6,7 +6,6 @@ import { type Context, type Run, say } from "../context";
 import { withExamples } from "../examples";
 import { type Column, renderTable } from "../table";
 
-/** Adds them to `program`. */
 export function addMembers(program: CommandUnknownOpts, run: Run): void {
   const members = program.command("members").description("list and change the members");
   members
@@ -14,11 +13,11 @@ export function addMembers(program: CommandUnknownOpts, run: Run): void {
     .description("list the members (the default)")
     .action(() =>
       run(async (context) => {
-        const answer = await context.client.members.list({ signal: context.signal });
-        return say(context, answer, () => renderMembers(answer, context));
+        const result = await context.client.members.list({ signal: context.signal });
+        return say(context, result, () => renderMembers(result, context));
       }),
     );
-  addAdd(members, run);
+  addAddCommand(members, run);
   addChanges(members, run);
   withExamples(members, [
     "balsa members",
@@ -27,14 +26,14 @@ export function addMembers(program: CommandUnknownOpts, run: Run): void {
   ]);
 }
 
-function addAdd(members: CommandUnknownOpts, run: Run): void {
+function addAddCommand(members: CommandUnknownOpts, run: Run): void {
   const add = members
     .command("add")
-    .description("add a node: a learner first, promoted by itself once it keeps up")
-    .argument("<id>", "a number that no node has ever had", readPositive)
+    .description("add a node as a learner; it is promoted once it has caught up")
+    .argument("<id>", "a node id that the cluster has never used", readPositive)
     .argument("<peer-address>", "host:port of its peer port")
-    .option("--learner", "keep it a learner: it gets the log, but has no vote")
-    .option("--wait", "wait until it is a voter, or a learner that has the log")
+    .option("--learner", "keep it a learner, which replicates the log but does not vote")
+    .option("--wait", "wait until it is a voter, or a learner that has caught up")
     .action((id, peerAddress, { learner, wait }) =>
       run(async (context) => {
         const options = {
@@ -42,7 +41,7 @@ function addAdd(members: CommandUnknownOpts, run: Run): void {
           ...(wait === true && { wait }),
           signal: context.signal,
         };
-        return tell(context, await context.client.members.add(id, peerAddress, options));
+        return printMember(context, await context.client.members.add(id, peerAddress, options));
       }),
     );
   withExamples(add, [
@@ -55,12 +54,12 @@ function addAdd(members: CommandUnknownOpts, run: Run): void {
 function addChanges(members: CommandUnknownOpts, run: Run): void {
   members
     .command("promote")
-    .description("make a learner a voter")
+    .description("promote a learner to a voter")
     .argument("<id>", "the learner", readPositive)
     .action((id) =>
       run(async (context) => {
         const { client, signal } = context;
-        return tell(context, await client.members.promote(id, { signal }));
+        return printMember(context, await client.members.promote(id, { signal }));
       }),
     );
   members
@@ -72,67 +71,70 @@ function addChanges(members: CommandUnknownOpts, run: Run): void {
       run(async (context) => {
         const { client, signal, terminal } = context;
         const moved = await client.members.move(id, peerAddress, { signal });
-        const member = await whenReached(context, moved);
+        const member = await waitUntilHealthy(context, moved);
         if (!member.healthy) {
           const advice = "start it there, or move it back, before you change other members";
           terminal.tell(
             `balsa: warning: node ${id} cannot be reached at ${peerAddress}: ${advice}`,
           );
         }
-        return tell(context, member);
+        return printMember(context, member);
       }),
     );
   members
     .command("remove")
-    .description("remove a member for good, the leader too: its id is never used again")
+    .description("remove a member permanently; its id cannot be reused")
     .argument("<id>", "the member", readPositive)
-    .option("--force", "even if the remaining members have no reachable majority")
+    .option("--force", "remove it even if no reachable quorum would remain")
     .action((id, { force }) =>
       run(async (context) => {
         const { client, signal } = context;
         const options = { ...(force === true && { force }), signal };
-        const answer = await client.members.remove(id, options);
-        const isPending = answer.committed === false;
+        const result = await client.members.remove(id, options);
+        const isPending = result.committed === false;
         const rest = isPending ? "; it holds once enough of those who are left answer" : "";
-        return say(context, answer, () => `node ${id} is removed${rest}\n`);
+        return say(context, result, () => `node ${id} is removed${rest}\n`);
       }),
     );
 }
 
-/** How often, and how many times, a member is looked for at its new address. */
-const LOOK_MS = 200;
-const LOOKS = 10;
+/** The interval and number of health checks of a member at its new address. */
+const POLL_MS = 200;
+const POLLS_MAX = 10;
 
-/** The member that has moved, once others reach it, or as it is after a while. */
-async function whenReached(
+/** Polls a moved member until it is healthy or the polls run out, and returns its status. */
+async function waitUntilHealthy(
   { client, pause, signal }: Context,
   moved: MemberAnswer,
 ): Promise<MemberAnswer> {
-  for (let looks = 1; ; looks++) {
-    await pause(LOOK_MS);
+  for (let polls = 1; ; polls++) {
+    await pause(POLL_MS);
     const member = await client.members.get(moved.id, { signal }).catch(() => null);
-    // It has moved even if the cluster answers nothing more because of it.
+    // The move has succeeded even if it has made the cluster unavailable.
     if (member === null) return { ...moved, healthy: false };
-    if (member.healthy || looks === LOOKS) return member;
+    if (member.healthy || polls === POLLS_MAX) return member;
   }
 }
 
-const tell = (context: Context, member: MemberAnswer): Promise<undefined> =>
-  say(context, member, () => `node ${member.id} at ${member.peer_address}: ${standing(member)}\n`);
+const printMember = (context: Context, member: MemberAnswer): Promise<undefined> =>
+  say(
+    context,
+    member,
+    () => `node ${member.id} at ${member.peer_address}: ${describeState(member)}\n`,
+  );
 
-/** In a word or two. */
-function standing({ state, stays_learner }: MemberAnswer): string {
+function describeState({ state, stays_learner }: MemberAnswer): string {
   if (state === "voter") return "voter";
   if (stays_learner) return state === "joining" ? "learner, not met yet" : "learner";
   return state === "joining" ? "not met yet" : "learner, to be promoted";
 }
 
-function renderMembers(answer: MembersAnswer, context: Context): string {
+function renderMembers(result: MembersAnswer, context: Context): string {
   const { paint } = context;
-  const { committed, index, leader_id, members, removed } = answer;
+  const { committed, index, leader_id, members, removed } = result;
   const columns: readonly Column<MemberAnswer>[] = [
     { heading: "NODE", cell: ({ id }) => `${id}`, isNumber: true },
-    { heading: "STATE", cell: standing },
+    { heading: "STATE", cell: describeState },
     {
       heading: "HEALTH",
       cell: ({ healthy, id }) =>

@@ -1,4 +1,4 @@
-/** serve, restore, recover, dev: run and repair nodes, by a program that reads its own flags. */
+/** The `serve`, `restore`, `recover` and `dev` commands, which delegate to the node program. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { Argument } from "@commander-js/extra-typings";
 import { readPort } from "../arguments";
@@ -6,7 +6,7 @@ import { type Run, say } from "../context";
 import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
 
-/** A flag that the node's program takes: named here for help and completion. */
+/** A flag of the node program, listed here for help and completion. */
 export interface NodeFlag {
   readonly name: string;
   readonly meaning: string;
@@ -14,7 +14,7 @@ export interface NodeFlag {
   readonly fallback: string | null;
 }
 
-/** The program of a node: it reads its own flags, and ends by itself. */
+/** The node program. It parses its own flags and handles its own shutdown. */
 export interface NodeProgram {
   /** Runs a cluster whose data is under `data`. Returns the exit code. */
   readonly runDev: (place: {
@@ -22,62 +22,64 @@ export interface NodeProgram {
     readonly firstPort: number;
     readonly hasTls: boolean;
   }) => Promise<number>;
-  /** Has the one that runs kill or start a node. Returns what it says. */
+  /** Sends a kill or start request to a running `balsa dev`, and returns its message. */
   readonly askDev: (data: string, action: string, node: string) => Promise<string>;
   readonly serveFlags: readonly NodeFlag[];
   readonly recoverFlags: readonly NodeFlag[];
-  /** `args` as `bun src/main.ts` takes them; answers the exit code, if it ends by itself at all. */
+  /** Runs with the arguments of `bun src/main.ts`. Returns the exit code unless it exits first. */
   readonly run: (args: readonly string[]) => Promise<number>;
 }
 
-/** The line as it was typed, and who takes it further. */
+/** The original arguments, and the function that passes them to the node program. */
 export interface Passage {
-  /** Without the program's name. */
+  /** Excludes the program name. */
   readonly args: readonly string[];
   readonly run: (args: readonly string[]) => Promise<void>;
 }
 
-/** Adds them to `program`. */
 export function addNodeCommands(
   program: CommandUnknownOpts,
   node: NodeProgram,
   { args, run }: Passage,
 ): void {
   const founders = '"1=127.0.0.1:9081,2=127.0.0.1:9082,3=127.0.0.1:9083"';
-  const serve = passedOn(program, "serve", node.serveFlags)
+  const serve = addForwardedCommand(program, "serve", node.serveFlags)
     .description("run one node")
     .helpOption(false)
-    .action(() => run(after(args, "serve")));
+    .action(() => run(argumentsAfter(args, "serve")));
   withExamples(serve, [`balsa serve --id 1 --cluster ${founders} --api 127.0.0.1:8081`]);
 
-  const restore = passedOn(program, "restore", node.serveFlags)
-    .description("run a founder of a new cluster, which begins with a backup")
-    .argument("<file>", "the backup, the same for every founder")
+  const restore = addForwardedCommand(program, "restore", node.serveFlags)
+    .description("run a founding member of a new cluster, starting from a backup")
+    .argument("<file>", "the backup file; every founding member needs the same one")
     .action((file) => {
-      const rest = after(args, "restore");
+      const rest = argumentsAfter(args, "restore");
       const at = rest.indexOf(String(file));
       return run(["--restore", String(file), ...rest.toSpliced(at, 1)]);
     });
   withExamples(restore, [`balsa restore balsa.backup --id 1 --cluster ${founders}`]);
 
-  passedOn(program, "recover", node.recoverFlags)
-    .description("make a surviving node the only voter, when a majority is lost for good")
+  addForwardedCommand(program, "recover", node.recoverFlags)
+    .description("make a surviving node the only voter after permanent loss of quorum")
     .helpOption(false)
-    .action(() => run(["recover", ...after(args, "recover")]));
+    .action(() => run(["recover", ...argumentsAfter(args, "recover")]));
 }
 
-/** Adds `dev`, which tries out what a cluster survives. */
+/** Adds `dev`, which runs a local cluster for trying out failures. */
 export function addDev(program: CommandUnknownOpts, node: NodeProgram, run: Run): void {
   const dev = program
     .command("dev")
     .description("run a cluster of three nodes on this machine; kill and start its nodes")
     .addArgument(
-      new Argument("[action]", "what to do with a node of it").choices(["kill", "start"]),
+      new Argument("[action]", "kill or start a node of the running cluster").choices([
+        "kill",
+        "start",
+      ]),
     )
-    .argument("[node]", "its id; also: kill leader, and start alone for all that do not run")
-    .option("--data <folder>", "where the nodes keep their data", "data")
+    .argument("[node]", "node id, or leader for kill; omit it to start all stopped nodes")
+    .option("--data <folder>", "data directory of the nodes", "data")
     .option("--port <port>", "the first node's API port; peer ports are 1000 above", readPort, 8081)
-    .option("--tls", "with certificates, which it makes under the folder of the data")
+    .option("--tls", "use TLS, with certificates generated in the data directory")
     .action((action, id, { data, port, tls }) =>
       run(async (context) => {
         if (action === undefined) {
@@ -93,8 +95,12 @@ export function addDev(program: CommandUnknownOpts, node: NodeProgram, run: Run)
   withExamples(dev, ["balsa dev", "balsa dev kill leader", "balsa dev start"]);
 }
 
-/** A command whose line goes on as it stands: what is wrong with it is not ours to say. */
-function passedOn(program: CommandUnknownOpts, command: string, flags: readonly NodeFlag[]) {
+/** Adds a command whose arguments are validated by the node program instead of Commander. */
+function addForwardedCommand(
+  program: CommandUnknownOpts,
+  command: string,
+  flags: readonly NodeFlag[],
+) {
   const passed = program.command(command).allowUnknownOption().allowExcessArguments();
   for (const { fallback, meaning, name } of flags) {
     passed.option(fallback === null ? `--${name}` : `--${name} <value>`, meaning);
@@ -102,5 +108,5 @@ function passedOn(program: CommandUnknownOpts, command: string, flags: readonly 
   return passed;
 }
 
-const after = (args: readonly string[], command: string): readonly string[] =>
+const argumentsAfter = (args: readonly string[], command: string): readonly string[] =>
   args.slice(args.indexOf(command) + 1);

@@ -1,4 +1,4 @@
-/** status, why: the role, progress and health of every node, and the reasons. */
+/** The `status` and `why` commands. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { escapeControls } from "../../base/control-characters";
 import { isClientError, type StatusAnswer, type WhyAnswer } from "../../client/index";
@@ -10,13 +10,12 @@ import { type Column, renderTable } from "../table";
 import type { Paint } from "../terminal";
 import { ago, hanging } from "../wording";
 
-/** How often `--watch` looks where it is not told. Units: ms. */
+/** The default refresh interval of `--watch`. */
 const WATCH_MS_DEFAULT = 1_000;
 
-/** How long one look may take before it is said that nobody answers. Units: ms. */
-const LOOK_MS_MAX = 2_000;
+/** The timeout of one refresh. */
+const POLL_TIMEOUT_MS = 2_000;
 
-/** Adds it to `program`. */
 export function addStatus(program: CommandUnknownOpts, run: Run): void {
   const status = program
     .command("status")
@@ -24,8 +23,8 @@ export function addStatus(program: CommandUnknownOpts, run: Run): void {
     .option("--watch [interval]", "repeat every interval (default: 1s)", readDuration)
     .action(({ watch }) =>
       run((context) => {
-        if (watch === undefined) return tellOnce(context);
-        return tellAgain(context, watch === true ? WATCH_MS_DEFAULT : watch);
+        if (watch === undefined) return printStatus(context);
+        return watchStatus(context, watch === true ? WATCH_MS_DEFAULT : watch);
       }),
     );
   withExamples(status, [
@@ -35,37 +34,37 @@ export function addStatus(program: CommandUnknownOpts, run: Run): void {
   ]);
 }
 
-async function tellOnce(context: Context): Promise<undefined> {
+async function printStatus(context: Context): Promise<undefined> {
   const { client, signal } = context;
   const status = await client.status({ signal });
   return say(context, status, () => renderStatus(status, context));
 }
 
-/** To the upper left corner; what stood there is written over, so that nothing flickers. */
+/** Moves the cursor to the top left. Overwriting the screen avoids flicker. */
 const HOME = "\u001b[H";
-/** What is left of this line; what is left of the screen. */
+/** These clear the rest of the line and the rest of the screen. */
 const CLEAR_LINE = "\u001b[K";
 const CLEAR_BELOW = "\u001b[J";
-/** The whole screen, once at the start. */
+/** Clears the whole screen. */
 const CLEAR = "\u001b[2J";
 
-async function tellAgain(context: Context, intervalMs: number): Promise<undefined> {
+async function watchStatus(context: Context, intervalMs: number): Promise<undefined> {
   const { isJson, pause, signal, terminal } = context;
   const isScreen = terminal.isInteractive && !isJson;
   if (isScreen) await terminal.write(CLEAR);
   while (!signal.aborted) {
-    const text = await lookAgain(context);
+    const text = await pollStatus(context);
     if (signal.aborted) return;
     await terminal.write(isScreen ? onScreen(text, terminal.rows) : text);
     await pause(intervalMs);
   }
 }
 
-/** A cluster that does not answer is what one watches for: that is said, and asked again. */
-async function lookAgain(context: Context): Promise<string> {
+/** Returns errors as text, so that `--watch` shows an outage and keeps polling. */
+async function pollStatus(context: Context): Promise<string> {
   const { client, isJson, paint, signal } = context;
   try {
-    const status = await client.status({ timeoutMs: LOOK_MS_MAX, signal });
+    const status = await client.status({ timeoutMs: POLL_TIMEOUT_MS, signal });
     return isJson ? `${JSON.stringify(status)}\n` : `${renderStatus(status, context)}\n`;
   } catch (error) {
     if (!isClientError(error)) throw error;
@@ -82,11 +81,11 @@ function onScreen(text: string, rows: number): string {
 
 type NodeStatus = StatusAnswer["nodes"][number];
 
-/** A status in words and a table. */
-function renderStatus(status: StatusAnswer, look: Pick<Context, "paint" | "terminal">): string {
-  const { paint } = look;
+/** Renders a summary line and a table of nodes. */
+function renderStatus(status: StatusAnswer, output: Pick<Context, "paint" | "terminal">): string {
+  const { paint } = output;
   const { cluster_id, leader, nodes, quorum, term } = status;
-  const led =
+  const leaderText =
     leader === null
       ? paint(["bold", "red"], `No leader in term ${term}`)
       : `${paint("bold", `Node ${leader.id} leads`)} in term ${term}`;
@@ -94,13 +93,13 @@ function renderStatus(status: StatusAnswer, look: Pick<Context, "paint" | "termi
   const hasQuorum = reachable >= needed;
   const voters = `${reachable} of ${all} voters reachable, ${needed} needed`;
   const counted = hasQuorum ? voters : paint("red", voters);
-  const head = `${led}; ${counted}; cluster ${cluster_id.slice(0, 8)}\n\n`;
-  const table = renderTable(nodes, columnsFor(paint, leader?.id ?? null), look);
-  return head + table + upgradeInWords(status);
+  const head = `${leaderText}; ${counted}; cluster ${cluster_id.slice(0, 8)}\n\n`;
+  const table = renderTable(nodes, columnsFor(paint, leader?.id ?? null), output);
+  return head + table + describeUpgrade(status);
 }
 
-/** During an upgrade: names the nodes that still run the older version, and the way back. */
-function upgradeInWords({ level, level_held_back_by: older = [] }: StatusAnswer): string {
+/** During an upgrade, lists the nodes on the older version and notes that rollback is possible. */
+function describeUpgrade({ level, level_held_back_by: older = [] }: StatusAnswer): string {
   if (level === undefined || older.length === 0) return "";
   const features = level === 0 ? "Transactions and history begin" : "The upgrade is complete";
   return (
@@ -115,24 +114,24 @@ function columnsFor(paint: Paint, leaderId: number | null): readonly Column<Node
     isNumber: true,
     cell: (node: NodeStatus) => `${of(node) ?? "-"}`,
   });
-  const bySight = (text: string, { healthy, id }: NodeStatus) => {
+  const paintByHealth = (text: string, { healthy, id }: NodeStatus) => {
     if (!healthy) return paint("red", text);
     return id === leaderId ? paint(["bold", "green"], text) : paint("green", text);
   };
   return [
     number("NODE", ({ id }) => id),
-    { heading: "ROLE", cell: roleOf, paint: bySight },
+    { heading: "ROLE", cell: formatRole, paint: paintByHealth },
     number("TERM", ({ term }) => term),
     number("LAST", ({ last_log_index }) => last_log_index),
     number("COMMIT", ({ commit_index }) => commit_index),
     number("APPLIED", ({ applied_index }) => applied_index),
     number("SNAP", ({ snapshot_index }) => snapshot_index),
-    { heading: "HEARD", isNumber: true, cell: heard, paint: bySight },
+    { heading: "HEARD", isNumber: true, cell: formatLastContact, paint: paintByHealth },
     { heading: "ADDRESS", cell: ({ address, peer_address }) => address ?? `peer ${peer_address}` },
   ];
 }
 
-function roleOf({ installing, role, voter }: NodeStatus): string {
+function formatRole({ installing, role, voter }: NodeStatus): string {
   if (installing !== undefined) {
     const { received_bytes, total_bytes } = installing;
     return `Loading ${Math.floor((100 * received_bytes) / Math.max(1, total_bytes))}%`;
@@ -141,10 +140,9 @@ function roleOf({ installing, role, voter }: NodeStatus): string {
   return voter ? role : "Learner";
 }
 
-const heard = ({ last_contact_ms }: NodeStatus): string =>
+const formatLastContact = ({ last_contact_ms }: NodeStatus): string =>
   last_contact_ms === null ? "never" : ago(last_contact_ms);
 
-/** Adds it to `program`. */
 export function addWhy(program: CommandUnknownOpts, run: Run): void {
   const why = program
     .command("why")
@@ -152,16 +150,16 @@ export function addWhy(program: CommandUnknownOpts, run: Run): void {
     .action(() =>
       run(async (context) => {
         const { client, signal } = context;
-        const answer = await client.inspection.why({ signal });
-        return say(context, answer, () => renderWhy(answer, context));
+        const result = await client.inspection.why({ signal });
+        return say(context, result, () => renderWhy(result, context));
       }),
     );
   withExamples(why, ["balsa why", "balsa why --endpoints 127.0.0.1:8082", "balsa why --json"]);
 }
 
-/** The gravest first, as the node tells it. */
-function renderWhy(answer: WhyAnswer, { paint, terminal }: Context): string {
-  const { facts, last_election, node, ok, summary } = answer;
+/** Renders the findings in the node's order, most severe first. */
+function renderWhy(result: WhyAnswer, { paint, terminal }: Context): string {
+  const { facts, last_election, node, ok, summary } = result;
   const colour = ok ? "green" : "red";
   const head = hanging(
     `Node ${node}: `,
@@ -169,11 +167,11 @@ function renderWhy(answer: WhyAnswer, { paint, terminal }: Context): string {
     terminal,
   );
   const width = Math.max(0, ...facts.map(({ about }) => about.length));
-  const told = facts.map((fact) => {
+  const lines = facts.map((fact) => {
     const sign = fact.ok ? paint("green", "+") : paint("red", "!");
     return hanging(`  ${sign} ${fact.about.padEnd(width)}  `, escapeControls(fact.says), terminal);
   });
   const election =
     last_election && hanging("\nLast election: ", escapeControls(last_election.says), terminal);
-  return `${head}\n${told.join("")}${election ?? ""}`;
+  return `${head}\n${lines.join("")}${election ?? ""}`;
 }

@@ -1,4 +1,4 @@
-/** watch: changes of keys as they happen. */
+/** The `watch` command. */
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { escapeControls } from "../../base/control-characters";
 import type { WatchedChange, WatchedRevision } from "../../client/index";
@@ -10,26 +10,25 @@ import { keysAndPrefixes, prefixOption } from "../prefix-option";
 import { shownValue, toJson } from "../values";
 import { shownKey } from "../wording";
 
-/** Adds it to `program`. */
 export function addWatch(program: CommandUnknownOpts, run: Run): void {
   const watch = program
     .command("watch")
     .description("follow the changes of keys until Ctrl-C")
     .argument("[key...]", "keys to watch")
     .addOption(prefixOption("all keys with this prefix; may be repeated"))
-    .option("--from <revision>", "begin with this revision, if it is kept", readPositive)
-    .addOption(new Option("--initial", "first tell the keys as they are").conflicts("from"))
+    .option("--from <revision>", "start at this revision, unless it is compacted", readPositive)
+    .addOption(new Option("--initial", "print the current keys first").conflicts("from"))
     .action((args, { from, initial, prefix: option }) =>
       run(async (context) => {
         const { keys: key, prefixes: prefix } = keysAndPrefixes(args, option);
         if (key.length + prefix.length === 0) throw new UsageError("name a key, or a --prefix");
         const { client, signal } = context;
-        const { onHeard, onLost } = outageTeller(context, "the watch");
-        const asked = { key, prefix, from, initial, signal, onLost, progress: true };
-        for await (const revision of client.watch(asked)) {
-          // With the state, several changes of a key may be told as one.
-          onHeard(initial ? "" : ", and no change is missing");
-          if (revision.events.length > 0) await tell(context, revision);
+        const { onConnected, onLost } = outageTeller(context, "the watch");
+        const options = { key, prefix, from, initial, signal, onLost, progress: true };
+        for await (const revision of client.watch(options)) {
+          // With `--initial`, several changes to a key may be merged into one.
+          onConnected(initial ? "" : ", and no change is missing");
+          if (revision.events.length > 0) await printRevision(context, revision);
         }
         return undefined;
       }),
@@ -42,12 +41,15 @@ export function addWatch(program: CommandUnknownOpts, run: Run): void {
   ]);
 }
 
-/** In JSON a line for each revision, else for each change. */
-async function tell({ isJson, paint, terminal }: Context, told: WatchedRevision): Promise<void> {
-  const { events, revision } = told;
-  const lineOf = (change: WatchedChange) => {
+/** Prints one line per revision in JSON, and otherwise one line per change. */
+async function printRevision(
+  { isJson, paint, terminal }: Context,
+  watched: WatchedRevision,
+): Promise<void> {
+  const { events, revision } = watched;
+  const formatChange = (change: WatchedChange) => {
     const value = change.type === "set" ? shownValue(change.value) : paint("dim", "(deleted)");
     return `${revision}  ${escapeControls(shownKey(change))}  ${value}\n`;
   };
-  await terminal.write(isJson ? `${toJson(told)}\n` : events.map(lineOf).join(""));
+  await terminal.write(isJson ? `${toJson(watched)}\n` : events.map(formatChange).join(""));
 }
