@@ -17,7 +17,7 @@ export const parseEndpoints = (text: string): readonly string[] =>
 function splitEndpoints(text: string, createError: (detail: string) => Error): readonly string[] {
   // Bypasses `createError`, because Commander would print the argument with its password.
   if (text.includes("@"))
-    throw new UsageError("an endpoint has no name or password: put them into BALSA_TOKEN");
+    throw new UsageError("an endpoint must not contain credentials: use BALSA_TOKEN");
   return text.split(",").map((part) => {
     if (parseEndpoint(part) === null) throw createError(`${JSON.stringify(part)} is not host:port`);
     return part;

@@ -42,7 +42,7 @@ export interface ChildOptions {
   readonly signal: AbortSignal;
   /** How long the lock remains exclusive. After an abort, `SIGKILL` follows within half of it. */
   readonly remainingMs?: () => number;
-  /** Called before processes are terminated that a command left behind when it exited by itself. */
+  /** Called before terminating processes that the command left running after a normal exit. */
   readonly onLeftovers?: (pids: readonly number[]) => void;
 }
 

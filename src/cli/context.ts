@@ -50,11 +50,11 @@ export function outageTeller({ paint, terminal }: Context, subject: string) {
   const note = (text: string) => terminal.tell(paint("dim", `balsa: ${escapeControls(text)}`));
   return {
     onLost: (reason: string) => {
-      if (!isLost) note(`${reason}; ${subject} goes on when a node answers`);
+      if (!isLost) note(`${reason}; ${subject} resumes when a node responds`);
       isLost = true;
     },
     onConnected: (more = "") => {
-      if (isLost) note(`${subject} goes on${more}`);
+      if (isLost) note(`${subject} has resumed${more}`);
       isLost = false;
     },
   };

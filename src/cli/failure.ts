@@ -61,7 +61,7 @@ function describeClientError({ code, facts }: ClientError): string {
   }
   if (outcome === "not_applied" && retryable) return `${detail}; nothing was changed`;
   if (outcome !== "unknown") return detail;
-  if (idempotencyKey === undefined) return `${detail}; whether it was done is unknown`;
+  if (idempotencyKey === undefined) return `${detail}; the outcome is unknown`;
   return (
     `${detail}; whether it was applied is unknown: the same command with ` +
     `--idempotency-key ${idempotencyKey} finds out, and does it at most once`

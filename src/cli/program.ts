@@ -109,7 +109,7 @@ export async function runCommandLine(
     if (isRefused && hasEndpoints(program.opts(), surroundings)) warnIgnoredSettings(surroundings);
     const endpoint = isClientError(error, "no_answer") && !isJson() ? error.facts.endpoint : null;
     if (endpoint?.startsWith("http:") && (await surroundings.speaksTls?.(endpoint))) {
-      terminal.tell(`balsa: ${endpoint} speaks TLS: name whom to trust with --ca or BALSA_CA`);
+      terminal.tell(`balsa: ${endpoint} uses TLS: pass its CA certificate with --ca or BALSA_CA`);
     }
     return failed;
   }
@@ -188,7 +188,7 @@ const baseProgram = ({ terminal, version }: Surroundings, isJson: () => boolean)
       getOutHasColors: () => terminal.hasColour,
       getErrHasColors: () => terminal.hasColour,
     })
-    .showHelpAfterError("(--help tells more)")
+    .showHelpAfterError("(see --help)")
     .exitOverride()
     .addHelpText(
       "after",

@@ -120,7 +120,7 @@ export function processTerminal(environment: NodeJS.ProcessEnv, signal: AbortSig
 function exitOnWriteError({ code, message }: NodeJS.ErrnoException): never {
   if (code === "EPIPE") process.exit(EXIT.ok);
   try {
-    writeSync(process.stderr.fd, `balsa: cannot write what was asked for: ${message}\n`);
+    writeSync(process.stderr.fd, `balsa: cannot write the output: ${message}\n`);
   } finally {
     process.exit(EXIT.failed);
   }

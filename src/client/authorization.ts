@@ -21,7 +21,7 @@ const base64 = (text: string): string =>
 export function fetchAs(token: string, fetch: Fetch): Fetch {
   const authorization = authorizationOf(token);
   if (!/^[\t\x20-\x7e\x80-\xff]*$/.test(authorization)) {
-    throw new TypeError("the token has characters that no request can carry, or several lines");
+    throw new TypeError("the token has several lines or characters that are invalid in a header");
   }
   return (url, init) => {
     const headers = new Headers(init.headers);

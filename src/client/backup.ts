@@ -52,7 +52,7 @@ class Download {
           controller.enqueue(value);
         }
         if (!done) return;
-        if (!this.check.isValid) throw this.downloadError("it arrived incomplete or damaged");
+        if (!this.check.isValid) throw this.downloadError("it is incomplete or corrupt");
         controller.close();
       },
       cancel: (reason) => reader.cancel(reason),
@@ -87,7 +87,7 @@ class Download {
     const attempt = { endpoint, idempotencyKey: null, isRead: true, proxy };
     const facts = { outcome: null, retryable: true } as const;
     if (this.options.signal?.aborted) {
-      return fault("aborted", attempt, { ...facts, detail: "the caller ended the call" });
+      return fault("aborted", attempt, { ...facts, detail: "the caller aborted the call" });
     }
     this.calls.endpoints.leave(endpoint);
     const detail = `the backup from ${endpoint} broke off: ${reason}`;

@@ -307,7 +307,7 @@ export class Calls {
 /** Builds the error for an aborted call. A write that was already sent has an unknown outcome. */
 function aborted(tried: Tried, isSent: boolean): ClientError {
   const outcome = isSent ? "unknown" : "not_applied";
-  const detail = "the caller ended the call";
+  const detail = "the caller aborted the call";
   return fault("aborted", tried, { detail, outcome, retryable: false });
 }
 

@@ -27,14 +27,14 @@ const FORMS = {
  */
 export function certificatesIn({ ca, cert, key }: Certificates): Certificates | null {
   if ((cert === undefined) !== (key === undefined)) {
-    throw new TypeError("a client's certificate needs its key: give cert and key together");
+    throw new TypeError("cert and key must be set together");
   }
   if (ca === undefined && cert === undefined) return null;
   assertForm("ca", ca);
   assertForm("cert", cert);
   assertForm("key", key);
   if (key !== undefined && /BEGIN ENCRYPTED|,ENCRYPTED/.test(key)) {
-    throw new TypeError("key has a password: give one without, as openssl pkey writes it");
+    throw new TypeError("key is encrypted: decrypt it with openssl pkey");
   }
   const own = cert !== undefined && key !== undefined && { cert: tidyPem(cert), key: tidyPem(key) };
   return { ...(ca !== undefined && { ca: tidyPem(ca) }), ...own };
@@ -44,7 +44,7 @@ function assertForm(name: keyof typeof FORMS, text: string | undefined): void {
   const [form, description] = FORMS[name];
   if (text === undefined || form.test(text)) return;
   throw new TypeError(
-    `${name} must be ${description} as PEM text: what the file holds, not its name`,
+    `${name} must be ${description} as PEM text: pass the file's content, not its path`,
   );
 }
 

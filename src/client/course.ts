@@ -75,7 +75,7 @@ export class Course {
     if (!this.mayBeApplied || outcome === "unknown" || CACHED_CODES.has(error.code)) return error;
     const keepsCode = error.code === "aborted" || error.code === "wrong_cluster";
     return fault(keepsCode ? error.code : "outcome_unknown", this.tryAt(endpoint ?? ""), {
-      detail: `${detail}; an earlier try may have been applied`,
+      detail: `${detail}; an earlier attempt may have been applied`,
       outcome: "unknown",
       retryable: false,
       ...(status !== null && { status }),

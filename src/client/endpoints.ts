@@ -27,11 +27,11 @@ export class Endpoints {
    */
   constructor(texts: readonly string[], scheme?: Scheme) {
     // An environment variable passed here by mistake is a string or undefined.
-    if (typeof texts !== "object") throw new TypeError("endpoints must be a list of texts");
+    if (typeof texts !== "object") throw new TypeError("endpoints must be an array of strings");
     const parsed = texts.map((text) => {
       const endpoint = typeof text === "string" ? parseEndpoint(text, scheme) : null;
       if (endpoint === null && String(text).includes("@")) {
-        throw new TypeError("an endpoint has no name or password: put them into the option token");
+        throw new TypeError("an endpoint must not contain credentials: use the token option");
       }
       if (endpoint === null) {
         throw new TypeError(`${JSON.stringify(text)} is not an endpoint such as 127.0.0.1:8081`);

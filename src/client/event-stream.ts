@@ -45,7 +45,7 @@ export class EventStream {
       }
     } catch (error) {
       this.reason = this.idleTimer.hasExpired
-        ? `nothing was heard for ${SILENCE_MS_MAX / 1_000} s`
+        ? `no data was received for ${SILENCE_MS_MAX / 1_000} s`
         : reasonOf(error);
     } finally {
       this.close();

@@ -118,9 +118,9 @@ export function noAnswer(attempt: Tried, reason: string): ClientError {
 const NOT_SENT: Readonly<Record<string, string>> = {
   ECONNREFUSED: "connection refused",
   ENOTFOUND: "no such host",
-  EAI_AGAIN: "no such host for now",
-  EHOSTUNREACH: "no way to the host",
-  ENETUNREACH: "no way to the network",
+  EAI_AGAIN: "temporary DNS failure",
+  EHOSTUNREACH: "host unreachable",
+  ENETUNREACH: "network unreachable",
 };
 
 /** Descriptions of the error codes for a broken connection. */
@@ -132,7 +132,10 @@ const BROKEN: Readonly<Record<string, string>> = {
 
 /** Error codes of Bun and Node for a response that cannot be parsed. */
 const NOT_UNDERSTOOD: readonly (readonly [code: RegExp, description: string])[] = [
-  [/^(Malformed_HTTP|Invalid(HTTP|ContentLength)|HPE_|UND_ERR_HEADERS)/, "bytes that are no HTTP"],
+  [
+    /^(Malformed_HTTP|Invalid(HTTP|ContentLength)|HPE_|UND_ERR_HEADERS)/,
+    "a response that is not HTTP",
+  ],
   [/^(EPROTO|ERR_SSL_)/, "no TLS"],
   [/^(Zlib|Brotli|Zstd|Z_|ERR__ERROR)/, "a body that cannot be decompressed"],
 ];
@@ -143,7 +146,7 @@ const NOT_TRUSTED: readonly (readonly [code: RegExp, description: string])[] = [
   [/CERT_NOT_YET_VALID/, "is not valid yet: compare the clocks"],
   [/ALTNAME_INVALID/, "is for another host"],
   [/INVALID_PURPOSE/, "is not for servers: it needs serverAuth"],
-  [/CERT|SIGNATURE/, "is of no authority that this client trusts: name the right one as `ca`"],
+  [/CERT|SIGNATURE/, "is not signed by a trusted CA: pass the right one as `ca`"],
 ];
 
 /** Converts an exception from `fetch` or from reading the response. */
@@ -210,7 +213,7 @@ function errorFromResponse(response: Response, body: unknown, attempt: Tried): C
   }
   // Bun rejects an oversized body or header before the node sees the request.
   if (response.headers.get("content-type") === null) {
-    const detail = `the request is larger than ${describeEndpoint(attempt)} reads at all`;
+    const detail = `the request is larger than ${describeEndpoint(attempt)} accepts`;
     return fault("too_large", attempt, {
       detail,
       outcome: "not_applied",
@@ -242,7 +245,7 @@ function corsError(attempt: Tried, origin: string): ClientError {
 /** Builds an `unexpected_answer` error. Reads are retryable, because another endpoint may work. */
 function unexpected(attempt: Tried, description: string, status?: number): ClientError {
   const server = describeEndpoint(attempt);
-  const detail = `${server} does not answer as a node of Balsa does: ${description}`;
+  const detail = `${server} did not respond like a Balsa node: ${description}`;
   const retryable = attempt.isRead;
   const facts = { detail, outcome: "unknown", retryable } as const;
   return fault("unexpected_answer", attempt, { ...facts, ...(status !== undefined && { status }) });

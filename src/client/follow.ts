@@ -69,7 +69,7 @@ async function* readTransitions(
     for await (const { data, event } of stream.events()) {
       if (event === "transition") {
         const transition: Transition = JSON.parse(data);
-        if (!isTransition(transition)) return "it says what no node says";
+        if (!isTransition(transition)) return "the stream has an event of an unexpected shape";
         cursors.record(endpoint, transition);
         if (isNew(transition)) yield { kind: "transition", endpoint, transition };
       } else if (event === "gap") {

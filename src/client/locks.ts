@@ -99,7 +99,7 @@ export async function* leaders(
       if (event === "end") return String(JSON.parse(data).says);
       if (event !== "leader" || data === lastEvent) continue;
       const message = calls.readJson(data);
-      if (!isLeaderAnswer(message)) return "it says what no node says";
+      if (!isLeaderAnswer(message)) return "the stream has an event of an unexpected shape";
       lastEvent = data;
       yield message.leader && decodedItem(message.leader);
     }

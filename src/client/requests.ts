@@ -24,7 +24,7 @@ export const pathOfKey = (key: string): string => pathWith("/v1/kv/", key);
 
 /** Appends the URL-encoded `key` to the path `start`, with the same validation as `keyPath`. */
 export function pathWith(start: string, key: string): string {
-  if (typeof key !== "string") throw refused(`the key is ${typeof key}; a key is a text`);
+  if (typeof key !== "string") throw refused(`the key is ${typeof key}; it must be a string`);
   if (key === "") throw refused("the key is empty; a key has at least one byte");
   if (!key.isWellFormed()) throw refused("the key has half a surrogate pair");
   // URL parsers treat these as relative path segments, even when they are escaped.

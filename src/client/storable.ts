@@ -81,7 +81,7 @@ class JsonCopy {
     if (isPlain(value) && !hasToJson(value)) return this.copyProperties(value);
     if (ArrayBuffer.isView(value) || /ArrayBuffer$/.test(kindOf(value))) {
       // Byte order differs between machines, so the caller must convert multi-byte arrays.
-      const advice = isBytes(value) ? "store it as a value of its own" : "give its Uint8Array";
+      const advice = isBytes(value) ? "store it as a value of its own" : "pass a Uint8Array";
       throw this.error(`is of the class ${kindOf(value)}, which JSON lacks; ${advice}`);
     }
     if (value instanceof Date && Number.isNaN(value.getTime())) {

@@ -80,7 +80,7 @@ async function* readRevisions(
       }
       const isProgress = event !== "change" && isWatchProgress(payload);
       const message = isProgress ? { events: [], ...payload } : payload;
-      if (!isWatchEvent(message)) return "it says what no node says";
+      if (!isWatchEvent(message)) return "the stream has an event of an unexpected shape";
       const { events, more, revision } = message;
       parts.push(...events.map(decodeChange));
       if (more) continue;

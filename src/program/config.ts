@@ -70,7 +70,7 @@ export const FLAGS: readonly Flag[] = [
   flag("cluster", "this node alone", "first start only: every founding member as id=host:port"),
   flag("cluster-token", "balsa", "distinguishes two clusters that have the same addresses"),
   flag("join", "none", "instead of --cluster: API addresses of members, for a node being added"),
-  flag("api", API_DEFAULT, "where the HTTP API listens"),
+  flag("api", API_DEFAULT, "listen address of the HTTP API"),
   flag("advertise-api", "--api", "the API address that other nodes and the dashboard use"),
   flag("etcd", "none", "listen address of the etcd API, such as 127.0.0.1:2379"),
   flag("allowed-hosts", "none", "additional host names that requests may use: name, .domain or *"),
@@ -163,7 +163,7 @@ function readJoin(given: FlagValues, own: readonly (Address | null)[]): readonly
   if (text === undefined) return null;
   for (const name of ["cluster", "restore"]) {
     if (!given.has(name)) continue;
-    throw badFlag(`--${name} founds a cluster and --join enters one: give one of them`);
+    throw badFlag(`--${name} creates a cluster and --join joins one: use only one of them`);
   }
   const addresses = text.split(",").map((part) => readReachable("--join", part.trim()));
   for (const [at, address] of addresses.entries()) {

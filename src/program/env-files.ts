@@ -75,7 +75,8 @@ function describeFile(name: string, { environment, folder }: GivenSettings): rea
     return [`${name} is UTF-16, so none of its settings has an effect: save it as UTF-8`];
   }
   const text = bytes.toString("utf8");
-  if (text.includes("\ufffd")) return [`${name} is not UTF-8: save it so, or values are damaged`];
+  if (text.includes("\ufffd"))
+    return [`${name} is not UTF-8, which corrupts its values: save it as UTF-8`];
   // Also matches after a leading word, as in `set NAME=value`.
   const unset = [...text.matchAll(/^\s*(?:\w+\s+)?(BALSA_\w+)/gm)]
     .filter(([, variable = ""]) => environment[variable] === undefined)

@@ -40,7 +40,7 @@ export function describeEnd(error: unknown): string {
   const next = "next: keep the data directory and report this";
   if (!(error instanceof Error)) return `internal: ${quote(describeUnknown(error))}; ${next}`;
   const code = error instanceof AssertionError ? error.code : "internal";
-  const location = findStackFrame(error) ?? "at an unknown place";
+  const location = findStackFrame(error) ?? "at an unknown location";
   return `${code}: ${quote(error.message)}, ${quote(location)}; ${next}`;
 }
 
@@ -59,7 +59,7 @@ function describeUnknown(thrown: unknown): string {
   try {
     return String(thrown);
   } catch {
-    return "something was thrown that has no text";
+    return "a value was thrown that cannot be printed";
   }
 }
 

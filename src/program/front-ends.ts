@@ -122,8 +122,8 @@ async function prepareAccess(
       }),
     );
     audit?.({ account: null, action: "disable accounts", of: [], outcome });
-    const done = "nobody needs an account any more, as --disable-accounts says";
-    const failed = "accounts are still needed: start this node again";
+    const done = "authentication was turned off by --disable-accounts";
+    const failed = "could not turn authentication off: restart this node";
     logger("warn", outcome === "applied" ? done : failed);
   }
   const exposure = describeExposure(reachOf(config), node.access.isEnabled);

@@ -77,7 +77,7 @@ async function joinThrough(address: Address, options: JoinOptions): Promise<Join
 function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const code = "code" in error && typeof error.code === "string" ? error.code : error.message;
-  return code === "ECONNRESET" ? `${code}; if it speaks TLS, this node needs certificates` : code;
+  return code === "ECONNRESET" ? `${code}; if it uses TLS, this node needs certificates` : code;
 }
 
 const describeHowToAdd = (address: Address, id: NodeId): string =>

@@ -152,7 +152,7 @@ function createNode(config: Config, dependencies: NodeDependencies): WatchedNode
   // Records why the process exited, so that the next start can report it.
   process.on("exit", () => {
     const reason = exitReason();
-    if (reason === null) observatory.end("stopped", "this node has stopped in good order");
+    if (reason === null) observatory.end("stopped", "this node shut down cleanly");
     else observatory.end("failed", reason);
   });
   const { watch } = observatory;
@@ -232,7 +232,7 @@ function stopOnSignals({
     logger("info", "stopping", reason);
     setTimeout(() => process.exit(0), STOP_TIMEOUT_MS).unref();
     await leaveCluster();
-    observatory.end("stopped", "this node has stopped in good order");
+    observatory.end("stopped", "this node shut down cleanly");
     await server.stop(DRAIN_MS);
     await node.stop();
     logger("info", "stopped");

@@ -187,9 +187,11 @@ function findWarnings(recovered: Recovered, id: NodeId, before: Configuration): 
     );
   }
   if (before.removed.some((member) => member.id === id)) {
-    doubts.push(`its own log says that node ${id} was removed: another survivor may know more`);
+    doubts.push(
+      `its own log says that node ${id} was removed: another survivor may be more up to date`,
+    );
   } else if (!membersOf(before).some((member) => member.id === id)) {
-    doubts.push(`its own log does not know node ${id}: it holds little or nothing of the cluster`);
+    doubts.push(`its own log does not list node ${id}: it holds little or nothing of the cluster`);
   }
   return doubts;
 }
@@ -224,7 +226,7 @@ function describeRecovery(
           `warning: writes that ${lostIds} acknowledged and this node never got are lost`,
           `warning: never start ${lostIds} again with the old data: this cluster refuses them as ` +
             "removed, and among themselves they might go on as a second one",
-          "warning: nor any that was added while this node was away: its log does not know them",
+          "warning: the same applies to nodes that were added while this node was down",
         ]
       : []),
   ];

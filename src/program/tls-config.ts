@@ -46,7 +46,7 @@ export function readTls(given: ReadonlyMap<string, string>): TlsConfig {
   }
   const acceptsPlain = readYes(given, "accept-plain");
   if (acceptsPlain && apiCertificate === null && peerCa === null) {
-    throw badFlag("--accept-plain has no meaning without certificates: --tls-cert, --peer-tls-ca");
+    throw badFlag("--accept-plain requires certificates: --tls-cert, --peer-tls-ca");
   }
   return {
     apiCertificate,

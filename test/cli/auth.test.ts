@@ -5,7 +5,7 @@ import { Typist } from "./command-line";
 
 const A = "http://127.0.0.1:8081";
 
-test("a password is asked for at a terminal, and else read to the end of its line", async () => {
+test("prompts for a password on a terminal, or reads it from standard input", async () => {
   for (const told of [{ typed: "geheim ü" }, { input: "geheim ü\r\n" }]) {
     const typist = new Typist();
     const { code, err, out } = await typist.type(["auth", "add", "ann", "--password"], told);
@@ -26,7 +26,7 @@ test("passwd changes a password", async () => {
   ).toBe(true);
 });
 
-test("a password whose letters would be lost is refused", async () => {
+test("rejects a password that is not valid UTF-8", async () => {
   const typist = new Typist();
   const told = { input: new Uint8Array([0x63, 0x61, 0x66, 0xe9]) };
   const { code, err } = await typist.type(["auth", "add", "ann", "--password"], told);
@@ -34,22 +34,22 @@ test("a password whose letters would be lost is refused", async () => {
   expect(typist.node.projection.access.named("ann")).toBeUndefined();
 });
 
-test("a token that cannot be sent is no failure of a node", async () => {
+test("reports an invalid token without blaming a node", async () => {
   const typist = new Typist();
   const told = { environment: { BALSA_TOKEN: "a\ufffd" } };
   const { code, err } = await typist.type(["set", "a", "1"], told);
   expect(code).toBe(2);
-  expect(err).toStartWith("balsa: the token has characters");
+  expect(err).toStartWith("balsa: the token has several lines or characters");
   expect(typist.network.asked).toEqual([]);
 });
 
-test("a token may be valid for minutes, hours or days", () => {
+test("--expires accepts minutes, hours and days", () => {
   const hours = ["30m", "12h", "90d"].map((term) => readTerm(term) / 3_600_000);
   expect(hours).toEqual([0.5, 12, 2160]);
   for (const wrong of ["0d", "0s", "1y", "-1h"]) expect(() => readTerm(wrong)).toThrow("90d");
 });
 
-test("settings that have no effect are told where the account is refused, too", async () => {
+test("warns of ignored settings when authentication fails", async () => {
   const typist = new Typist();
   typist.network.tell(A, () => answerOf(401, problem(401, "unauthenticated")));
   const ignoredSettings = [".env has a $"];
@@ -57,15 +57,15 @@ test("settings that have no effect are told where the account is refused, too", 
   expect(err).toBe("balsa: it is unauthenticated, in BALSA_TOKEN\nbalsa: warning: .env has a $");
 });
 
-test("prints nothing that a script could take for a token where none was made", async () => {
+test("auth enable prints nothing to standard output if it creates no token", async () => {
   const typist = new Typist();
   await typist.type(["auth", "add", "root", "--cluster", "administer"]);
   const { code, err, out } = await typist.type(["auth", "enable"]);
   expect([code, out]).toEqual([0, ""]);
-  expect(err).toContain("no token was made");
+  expect(err).toContain("no token was created");
 });
 
-test("repeats no password that stands in an endpoint", async () => {
+test("does not print a password that is part of an endpoint", async () => {
   const endpoint = "https://ann:secret@127.0.0.1:8081";
   const byFlag = await new Typist().type(["get", "k", "--endpoints", endpoint]);
   const environment = { BALSA_ENDPOINTS: endpoint };

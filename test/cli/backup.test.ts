@@ -1,4 +1,4 @@
-/** backup: only whole ones, and never over what is no file. */
+/** `balsa backup` writes only complete backups, and replaces only regular files. */
 import { afterAll, describe, expect, test } from "bun:test";
 import {
   chmodSync,
@@ -26,7 +26,7 @@ describe("backup", () => {
   const html = { "content-type": "text/html" };
   const partialOnes = () => readdirSync(folder).filter((name) => name.includes("partial"));
 
-  test("a file, whole; and none over another unless it is told so", async () => {
+  test("writes a complete file, and overwrites one only with --force", async () => {
     const typist = new Typist();
     replacePieces(typist.node, pieces);
     const file = join(folder, "a.backup");
@@ -47,7 +47,7 @@ describe("backup", () => {
     expect(statSync(file).mode & 0o777).toBe(0o600);
   });
 
-  test("replaces no pipe, device or folder, even when forced", async () => {
+  test("never replaces a pipe, device or folder, even with --force", async () => {
     const pipe = join(folder, "pipe");
     Bun.spawnSync(["mkfifo", pipe]);
     for (const place of [pipe, folder]) {
@@ -56,7 +56,7 @@ describe("backup", () => {
         replacePieces(typist.node, pieces);
         const { code, err } = await typist.type(["backup", place, ...force]);
         expect(code).toBe(2);
-        expect(err).toContain(`${place} is no regular file`);
+        expect(err).toContain(`${place} is not a regular file`);
       }
     }
     expect(statSync(pipe).isFIFO()).toBe(true);
@@ -64,7 +64,7 @@ describe("backup", () => {
     expect({ code, err }).toMatchObject({ code: 2, err: expect.stringContaining("no folder") });
   });
 
-  test("of two at a time to one file, each is whole when it is there", async () => {
+  test("two concurrent backups to one file each leave a complete file", async () => {
     const file = join(folder, "twice.backup");
     const typists = [new Typist(), new Typist()];
     const ends = await Promise.all(
@@ -78,13 +78,13 @@ describe("backup", () => {
     expect(partialOnes()).toEqual([]);
   });
 
-  test("to standard output", async () => {
+  test("writes to standard output", async () => {
     const typist = new Typist();
     replacePieces(typist.node, pieces);
     expect(new Uint8Array((await typist.type(["backup", "-"])).bytes)).toEqual(whole);
   });
 
-  test("what is not a whole backup replaces none, whatever is given", async () => {
+  test("an invalid backup never replaces an existing file", async () => {
     const file = join(folder, "good.backup");
     const octets = { "content-type": "application/octet-stream", "x-balsa-revision": "7" };
     const answers: Readonly<Record<string, () => Response>> = {
@@ -114,7 +114,7 @@ describe("backup", () => {
     }
   });
 
-  test("one that breaks off leaves nothing behind", async () => {
+  test("an interrupted backup leaves no file behind", async () => {
     const typist = new Typist();
     function* breaking() {
       yield new Uint8Array(10);

@@ -10,7 +10,7 @@ afterEach(() => {
   for (const folder of folders.splice(0)) rmSync(folder, { recursive: true });
 });
 
-/** A folder of its own, and who types into it. */
+/** Creates a temporary folder and a CLI that writes to it. */
 function station() {
   const folder = mkdtempSync(join(tmpdir(), "balsa-certs-"));
   folders.push(folder);
@@ -27,7 +27,7 @@ function station() {
 const CLUSTER = "1=10.0.0.1:9080,2=kv2.example.com:9080,3=[2001:db8::1:0:3]:9080";
 
 describe("balsa certs", () => {
-  test("makes an authority, and what nodes and clients need", async () => {
+  test("creates a CA and certificates for nodes and clients", async () => {
     const { certificate, certs, out } = station();
     const { code, err, out: said } = await certs(CLUSTER, "1=kv1.example.com", "--client", "app");
     expect([code, err]).toEqual([0, ""]);
@@ -51,7 +51,7 @@ describe("balsa certs", () => {
     expect([app?.subject, app?.subjectAltName]).toEqual(["CN=app", undefined]);
   });
 
-  test("adds to what is there, and overwrites nothing", async () => {
+  test("adds certificates without overwriting existing files", async () => {
     const { certs, out, read } = station();
     await certs("1=a");
     const before = ["ca.crt", "ca.key", "node-1.crt", "node-1.key"].map(read);
@@ -63,7 +63,7 @@ describe("balsa certs", () => {
     expect(["ca.crt", "ca.key", "node-1.crt", "node-1.key"].map(read)).toEqual(before);
   });
 
-  test("renews every certificate, whose key and names stay", async () => {
+  test("renews every certificate, keeping its key and names", async () => {
     const { certificate, certs, read } = station();
     await certs("1=a", "--client", "app", "--days", "1");
     const [key, old] = [read("node-1.key"), certificate("node-1")];
@@ -84,7 +84,7 @@ describe("balsa certs", () => {
     [["1=a b"], "is not id=host"],
     [["--client", "../x"], "--client ../x"],
     [["--client", "node-2"], "--client node-2"],
-    [["--renew", "--client", "app"], "--renew renews what is there"],
+    [["--renew", "--client", "app"], "--renew takes no nodes or clients"],
     [["--renew"], "ca.crt is missing"],
   ];
   test.each(refused)("refuses %j", async (args, message) => {
@@ -93,7 +93,7 @@ describe("balsa certs", () => {
     expect(err).toContain(message);
   });
 
-  test("says what is missing of an authority", async () => {
+  test("names the missing file of a CA", async () => {
     const { certs, out } = station();
     await certs("1=a");
     rmSync(join(out, "ca.key"));

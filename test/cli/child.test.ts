@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 const CHILD = join(import.meta.dir, "../../src/cli/child");
 
-/** Runs a shell script by `runChild`, in a process that `starter` starts. */
+/** Runs a shell script with `runChild`, in a process launched by `starter`. */
 async function runScript(script, starter = []) {
   const program = `
     import { runChild } from ${JSON.stringify(CHILD)};
@@ -17,7 +17,7 @@ async function runScript(script, starter = []) {
   return { said: await new Response(child.stdout).text(), code: await child.exited };
 }
 
-test("a command gets a hangup, but outlives its terminal under nohup", async () => {
+test("forwards SIGHUP to the command, except under nohup", async () => {
   const script = "kill -HUP $PPID; sleep 0.1; kill -HUP $$; echo alive; exit 7";
   const [plain, ignoring] = await Promise.all([
     runScript(script),
@@ -27,7 +27,7 @@ test("a command gets a hangup, but outlives its terminal under nohup", async () 
   expect(ignoring).toEqual({ said: "alive\nover\n", code: 7 });
 });
 
-test("a signal ends what a script has started, too, before the script counts as over", async () => {
+test("a signal terminates a script's children before runChild returns", async () => {
   const script = `
     (trap "sleep 0.1; echo tidied; exit" TERM; kill -TERM $PPID; sleep 3) &
     wait`;

@@ -1,4 +1,4 @@
-/** status, log, members, transfer, snapshot. */
+/** Tests of `status`, `log`, `members`, `transfer` and `snapshot`. */
 import { describe, expect, test } from "bun:test";
 import { compacted } from "../../src/model/errors";
 import { Typist } from "./command-line";
@@ -33,19 +33,19 @@ describe("status", () => {
     "",
   ].join("\n");
 
-  test("a line and a table, which fit 80 columns", async () => {
+  test("prints a summary and a table within 80 columns", async () => {
     const { code, out } = await typistWithStatus().type(["status"], { columns: 80 });
     expect(code).toBe(0);
     expect(out).toBe(table);
   });
 
-  test("colour where there is any, and the same text without it", async () => {
+  test("prints the same text with and without colour", async () => {
     const { out } = await typistWithStatus().type(["status"], { columns: 80, hasColour: true });
     expect(out).not.toBe(table);
     expect(Bun.stripANSI(out)).toBe(table);
   });
 
-  test("whom transactions wait for, and that there is a way back until then", async () => {
+  test("lists the nodes that still need an upgrade, and mentions rollback", async () => {
     const typist = new Typist({ nodes: 3, isOld: true });
     expect((await typist.type(["status"])).out).toEndWith(
       "begin once these nodes are upgraded: 2.\nUntil then you can go back to the older version.\n",
@@ -56,7 +56,7 @@ describe("status", () => {
     });
   });
 
-  test("no leader is said first", async () => {
+  test("reports a missing leader first", async () => {
     const typist = new Typist({ nodes: 3 });
     typist.node.isolate();
     expect((await typist.type(["status"])).out).toStartWith(
@@ -65,7 +65,7 @@ describe("status", () => {
     expect((await typist.json(["status"])).out.leader).toBeNull();
   });
 
-  test("--watch looks again until it is told to stop, through what goes wrong", async () => {
+  test("--watch keeps polling through errors until it is interrupted", async () => {
     const typist = typistWithStatus();
     const aborter = new AbortController();
     const pausesMs: number[] = [];
@@ -89,7 +89,7 @@ describe("status", () => {
     ]);
   });
 
-  test("--watch in a pipe moves no cursor, and in JSON it is a document a line", async () => {
+  test("--watch writes no cursor codes to a pipe, and one JSON document per line", async () => {
     const typist = typistWithStatus();
     const watch = async (...args: string[]) => {
       const aborter = new AbortController();
@@ -112,7 +112,7 @@ describe("log", () => {
     return typist;
   };
 
-  test("the last entries; from an index on", async () => {
+  test("prints the last entries, or those from an index", async () => {
     const typist = await grown();
     const { out } = await typist.type(["log", "--limit", "2"]);
     expect(out).toBe(
@@ -129,7 +129,7 @@ describe("log", () => {
     expect((await typist.type(["log", "--from", "1", "--limit", "1"])).out).toEndWith("CONFIG\n");
   });
 
-  test("marks writes that changed nothing, and those of which the node does not know", async () => {
+  test("marks writes that had no effect or whose effect is unknown", async () => {
     const typist = new Typist({ isOld: true });
     await typist.type(["set", "a", "1"]);
     await typist.type(["set", "a", "2", "--if-revision", "999"]);
@@ -151,7 +151,7 @@ describe("log", () => {
     expect((await commands()).at(0)).toStartWith("SET a (effect unknown) ");
   });
 
-  test("what is compacted away is not asked for; asked for, it is a failure", async () => {
+  test("skips compacted entries by default, and fails if they are requested", async () => {
     const typist = new Typist();
     await typist.node.truncateLog();
     await typist.type(["set", "last", "1"]);
@@ -165,7 +165,7 @@ describe("log", () => {
 });
 
 describe("members", () => {
-  test("a table of them, without a word or with `list`", async () => {
+  test("prints a table, with or without the list subcommand", async () => {
     const typist = new Typist({ nodes: 3 });
     typist.node.cluster.node(3).kill();
     typist.network.restartBackend();
@@ -184,7 +184,7 @@ describe("members", () => {
     expect((await typist.type(["members", "list"], { columns: 80 })).out).toBe(out);
   });
 
-  test("come, are promoted, move and go, for good", async () => {
+  test("adds, promotes, moves and removes a member", async () => {
     const typist = new Typist({ nodes: 3 });
     const { node } = typist;
     node.cluster.addNode().boot();
@@ -195,22 +195,24 @@ describe("members", () => {
     expect(await told("add", "4", "node-4:9080", "--learner", "--wait")).toBe(
       "node 4 at node-4:9080: learner\n",
     );
-    expect(await told("add", "5", "node-5:9080")).toBe("node 5 at node-5:9080: not met yet\n");
+    expect(await told("add", "5", "node-5:9080")).toBe(
+      "node 5 at node-5:9080: not connected yet\n",
+    );
     expect(await told("promote", "4")).toBe("node 4 at node-4:9080: voter\n");
     expect(await told("move", "4", "node-4:9099")).toBe("node 4 at node-4:9099: voter\n");
     expect(await told("remove", "5")).toBe("node 5 is removed\n");
     expect(await told("remove", "4", "--force")).toBe("node 4 is removed\n");
-    expect(await told("list")).toEndWith("\nRemoved for good: 4\n");
+    expect(await told("list")).toEndWith("\nRemoved permanently: 4\n");
     expect((await typist.type(["members", "promote", "9"])).code).toBe(3);
     node.cluster.node(3).kill();
     node.run(3000);
     expect((await typist.json(["members", "remove", "1"])).err.code).toBe("membership_conflict");
     expect(await told("remove", "1", "--force")).toBe(
-      "node 1 is removed; it holds once enough of those who are left answer\n",
+      "node 1 is removed; it takes effect once a quorum of the remaining nodes responds\n",
     );
   });
 
-  test("a node that cannot be reached at its new address is warned of", async () => {
+  test("warns if a moved node is unreachable at its new address", async () => {
     const typist = new Typist({ nodes: 5 });
     const { cluster } = typist.node;
     cluster.network.place(1, "127.0.0.1:9991");
@@ -230,7 +232,7 @@ describe("members", () => {
   });
 });
 
-test("transfer and snapshot say what came of them", async () => {
+test("transfer and snapshot print their results", async () => {
   const typist = new Typist({ nodes: 3 });
   expect((await typist.type(["transfer"])).out).toMatch(/^node [13] leads\n$/);
   expect((await typist.type(["transfer", "3"])).out).toBe("node 3 leads\n");
@@ -240,7 +242,7 @@ test("transfer and snapshot say what came of them", async () => {
   );
 });
 
-test("help of a command within a command is its own", async () => {
+test("a nested command has its own help", async () => {
   const { out } = await new Typist().type(["help", "members", "add"]);
   expect(out).toStartWith("Usage: balsa members add");
 });

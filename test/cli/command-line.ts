@@ -1,4 +1,4 @@
-/** The command line in this process: what it says on either stream, and how it ends. */
+/** Runs the CLI in this process and captures its output and exit code. */
 import { runCommandLine } from "../../src/cli/program";
 import type { TestNodeOptions } from "../api/test-node";
 import { FakeNetwork } from "../client/fake-network";
@@ -13,31 +13,31 @@ export interface Said {
 export interface Told {
   /** Standard input. */
   readonly input?: string | Uint8Array<ArrayBuffer>;
-  /** What a person types unseen; absent where nobody sits there. */
+  /** The reply to a password prompt. Omit it to simulate input that is not a terminal. */
   readonly typed?: string;
   readonly environment?: Readonly<Record<string, string>>;
-  /** A terminal so wide, with colour or without; a pipe where absent. */
+  /** The terminal's width and colour support. Output is a pipe by default. */
   readonly columns?: number;
   readonly hasColour?: boolean;
   readonly signal?: AbortSignal;
-  /** The bytes that were typed, each argument ended by a zero. */
+  /** The raw, zero-terminated arguments. */
   readonly commandLine?: Uint8Array;
   readonly ignoredSettings?: readonly string[];
-  /** What endpoints turn out to speak that are asked without TLS. */
+  /** Simulates the check of whether an endpoint uses TLS. */
   readonly speaksTls?: boolean;
-  /** Called with each piece that is said. */
+  /** Called with each chunk of output. */
   readonly onWrite?: (said: string) => void;
-  /** Called at each pause; the command goes on when it resolves. */
+  /** Called at each pause. The command continues when it resolves. */
   readonly onPause?: (delayMs: number) => void;
 }
 
-/** Someone who types; the endpoints of the network are those of the defaults. */
+/** Runs CLI commands against a fake network that serves the default endpoints. */
 export class Typist {
   readonly network = new FakeNetwork();
-  /** What a node's own program was started with. */
+  /** The arguments passed to the node program. */
   readonly started: (readonly string[])[] = [];
 
-  /** Other programs that were run; each ends with 9. */
+  /** The child commands that were run. Each exits with 9. */
   readonly commands: { readonly command: readonly string[]; readonly variables: object }[] = [];
 
   constructor(options: TestNodeOptions = {}) {
@@ -98,7 +98,7 @@ export class Typist {
     return { code, bytes, out: bytes.toString(), err: errors.join("\n") };
   }
 
-  /** The same with `--json`, its answer parsed. */
+  /** Runs a command with `--json` and parses its output. */
   async json(args: readonly string[], told: Told = {}) {
     const { code, err, out } = await this.type([...args, "--json"], told);
     return { code, out: out === "" ? null : JSON.parse(out), err: err && JSON.parse(err) };

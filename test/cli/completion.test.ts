@@ -1,4 +1,4 @@
-/** What Tab offers. */
+/** Tests of shell completion. */
 import { describe, expect, spyOn, test } from "bun:test";
 import { Typist } from "./command-line";
 
@@ -15,7 +15,7 @@ describe("completion", () => {
     expect((await typist.type(["complete", "--", "delete", "o"])).out).toBe("other\n:4\n");
   });
 
-  test("offers the ids of nodes, and nothing where no node answers", async () => {
+  test("offers node ids, or nothing if no node responds", async () => {
     const typist = new Typist({ nodes: 3 });
     const ids = (await typist.type(["complete", "--", "dev", "kill", ""])).out;
     expect(ids).toBe("1\n2\n3\n:4\n");

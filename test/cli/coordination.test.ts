@@ -1,4 +1,4 @@
-/** lease, lock and elect. */
+/** Tests of `lease`, `lock` and `elect`. */
 import { expect, test } from "bun:test";
 import { VARIABLES } from "../../src/program/config";
 import { streaming } from "../client/scripted-stream";
@@ -24,7 +24,7 @@ test("a lease is granted, used, listed and revoked", async () => {
   expect((await typist.type(["lease", "keep", lease])).code).toBe(3);
 });
 
-test("lock and elect run a command with the token, and end with its code", async () => {
+test("lock and elect pass the fencing token to a command and return its exit code", async () => {
   const typist = new Typist();
   for (const kind of ["lock", "elect"]) {
     const { code } = await typist.type([kind, "job", "--", "./backup.sh", "--all"]);
@@ -33,7 +33,7 @@ test("lock and elect run a command with the token, and end with its code", async
   const [first, second] = typist.commands;
   expect(first?.command).toEqual(["./backup.sh", "--all"]);
   expect(first?.variables.BALSA_LOCK_KEY).toStartWith("job/");
-  // Otherwise a command that calls `balsa` itself is warned of settings that have no effect.
+  // Otherwise a nested `balsa` would warn about unknown settings.
   const given = Object.keys(first?.variables ?? {});
   expect(given.filter((name) => !VARIABLES.has(name))).toEqual([]);
   const tokenOf = (run) => Number(run?.variables.BALSA_LOCK_TOKEN);
@@ -41,7 +41,7 @@ test("lock and elect run a command with the token, and end with its code", async
   expect(typist.node.items.size).toBe(0);
 });
 
-test("lock has a code of its own for a lock that another one holds", async () => {
+test("lock exits with --conflict-code if the lock is held", async () => {
   const typist = new Typist();
   const { lease } = JSON.parse((await typist.type(["lease", "grant", "30s", "--json"])).out);
   await typist.type(["set", `job/${lease}`, "somebody", "--lease", lease]);
@@ -51,7 +51,7 @@ test("lock has a code of its own for a lock that another one holds", async () =>
   expect(typist.commands).toEqual([]);
 });
 
-test("lease keep goes on while no node answers, as no time may count then", async () => {
+test("lease keep retries while no node responds", async () => {
   const typist = new Typist();
   const lease = (await typist.type(["lease", "grant", "30s"])).out.trim();
   for (const port of [8081, 8082, 8083]) {
@@ -67,7 +67,7 @@ test("lease keep goes on while no node answers, as no time may count then", asyn
   expect(typist.network.asked.length).toBeGreaterThan(40);
 });
 
-test("elect without a command tells an outage, and who leads after it", async () => {
+test("elect without a command reports an outage and the leader after it", async () => {
   const typist = new Typist();
   const { network } = typist;
   const leader = { key: "job/1", token: 7, value: "ada" };
@@ -80,7 +80,7 @@ test("elect without a command tells an outage, and who leads after it", async ()
   const { err, out } = await typist.type(["elect", "job"], { signal: enough.signal, onWrite });
   expect(out).toBe('7  job/1  "ada"\n'.repeat(2));
   expect(err.split("\n")).toEqual([
-    "balsa: the stream ended; this command goes on when a node answers",
-    "balsa: this command goes on",
+    "balsa: the stream ended; this command resumes when a node responds",
+    "balsa: this command has resumed",
   ]);
 });

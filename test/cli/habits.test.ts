@@ -40,7 +40,7 @@ test("leases are listed, shown and renewed as with etcdctl", async () => {
   expect((await run(`lease keep-alive --once ${id}`)).out).toBe("renewed for 60min\n");
 });
 
-test("a habit with another meaning gets a hint", async () => {
+test("a command without an exact equivalent prints a hint", async () => {
   const run = await withKeys();
   const hints = {
     "endpoint health": "/readyz",

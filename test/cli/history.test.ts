@@ -21,18 +21,18 @@ describe("txn", () => {
   const body =
     '{"if":[{"key":"k","exists":false}],"then":[{"set":"k","value":1}],"else":[{"get":"k"}]}';
 
-  test("reads standard input, and tells what was done", async () => {
+  test("reads standard input and prints the result", async () => {
     const typist = new Typist();
     const first = await typist.type(["txn"], { input: body });
     expect(first).toMatchObject({
       code: 0,
-      out: 'did then; revision 1\n{"key":"k","version":1}\n',
+      out: 'ran then; revision 1\n{"key":"k","version":1}\n',
     });
     const second = await typist.type(["txn", "-"], { input: body });
     expect(second.code).toBe(0);
-    expect(second.out).toStartWith("did else, because a condition does not hold; revision 1\n{");
+    expect(second.out).toStartWith("ran else, because a condition failed; revision 1\n{");
   });
-  test("reads a file, and keeps JSON as it is written", async () => {
+  test("reads a file and sends its JSON unchanged", async () => {
     const typist = new Typist();
     const folder = mkdtempSync(join(tmpdir(), "balsa-txn-"));
     try {
@@ -48,7 +48,7 @@ describe("txn", () => {
       rmSync(folder, { recursive: true });
     }
   });
-  test("refuses what is not JSON, and tells what a node refuses", async () => {
+  test("rejects invalid JSON and reports the node's errors", async () => {
     const typist = new Typist();
     const broken = await typist.type(["txn"], { input: "{" });
     expect(broken).toMatchObject({
@@ -60,7 +60,7 @@ describe("txn", () => {
   });
 });
 
-test("a key that is no text is marked in lists, and not offered by Tab", async () => {
+test("a binary key is marked in lists and omitted from completion", async () => {
   const typist = new Typist();
   const input =
     '{"then":[{"set":"text","value":1},{"set":"a/8=","key_encoding":"base64","value":2}]}';
@@ -70,7 +70,7 @@ test("a key that is no text is marked in lists, and not offered by Tab", async (
   expect((await typist.type(["complete", "--", "history", ""])).out).toBe("text\n:4\n");
 });
 
-describe("the past", () => {
+describe("history and compaction", () => {
   test("history shows the changes of a key, newest first", async () => {
     const typist = await filled();
     expect((await typist.type(["history", "k"])).out).toBe(
@@ -83,7 +83,7 @@ describe("the past", () => {
     expect(page.out).toMatchObject({ items: [{ type: "delete" }], next_before: 2 });
     const first = await typist.type(["history", "k", "--limit", "1"]);
     expect(first.out).toEndWith('"two"\n--before 3 shows older ones\n');
-    expect((await typist.type(["history", "none"])).out).toBe("no change is kept\n");
+    expect((await typist.type(["history", "none"])).out).toBe("no history is retained\n");
   });
   test("get and list read a revision until it is compacted", async () => {
     const typist = await filled();
@@ -91,7 +91,7 @@ describe("the past", () => {
     expect((await typist.type(["get", "k", "--revision", "2"])).code).toBe(3);
     expect((await typist.json(["list", "--revision", "2"])).out).toEqual({ items: [] });
     const compacted = await typist.type(["compact", "3"]);
-    expect(compacted).toMatchObject({ code: 0, out: "revisions before 3 are forgotten\n" });
+    expect(compacted).toMatchObject({ code: 0, out: "compacted history before revision 3\n" });
     const gone = await typist.json(["get", "k", "--revision", "1"]);
     expect(gone).toMatchObject({ code: 1, err: { code: "compacted", compacted_revision: 3 } });
   });

@@ -1,4 +1,4 @@
-/** inspect and why: what machines do, and why a node is as it is. */
+/** Tests of `inspect` and `why`. */
 import { describe, expect, test } from "bun:test";
 import { timeOf } from "../../src/cli/commands/inspect";
 import type { Transition } from "../../src/client";
@@ -8,7 +8,7 @@ import { Typist } from "./command-line";
 
 const [A, B, C] = [1, 2, 3].map((at) => `http://127.0.0.1:808${at}`) as [string, string, string];
 
-/** A node with a past, and streams of what comes after it, one after the other. */
+/** Fakes a node with past transitions and a sequence of streams for later ones. */
 function nodeWith(node: number, past: readonly Transition[], ...streams: Behaviour[]): Behaviour {
   const waiting = [...streams];
   const last_seq = past.at(-1)?.seq ?? 0;
@@ -35,7 +35,7 @@ function nodeWith(node: number, past: readonly Transition[], ...streams: Behavio
   };
 }
 
-/** The same node, whose answers name its cluster. */
+/** Adds the cluster ID header to a fake node's responses. */
 const inCluster =
   (cluster: string, behaviour: Behaviour): Behaviour =>
   async (request) => {
@@ -48,7 +48,7 @@ const inCluster =
 describe("inspect", () => {
   const leads = { to: "leader.serving", reason: "won term 7 with 2 of 3 votes" };
 
-  test("the past of all nodes in the order of time, each line with its reason", async () => {
+  test("prints the past transitions of all nodes in time order, with reasons", async () => {
     const typist = new Typist();
     typist.network.tell(A, nodeWith(1, [transition(1, 5, 1_000), transition(1, 6, 3_000, leads)]));
     typist.network.tell(B, nodeWith(2, [transition(2, 9, 2_000, { machine: "link/1", to: null })]));
@@ -66,7 +66,7 @@ describe("inspect", () => {
     expect(err).toBe(`balsa: no node can be reached: ${C} (connection refused)`);
   });
 
-  test("nodes of two clusters are not told as one story", async () => {
+  test("rejects endpoints from two different clusters", async () => {
     const typist = new Typist();
     typist.network.tell(A, inCluster("one", nodeWith(1, [transition(1, 5, 1_000)])));
     typist.network.tell(B, inCluster("other", nodeWith(2, [transition(2, 9, 2_000)])));
@@ -82,7 +82,7 @@ describe("inspect", () => {
     }
   });
 
-  test("on a terminal reasons are wrapped beside their state; colour is colour only", async () => {
+  test("wraps reasons on a terminal, with the same text in colour", async () => {
     const typist = new Typist();
     typist.network.tell(A, nodeWith(1, [transition(1, 5, 1_000)]));
     for (const endpoint of [B, C]) typist.network.tell(endpoint, "refused");
@@ -96,10 +96,10 @@ describe("inspect", () => {
     expect(out).not.toBe(Bun.stripANSI(out));
   });
 
-  test("so much of the past as is asked for, of the machine that is asked for", async () => {
+  test("limits past transitions by --tail and by machine", async () => {
     const typist = new Typist();
     for (const endpoint of [A, B, C]) {
-      // A link that comes and goes must not crowd out what was asked for.
+      // A flapping link must not crowd out the requested machine.
       const past = Array.from({ length: 3_000 }, (_, at) =>
         transition(1, at + 1, at, at % 100 === 0 ? {} : { machine: "link/2" }),
       );
@@ -115,11 +115,11 @@ describe("inspect", () => {
     expect(all.out.match(/"seq":\d+/g)?.toSorted()).toEqual(
       [2999, 3000].flatMap((seq) => Array(3).fill(`"seq":${seq}`)),
     );
-    // The end of all is found without reading what comes before it.
+    // Without a filter, the tail is found without reading earlier transitions.
     expect(typist.network.asked.at(-1)).toContain("transitions?from=2999&");
   });
 
-  test("then what comes, through the end of a stream, until Ctrl-C", async () => {
+  test("follows new transitions across reconnections until Ctrl-C", async () => {
     const typist = new Typist();
     const aborter = new AbortController();
     const first = streaming(1, [told(transition(1, 6, 2_000))], "breaks");
@@ -138,7 +138,7 @@ describe("inspect", () => {
     expect(err).toBe(`balsa: ${A} is lost: the connection broke\nbalsa: ${A} answers: node 1`);
   });
 
-  test("what is missing is said: no longer kept, or of a life that is forgotten", async () => {
+  test("reports gaps caused by retention or by a restart", async () => {
     const gap = (from: number, first_seq: number) =>
       `event: gap\ndata: ${JSON.stringify({ from, first_seq })}\n\n`;
     const typist = new Typist();
@@ -153,19 +153,19 @@ describe("inspect", () => {
       },
     });
     expect(err.split("\n")).toEqual([
-      `balsa: ${A} keeps nothing from 8 to 19 any more`,
-      `balsa: ${A} has begun anew: it knows nothing of 100 any more`,
+      `balsa: ${A} no longer has transitions 8 to 19`,
+      `balsa: ${A} has restarted and no longer has transition 100`,
     ]);
   });
 
-  test("nobody there: a past that cannot be told is a failure", async () => {
+  test("--once fails if no node responds", async () => {
     const typist = new Typist();
     for (const endpoint of [A, B, C]) typist.network.tell(endpoint, "refused");
     expect((await typist.type(["inspect", "--once"])).code).toBe(1);
     expect((await typist.type(["inspect", "--states"])).code).toBe(1);
   });
 
-  test("where every machine stands, of each node that answers", async () => {
+  test("--states prints the machine states of every node that responds", async () => {
     const typist = new Typist();
     typist.network.tell(B, "refused");
     const { code, err, out } = await typist.type(["inspect", "--states"], { columns: 80 });
@@ -182,7 +182,7 @@ describe("inspect", () => {
 });
 
 describe("why", () => {
-  test("a sentence, its facts, the last election", async () => {
+  test("prints the summary, the findings and the last election", async () => {
     const typist = new Typist();
     const { code, out } = await typist.type(["why"], { columns: 80 });
     expect(code).toBe(0);

@@ -1,11 +1,11 @@
-/** get, set, delete, list. */
+/** Tests of `get`, `set`, `delete` and `list`. */
 import { describe, expect, test } from "bun:test";
 import { Typist } from "./command-line";
 
 const bytes = Uint8Array.from({ length: 256 }, (_, at) => at);
 
 describe("get and set", () => {
-  test("a failed condition ends with the code that the caller chooses", async () => {
+  test("a failed condition exits with --conflict-code", async () => {
     const typist = new Typist();
     const take = ["lock", "mine", "--if-revision", "0"];
     expect((await typist.type(["set", ...take, "--conflict-code", "5"])).code).toBe(0);
@@ -26,7 +26,7 @@ describe("get and set", () => {
     expect([code, err]).toEqual([2, expect.stringContaining("1048577 bytes")]);
   });
 
-  test("a value goes in and comes out, on a terminal with the end of its line", async () => {
+  test("round-trips a value, and adds a newline only on a terminal", async () => {
     const typist = new Typist();
     expect(await typist.type(["set", "name", "balsa"])).toMatchObject({
       code: 0,
@@ -37,7 +37,7 @@ describe("get and set", () => {
     expect((await typist.type(["get", "name"], { columns: 80 })).out).toBe("balsa\n");
   });
 
-  test("bytes come out of a pipe as they went into it", async () => {
+  test("round-trips bytes through a pipe unchanged", async () => {
     const typist = new Typist();
     const input = new Uint8Array(bytes);
     expect((await typist.type(["set", "b", "-", "--as", "bytes"], { input })).code).toBe(0);
@@ -53,7 +53,7 @@ describe("get and set", () => {
     });
   });
 
-  test("text from standard input is kept to the letter; what is no text is no text", async () => {
+  test("stores text from standard input exactly, and rejects invalid UTF-8", async () => {
     const typist = new Typist();
     await typist.type(["set", "t", "-"], { input: "\ufefftwo\nlines\n" });
     expect((await typist.type(["get", "t"])).out).toBe("\ufefftwo\nlines\n");
@@ -62,7 +62,7 @@ describe("get and set", () => {
     expect(refused.err).toBe("balsa: the value is not well-formed UTF-8: store it with --as bytes");
   });
 
-  test("JSON is stored as JSON, and comes out compact", async () => {
+  test("stores JSON and prints it in compact form", async () => {
     const typist = new Typist();
     await typist.type(["set", "j", ' {"a": [1, null]}', "--as", "json"]);
     expect(typist.node.items.get("j")?.value).toEqual({ kind: "json", json: '{"a":[1,null]}' });
@@ -70,7 +70,7 @@ describe("get and set", () => {
     expect((await typist.type(["set", "j", "{", "--as", "json"])).code).toBe(2);
   });
 
-  test("JSON comes out as it is stored, whatever JavaScript would make of it", async () => {
+  test("prints stored JSON without JavaScript's conversions", async () => {
     const typist = new Typist();
     const json = '{"2":{"b":1.0},"1":[-0,"\\u00e9",1e2]}';
     expect((await typist.type(["set", "k", json, "--as", "json"])).code).toBe(0);
@@ -81,7 +81,7 @@ describe("get and set", () => {
     }
   });
 
-  test("JSON that would change is refused; a byte order mark is no part of it", async () => {
+  test("rejects JSON that would change, and strips a byte order mark", async () => {
     const typist = new Typist();
     const changed: readonly (readonly [json: string, said: string])[] = [
       ["12345678901234567890", "cannot read the number 12345678901234567890 exactly"],
@@ -97,7 +97,7 @@ describe("get and set", () => {
     expect((await typist.type(["get", "j"])).out).toBe('{"a":1}');
   });
 
-  test("a key that is not there: 3, and nothing on standard output", async () => {
+  test("a missing key exits with 3 and prints nothing to standard output", async () => {
     const typist = new Typist();
     const missing = { code: 3, out: "", err: 'balsa: there is no key "no\\nne"' };
     expect(await typist.type(["get", "no\nne"])).toMatchObject(missing);
@@ -113,7 +113,7 @@ describe("get and set", () => {
     });
   });
 
-  test("a stale read says on the other stream how old it may be", async () => {
+  test("a stale read prints its maximum age to standard error", async () => {
     const typist = new Typist();
     await typist.type(["set", "name", "balsa"]);
     typist.node.alter("range", { stalenessMs: 7 });
@@ -128,7 +128,7 @@ describe("get and set", () => {
     });
   });
 
-  test("conditions and keys for retries reach the node", async () => {
+  test("sends conditions and idempotency keys to the node", async () => {
     const typist = new Typist();
     const first = ["set", "lock", "mine", "--if-revision", "0", "--idempotency-key", "k"];
     expect((await typist.json(first)).out).toMatchObject({ key: "lock", revision: 1 });
@@ -156,7 +156,7 @@ describe("list", () => {
     return typist;
   };
 
-  test("rows under headings; nothing in a key or value steers the terminal", async () => {
+  test("prints a table with control characters escaped", async () => {
     const typist = await stocked();
     const { out } = await typist.type(["list"]);
     expect(out).toBe(
@@ -171,14 +171,14 @@ describe("list", () => {
     expect((await typist.type(["list", "c"])).out).toBe("");
   });
 
-  test("keys alone, for scripts", async () => {
+  test("--keys-only prints one key per line", async () => {
     const typist = await stocked();
     expect((await typist.type(["list", "a/", "--keys-only"])).out).toBe("a/1\na/2\n");
     expect((await typist.type(["list", "--keys-only", "--limit", "1"])).out).toBe("a/1\n");
     expect(typist.network.asked.at(-1)).toEndWith("&limit=1");
   });
 
-  test("one JSON document, however many pages; an empty one, too", async () => {
+  test("--json prints one document for any number of pages", async () => {
     const typist = await stocked();
     const { items } = (await typist.json(["list"])).out;
     expect(items.map(({ key, value }: { key: string; value: unknown }) => [key, value])).toEqual([
@@ -194,7 +194,7 @@ describe("list", () => {
     expect(one.network.asked.filter((line) => line.includes("/v1/kv?")).length).toBe(2);
   });
 
-  test("on a terminal a row is cut to its width, wide letters counted as wide", async () => {
+  test("truncates rows to the terminal width, counting wide characters", async () => {
     const typist = new Typist();
     await typist.type(["set", "漢字漢字", "x".repeat(200)]);
     const { out } = await typist.type(["list"], { columns: 40 });

@@ -1,4 +1,4 @@
-/** The command of `balsa lock`: no process of it outlives the lock. */
+/** No process of a `balsa lock` command may outlive the lock. */
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,7 +8,7 @@ const CHILD = join(import.meta.dir, "../../src/cli/child");
 const folder = mkdtempSync(join(tmpdir(), "balsa-lock-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-/** Supervises `command`. Closing standard input stands for the loss of the lock. */
+/** Supervises `command`. Closing standard input simulates the loss of the lock. */
 function supervise(command) {
   const program = `
     import { runChild } from ${JSON.stringify(CHILD)};

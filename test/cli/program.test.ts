@@ -1,4 +1,4 @@
-/** What all commands have in common: options, endpoints, errors, exit codes. */
+/** Tests of the behavior that all commands share: options, endpoints, errors and exit codes. */
 import { describe, expect, test } from "bun:test";
 import { projectRoot } from "../architecture/source";
 import { answerOf, problem } from "../client/fake-network";
@@ -14,7 +14,7 @@ describe("endpoints", () => {
     return typist.network.asked[0]?.split(" ")[0] ?? null;
   };
 
-  test("those of the Procfile, of the environment, of the command line", async () => {
+  test("come from the defaults, the environment or the command line", async () => {
     expect(await askedBy([])).toBe(A);
     expect(await askedBy([], { BALSA_ENDPOINTS: "kv.example:80,other:1" })).toBe(
       "http://kv.example",
@@ -34,13 +34,13 @@ describe("endpoints", () => {
     expect(await errorOf([], { BALSA_ENDPOINTS: A })).toBe("");
   });
 
-  test("may stand before the command, too", async () => {
+  test("can be given before the command", async () => {
     const typist = new Typist();
     await typist.type(["--endpoints", "host:7", "--json", "get", "name"]);
     expect(typist.network.asked[0]).toStartWith("http://host:7 ");
   });
 
-  test("the next is asked where one does not answer", async () => {
+  test("fail over when one does not respond", async () => {
     const typist = new Typist();
     typist.network.tell(A, "refused");
     typist.network.tell(B, "frozen");
@@ -50,7 +50,7 @@ describe("endpoints", () => {
 });
 
 describe("exit codes", () => {
-  /** Every endpoint answers so. */
+  /** Makes every endpoint return this response. */
   const answered = async (args: readonly string[], status: number, code: string, more = {}) => {
     const typist = new Typist();
     const answer = () => answerOf(status, problem(status, code, more));
@@ -58,7 +58,7 @@ describe("exit codes", () => {
     return typist.type([...args, "--timeout", "1s"]);
   };
 
-  test("1: it failed, and a sentence says why", async () => {
+  test("1 for a failure, with a message", async () => {
     expect(await answered(["set", "a", "b"], 503, "no_leader", { retryable: true })).toMatchObject({
       code: 1,
       out: "",
@@ -67,7 +67,7 @@ describe("exit codes", () => {
     expect(await answered(["status"], 503, "no_leader")).toMatchObject({ code: 1 });
   });
 
-  test("4: a write that may have happened, and how to find out", async () => {
+  test("4 for an unknown write outcome, with retry instructions", async () => {
     const typist = new Typist();
     for (const endpoint of [A, B, C]) typist.network.tell(endpoint, "answer lost");
     const lost = await typist.type(["set", "a", "b", "--timeout", "1s"]);
@@ -78,10 +78,10 @@ describe("exit codes", () => {
     );
     const change = await typist.type(["members", "remove", "3", "--timeout", "1s"]);
     expect(change.code).toBe(4);
-    expect(change.err).toEndWith("; whether it was done is unknown");
+    expect(change.err).toEndWith("; the outcome is unknown");
   });
 
-  test("2: not understood, and nothing is sent", async () => {
+  test("2 for invalid usage, without sending a request", async () => {
     const wrong: readonly (readonly [args: readonly string[], said: string])[] = [
       [[], "Usage: balsa"],
       [["nope"], "unknown command 'nope'"],
@@ -115,13 +115,13 @@ describe("exit codes", () => {
     });
   });
 
-  test("2: not understood by the node", async () => {
+  test("2 when the node rejects the request as invalid", async () => {
     const refused = await answered(["log", "--limit", "5000"], 400, "invalid_request");
     expect(refused).toMatchObject({ code: 2, out: "" });
     expect(await new Typist().type(["get", "."])).toMatchObject({ code: 2, out: "" });
   });
 
-  test("1: nobody is there, which is said after a second unless there is more time", async () => {
+  test("1 when no node is reachable, after a second or --timeout", async () => {
     const badGateway = () => new Response("<title>502 Bad Gateway</title>", { status: 502 });
     for (const behaviour of ["refused", badGateway] as const) {
       const typist = new Typist();
@@ -135,19 +135,19 @@ describe("exit codes", () => {
     }
   });
 
-  test("Ctrl-C: what came of the write is said", async () => {
+  test("Ctrl-C reports the outcome of the write", async () => {
     const aborter = new AbortController();
     aborter.abort();
     const { signal } = aborter;
     expect(await new Typist().type(["set", "a", "b"], { signal })).toMatchObject({
       code: 1,
-      err: "balsa: the caller ended the call",
+      err: "balsa: the caller aborted the call",
     });
   });
 });
 
 describe("JSON", () => {
-  test("every command's answer and error parses", async () => {
+  test("every command prints valid JSON for results and errors", async () => {
     const typist = new Typist({ nodes: 3 });
     const commands = [
       ["set", "name", "balsa"],
@@ -174,7 +174,7 @@ describe("JSON", () => {
 });
 
 describe("errors in JSON", () => {
-  test("have the fields of the API, and the names of the client", async () => {
+  test("use both the API's and the client's field names", async () => {
     const typist = new Typist();
     const lock = ["set", "lock", "mine", "--if-revision", "0"];
     await typist.type(lock);
@@ -188,7 +188,7 @@ describe("errors in JSON", () => {
     });
   });
 
-  test("also where the line is not understood", async () => {
+  test("include usage errors", async () => {
     const wrong: readonly (readonly [args: readonly string[], detail: string])[] = [
       [[], "a command is missing; --help lists them"],
       [["get"], "missing required argument 'key'"],
@@ -210,7 +210,7 @@ describe("arguments that are not UTF-8", () => {
     new Uint8Array(Buffer.concat(args.flatMap((arg) => [Buffer.from(arg), Buffer.from([0])])));
   const latin1 = Buffer.from("caf\u00e9", "latin1");
 
-  test("are refused, whatever they are for, and nothing is sent", async () => {
+  test("are rejected in any position before a request is sent", async () => {
     const lines = [
       ["set", "key", latin1],
       ["set", latin1, "value"],
@@ -231,21 +231,21 @@ describe("arguments that are not UTF-8", () => {
     }
   });
 
-  test("differ from a U+FFFD that was typed", async () => {
+  test("are distinguished from a literal U+FFFD", async () => {
     const typist = new Typist();
     const args = ["set", "key", "a\uFFFD"];
     expect(await typist.type(args, { commandLine: typed("bun", "", ...args) })).toMatchObject({
       code: 0,
     });
     expect((await typist.type(["get", "key"])).out).toBe("a\uFFFD");
-    // Where nobody knows what was typed, damage is the likelier cause.
+    // Without the raw arguments, invalid UTF-8 is the more likely cause.
     expect(await typist.type(args)).toMatchObject({
       code: 2,
       err: expect.stringContaining("has U+FFFD in the place of bytes that were not UTF-8"),
     });
   });
 
-  test.if(process.platform === "linux")("are found by the program itself", async () => {
+  test.if(process.platform === "linux")("are detected by the real executable", async () => {
     const program = `exec "$0" src/balsa.ts --endpoints 127.0.0.1:1 get "$(printf "$1")"`;
     const run = async (text: string) => {
       const child = Bun.spawn(["sh", "-c", program, process.execPath, text], {
@@ -261,7 +261,7 @@ describe("arguments that are not UTF-8", () => {
 });
 
 describe("help", () => {
-  test("of the whole and of each command, with examples", async () => {
+  test("exists for the program and each command, with examples", async () => {
     const typist = new Typist();
     const { code, out } = await typist.type(["--help"]);
     expect(code).toBe(0);
@@ -278,8 +278,8 @@ describe("help", () => {
   });
 });
 
-describe("what the node's own program reads", () => {
-  test("goes on as it stands, and ends as that ends", async () => {
+describe("node commands", () => {
+  test("forward their arguments unchanged and return the node program's exit code", async () => {
     const typist = new Typist();
     const flags = ["--id", "1", "--cluster=1=a:1", "--unknown", "x", "--help"];
     expect((await typist.type(["serve", ...flags])).code).toBe(7);

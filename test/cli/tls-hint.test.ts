@@ -8,18 +8,18 @@ import { Typist } from "./command-line";
 const folder = mkdtempSync(join(tmpdir(), "balsa-cli-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-test("a node that speaks TLS is told from one that breaks connections", async () => {
+test("distinguishes a TLS endpoint from one that resets connections", async () => {
   const typist = new Typist();
   typist.network.tell("http://a:1", "request lost");
   const ask = async (speaksTls: boolean) =>
     (await typist.type(["--endpoints", "a:1", "get", "k"], { speaksTls })).err.split("\n");
   const lost = "balsa: no answer from http://a:1: the connection broke";
   expect(await ask(false)).toEqual([lost]);
-  const hint = "balsa: http://a:1 speaks TLS: name whom to trust with --ca or BALSA_CA";
+  const hint = "balsa: http://a:1 uses TLS: pass its CA certificate with --ca or BALSA_CA";
   expect(await ask(true)).toEqual([lost, hint]);
 });
 
-test("a client without the certificate that a node asks for is told how to name it", async () => {
+test("suggests --cert and --key when a node requires a client certificate", async () => {
   const typist = new Typist();
   const detail = "this client is not admitted: it shows no certificate";
   const type = "urn:balsa:problem:unauthenticated";
@@ -31,7 +31,7 @@ test("a client without the certificate that a node asks for is told how to name 
   expect([code, err]).toEqual([1, `balsa: ${detail}; --cert and --key name yours`]);
 });
 
-test("files that are no certificates, or do not fit together, are refused by name", async () => {
+test("rejects invalid or mismatched certificate files by name", async () => {
   const file = (name: string, text: string) => {
     writeFileSync(join(folder, name), text);
     return join(folder, name);

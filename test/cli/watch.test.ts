@@ -10,7 +10,7 @@ const events = [
   { type: "delete", key: "old", mod_revision: 7 },
 ];
 
-/** Types a command that follows changes, and ends it when something is said. */
+/** Runs a streaming command and interrupts it when the expected output appears. */
 async function follow(args) {
   const typist = new Typist();
   const enough = new AbortController();
@@ -22,7 +22,7 @@ async function follow(args) {
   return { ...said, asked: typist.network.asked.at(-1) };
 }
 
-test("watch tells each change in a line until Ctrl-C", async () => {
+test("watch prints one line per change until Ctrl-C", async () => {
   const { asked, code, out } = await follow([
     "watch",
     "name",
@@ -37,12 +37,12 @@ test("watch tells each change in a line until Ctrl-C", async () => {
   expect(out).toBe('7  name  "balsa"\n7  base64:/w==  <2 bytes>\n7  old  (deleted)\n');
 });
 
-test("watch tells a revision in a line of JSON, as the API has it", async () => {
+test("watch --json prints one line per revision in the API's format", async () => {
   const { out } = await follow(["watch", "--prefix", "", "--json"]);
   expect(JSON.parse(out)).toEqual({ revision: 7, events });
 });
 
-test("watch tells an outage once, and its end", async () => {
+test("watch reports the start and end of an outage once", async () => {
   const typist = new Typist();
   const { network } = typist;
   const enough = new AbortController();
@@ -53,19 +53,19 @@ test("watch tells an outage once, and its end", async () => {
   const onWrite = () => enough.abort();
   const { err } = await typist.type(["watch", "name"], { signal: enough.signal, onWrite });
   expect(err.split("\n")).toEqual([
-    "balsa: the stream ended; the watch goes on when a node answers",
-    "balsa: the watch goes on, and no change is missing",
+    "balsa: the stream ended; the watch resumes when a node responds",
+    "balsa: the watch has resumed, and no change is missing",
   ]);
 });
 
-test("watch needs something to watch", async () => {
+test("watch requires a key or a prefix", async () => {
   expect(await new Typist().type(["watch"])).toMatchObject({
     code: 2,
     err: "balsa: name a key, or a --prefix",
   });
 });
 
-test("watch --initial tells the keys as they are first", async () => {
+test("watch --initial prints the current keys first", async () => {
   const typist = new Typist();
   await typist.type(["set", "jobs/1", "new"]);
   const enough = new AbortController();

@@ -1,11 +1,11 @@
-/** What a client does when endpoints fail it: whom it asks next, when, and what it says at last. */
+/** Tests of failover, backoff, timeouts and the final error of a call. */
 import { describe, expect, test } from "bun:test";
 import type { Client } from "../../src/client";
 import { BACKOFF_MS_MAX, BACKOFF_MS_MIN } from "../../src/client/limits";
 import { A, B, C, clientOf, noLeader, saying } from "./three-endpoints";
 
-describe("fail-over", () => {
-  test("goes on to the next endpoint, and stays with the one that answers", async () => {
+describe("failover", () => {
+  test("moves to the next endpoint and stays with the one that responds", async () => {
     const { askedOf, client, network } = clientOf(A, B, C);
     network.tell(A, "refused");
     network.tell(B, noLeader);
@@ -15,7 +15,7 @@ describe("fail-over", () => {
     expect(askedOf()).toEqual([A, B, C, C]);
   });
 
-  test("each answer that a later or another try may better leads to one", async () => {
+  test("retries every retryable error", async () => {
     const answers = [
       noLeader,
       saying(503, "shutting_down", { retryable: true }),
@@ -35,7 +35,7 @@ describe("fail-over", () => {
     }
   });
 
-  test("each answer that no try will better is final", async () => {
+  test("does not retry permanent errors", async () => {
     const codes = [
       [400, "invalid_request"],
       [403, "forbidden_origin"],
@@ -62,7 +62,7 @@ describe("fail-over", () => {
     }
   });
 
-  test("a node without the route, because it is older, has written nothing", async () => {
+  test("reports not_applied when an older node lacks the route", async () => {
     const { client, network } = clientOf(A, B);
     network.tell(A, saying(404, "not_found", { outcome: null }));
     await expect(network.settle(client.txn({}))).rejects.toMatchObject({
@@ -71,7 +71,7 @@ describe("fail-over", () => {
     });
   });
 
-  test("a body beyond all measure is refused without a problem", async () => {
+  test("reports too_large for a rejection without a problem body", async () => {
     const { client, network } = clientOf(A, B);
     network.tell(A, () => new Response(null, { status: 413 }));
     await expect(network.settle(client.set("name", 1))).rejects.toMatchObject({
@@ -80,18 +80,18 @@ describe("fail-over", () => {
     });
   });
 
-  test("an endpoint that takes the request and is silent is left after a try's time", async () => {
+  test("leaves a hanging endpoint after the attempt timeout", async () => {
     const { client, network } = clientOf(A, B);
     network.tell(A, "frozen");
     await network.settle(client.get("name"));
     expect(network.now).toBe(2_000);
-    // The node is told a little less: it is the one to say what became of the request.
+    // The node gets a shorter timeout, so that it can report the outcome.
     expect(network.asked[0]).toBe(`${A} GET /v1/kv/name?timeout=1800ms&consistency=linearizable`);
   });
 });
 
-describe("time", () => {
-  test("pauses once all have failed: longer each time, by chance, up to a bound", async () => {
+describe("timeouts", () => {
+  test("backs off after each failed round, with jitter and an upper bound", async () => {
     const { client, network } = clientOf(A, B);
     network.chance = 0.5;
     network.tell(A, "refused");
@@ -109,7 +109,7 @@ describe("time", () => {
     expect(network.now).toBeLessThan(10_000);
   });
 
-  test("never more than the call has, whatever fails", async () => {
+  test("a call never exceeds its timeout", async () => {
     for (const behaviour of ["frozen", "refused", "answer lost", noLeader] as const) {
       const { client, network } = clientOf(A);
       network.tell(A, behaviour);
@@ -119,18 +119,18 @@ describe("time", () => {
     }
   });
 
-  test("a short call asks a second endpoint, too, and none it could only cut off", async () => {
+  test("a short call fails over, but starts no attempt that cannot finish", async () => {
     const { client, network } = clientOf(A, B);
     network.tell(A, "frozen");
     network.tell(B, "frozen");
     await network.settle(client.get("name", { timeoutMs: 1_000 }).catch(() => {}));
     const told = network.asked.map((line) => line.replace(/ GET .*(timeout=\w+).*/, " $1"));
-    // Half a second for the first, 300 ms for the other; what is then left is too little.
+    // The first attempt gets 500 ms and the second 300 ms. Too little remains for a third.
     expect(told).toEqual([`${A} timeout=400ms`, `${B} timeout=200ms`]);
     expect(network.now).toBe(800);
   });
 
-  test("does not count while the program is stopped, and what came meanwhile is read", async () => {
+  test("extends the deadline after a process suspension and reads pending responses", async () => {
     const { askedOf, client, network } = clientOf(A, B);
     const stopping = (ms: number) => network.passes(1_000).then(() => network.stop(ms));
     network.tell(A, async (request) => {
@@ -144,7 +144,7 @@ describe("time", () => {
     void stopping(60_000);
     expect(await network.settle(client.get("name"))).toBeNull();
     expect(askedOf()).toEqual([A, A, B]);
-    // The nodes may have forgotten the first try of a write, and would do it twice.
+    // The idempotency key may have expired, so a retry could apply the write twice.
     network.tell(B, "frozen");
     void stopping(300_000);
     const facts = { outcome: "unknown" };
@@ -152,7 +152,7 @@ describe("time", () => {
     expect(askedOf()).toEqual([A, A, B, B]);
   });
 
-  test("a node is told so much less than it has that its answer comes in time", async () => {
+  test("sends the node a shorter timeout, so that its response arrives in time", async () => {
     const { client, network } = clientOf(A);
     for (const timeoutMs of [1, 100, 300, 1_500]) {
       await network.settle(client.get("name", { timeoutMs }).catch(() => {}));
@@ -161,7 +161,7 @@ describe("time", () => {
     expect(told).toEqual(["1ms", "50ms", "200ms", "1350ms"]);
   });
 
-  test("a node that is overloaded is left alone as long as it asks", async () => {
+  test("waits for Retry-After when a node is overloaded", async () => {
     const { client, network } = clientOf(A, B);
     const overloaded = saying(429, "overloaded", { retryable: true }, { "retry-after": "3" });
     network.tell(A, overloaded, "up");
@@ -178,7 +178,7 @@ describe("time", () => {
     expect(other.network.now).toBe(0);
   });
 
-  test("a date to come back at is no number: the pause is the usual one", async () => {
+  test("ignores a Retry-After date and uses the normal backoff", async () => {
     const { client, network } = clientOf(A);
     const date = "Wed, 21 Oct 2026 07:28:00 GMT";
     network.tell(A, saying(429, "overloaded", { retryable: true }, { "retry-after": date }));
@@ -187,7 +187,7 @@ describe("time", () => {
     expect(network.asked.length).toBeLessThan(50);
   });
 
-  test("what takes long by itself has the whole time for one try", async () => {
+  test("a long operation can use the whole timeout for one attempt", async () => {
     const { client, network } = clientOf(A, B);
     network.backendOptions = { nodes: 3 };
     const calls: readonly ((client: Client) => Promise<unknown>)[] = [

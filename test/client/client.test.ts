@@ -17,7 +17,7 @@ function clientOnNode(options = {}) {
 }
 
 describe("keys", () => {
-  test("set, get, delete, in the API's own words", async () => {
+  test("set, get and delete return the API's fields", async () => {
     const { client, node } = clientOnNode();
     expect(await client.set("name", "balsa")).toEqual({
       key: "name",
@@ -36,7 +36,7 @@ describe("keys", () => {
     expect(await client.get("name")).toBeNull();
   });
 
-  test("a schema validates what is read, and gives it its type", async () => {
+  test("a schema validates and types the value", async () => {
     interface Limits {
       readonly users: number;
       readonly note?: string;
@@ -66,7 +66,7 @@ describe("keys", () => {
     });
   });
 
-  test("values come as they went: JSON of every kind, dates in strings, bytes", async () => {
+  test("round-trips all JSON types, date strings and bytes", async () => {
     const { client } = clientOnNode();
     const bytes = Uint8Array.from({ length: 256 }, (_, at) => at);
     const values = [
@@ -95,7 +95,7 @@ describe("keys", () => {
     }
   });
 
-  test("keys may hold anything, and look like routes", async () => {
+  test("accepts keys with any characters, including ones that look like routes", async () => {
     const { client } = clientOnNode();
     const keys = [
       "a/b",
@@ -117,7 +117,7 @@ describe("keys", () => {
     }
   });
 
-  test("keys that no path can carry are refused here", async () => {
+  test("rejects keys that no URL can hold", async () => {
     const { client, network } = clientOnNode();
     for (const key of ["", ".", "..", "\ud800"]) {
       const refusal = { code: "invalid_request", facts: { outcome: "not_applied" } };
@@ -128,7 +128,7 @@ describe("keys", () => {
     expect(network.asked).toEqual([]);
   });
 
-  test("a stale read says how old it may be, of what is not there, too", async () => {
+  test("a stale read reports its staleness, even for a missing key", async () => {
     const { client, node } = clientOnNode();
     await client.set("name", 1);
     node.alter("range", { stalenessMs: 7 });
@@ -139,7 +139,7 @@ describe("keys", () => {
     expect(await client.page()).toMatchObject({ staleness_ms: null });
   });
 
-  test("a listing goes from page to page", async () => {
+  test("list iterates across pages", async () => {
     const { client, network } = clientOnNode();
     for (const key of ["b/2", "a", "b/1", "b/3", "c"]) await client.set(key, key);
     const found: unknown[] = [];
@@ -154,7 +154,7 @@ describe("keys", () => {
 });
 
 describe("writes", () => {
-  test("conditions: a revision, and absence", async () => {
+  test("ifRevision checks a revision or absence", async () => {
     const { client } = clientOnNode();
     await client.set("name", 1, { ifRevision: 0 });
     const late = client.set("name", 2, { ifRevision: 0 });
@@ -171,7 +171,7 @@ describe("writes", () => {
     expect(await client.delete("bytes", { ifRevision: 3 })).toMatchObject({ deleted: true });
   });
 
-  test("a condition that is no revision is refused, not left out", async () => {
+  test("rejects an invalid ifRevision instead of dropping it", async () => {
     const { client } = clientOnNode();
     await client.set("name", "old");
     for (const ifRevision of [Number.NaN, null as unknown as number, 0n as unknown as number]) {
@@ -181,7 +181,7 @@ describe("writes", () => {
     expect(await client.get("name")).toMatchObject({ value: "old" });
   });
 
-  test("each write bears a key of its own, or the one that it is given", async () => {
+  test("each write has a generated or a given idempotency key", async () => {
     const { client, node } = clientOnNode();
     await client.set("a", 1);
     await client.delete("a");
@@ -192,13 +192,13 @@ describe("writes", () => {
     expect(await client.get("a")).toMatchObject({ version: 1, value: 2 });
   });
 
-  test("a key that the runtime draws is one that the API takes", async () => {
+  test("the API accepts generated idempotency keys", async () => {
     const network = new FakeNetwork();
     const { fetch } = network.surroundings;
     const client = createClient({ endpoints: ["127.0.0.1:8081"], surroundings: { fetch } });
     const { randomUUID } = crypto;
     try {
-      // As in a page that came by plain HTTP.
+      // Simulates a page served over plain HTTP.
       Object.assign(crypto, { randomUUID: undefined });
       await client.set("a", 1);
       await client.set("a", 2);
@@ -214,7 +214,7 @@ describe("writes", () => {
 });
 
 describe("the cluster", () => {
-  test("status, log, snapshot", async () => {
+  test("status, log and snapshot return their results", async () => {
     const { client, node } = clientOnNode();
     await client.set("name", "balsa");
     expect(await client.status()).toMatchObject({ cluster_id: "c0ffee", quorum: { needed: 1 } });
@@ -231,7 +231,7 @@ describe("the cluster", () => {
     expect(await client.snapshot()).toEqual({ node: 1, index, term: 1, bytes: expect.any(Number) });
   });
 
-  test("members come, move, are promoted and go; another leads", async () => {
+  test("adds, moves, promotes and removes members, and transfers leadership", async () => {
     const { client, node } = clientOnNode({ nodes: 3 });
     const { members } = client;
     const newcomer = node.cluster.addNode();
@@ -254,7 +254,7 @@ describe("the cluster", () => {
     expect((await client.transferLeadership()).leader_id).toBeWithin(1, 3);
   });
 
-  test("a backup streams, and says its revision", async () => {
+  test("backup returns a stream and its revision", async () => {
     const { client, node } = clientOnNode();
     await client.set("name", 1);
     const { bytes, pieces } = snapshotOf(foldOf(50));
@@ -265,28 +265,30 @@ describe("the cluster", () => {
   });
 });
 
-describe("what a client is told", () => {
+describe("client options", () => {
   const endpointsOf = (...endpoints: string[]) => createClient({ endpoints }).endpoints;
 
-  test("endpoints in their one spelling, each once", () => {
+  test("normalizes and deduplicates endpoints", () => {
     expect(
       endpointsOf("127.0.0.1:8081", " http://127.0.0.1:8081/", "HTTPS://kv.example", "[::1]:80"),
     ).toEqual(["http://127.0.0.1:8081", "https://kv.example", "http://[::1]"]);
   });
-  test("what is not an endpoint is refused at once", () => {
+  test("rejects an invalid endpoint immediately", () => {
     const wrong = ["", "http://", "a b", "ftp://a", "a:b:c", "host:1/path", "h:1?x", "h#"];
     for (const endpoint of wrong) {
       expect(() => endpointsOf(endpoint)).toThrow(`${JSON.stringify(endpoint)} is not an endpoint`);
     }
-    expect(() => endpointsOf("u:secret@h:1")).toThrow(/^an endpoint has no name or password: /);
+    expect(() => endpointsOf("u:secret@h:1")).toThrow(
+      /^an endpoint must not contain credentials: /,
+    );
     expect(() => endpointsOf()).toThrow("at least one endpoint");
-    // What a program without types has from its environment.
+    // JavaScript callers may pass an environment variable directly.
     const given = (endpoints: never) => () => createClient({ endpoints });
     expect(given("a:1,b:2" as never)).toThrow("endpoints must be a list");
     expect(given(undefined as never)).toThrow("endpoints must be a list");
     expect(given([undefined] as never)).toThrow("undefined is not an endpoint");
   });
-  test("timeouts from 1 ms to 5 minutes", async () => {
+  test("accepts timeouts from 1 ms to 5 minutes", async () => {
     const { client } = clientOnNode();
     for (const timeoutMs of [0, -1, Number.NaN, 300_001]) {
       await expect(client.status({ timeoutMs })).rejects.toThrow(RangeError);

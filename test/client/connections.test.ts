@@ -1,4 +1,4 @@
-/** What real connections do to a call: they break, stall, lead elsewhere or through a proxy. */
+/** Tests with real connections that break, stall, redirect or pass through a proxy. */
 import { afterEach, describe, expect, test } from "bun:test";
 import { type Client, createClient } from "../../src/client";
 import { realMs } from "../patience";
@@ -22,10 +22,10 @@ const outcomeOf = (call: Promise<unknown>) =>
     (error) => error.facts?.outcome ?? error,
   );
 
-describe("a write that a node took before it died has an unknown outcome", () => {
+describe("a write has an unknown outcome if the node dies after receiving it", () => {
   for (const [name, write] of Object.entries(writes)) {
-    test(`${name}: nobody listens afterwards`, async () => {
-      // The first answer leaves a connection behind, which the write uses again if it may.
+    test(`${name}: the node stays down`, async () => {
+      // The first response leaves an idle connection that the write could reuse.
       await using server = await rawServer((socket, request, { deafen }) => {
         if (request.startsWith("GET")) return socket.write(answerText(200, found));
         deafen();
@@ -37,7 +37,7 @@ describe("a write that a node took before it died has an unknown outcome", () =>
       expect(server.requests.length).toBe(2);
     });
 
-    test(`${name}: the node comes back, and refuses what it is sent again`, async () => {
+    test(`${name}: the node restarts and rejects the retry`, async () => {
       let isBack = false;
       await using server = await rawServer((socket, request) => {
         if (request.startsWith("GET")) return socket.write(answerText(200, found));
@@ -51,7 +51,7 @@ describe("a write that a node took before it died has an unknown outcome", () =>
     });
   }
 
-  test("a redirect is not followed: it may lead to anybody", async () => {
+  test("does not follow a redirect", async () => {
     await using other = await rawServer((socket) => socket.write(answerText(200, found)));
     const location = `http://${other.endpoint}/v1/kv/a`;
     await using server = await rawServer((socket) =>
@@ -68,7 +68,7 @@ describe("a write that a node took before it died has an unknown outcome", () =>
     expect(other.requests).toEqual([]);
   });
 
-  test("a caller who gives up while it is sent", async () => {
+  test("the caller aborts while it is being sent", async () => {
     const aborter = new AbortController();
     await using server = await rawServer((socket) => {
       socket.pause();
@@ -83,10 +83,10 @@ describe("a write that a node took before it died has an unknown outcome", () =>
   });
 });
 
-test("a server that speaks no HTTP is told at once", async () => {
+test("fails immediately if the server does not use HTTP", async () => {
   const gzip = "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-encoding: gzip\r\n";
   const answers: readonly (readonly [answer: string, said: string])[] = [
-    ["-ERR unknown command\r\n", "bytes that are no HTTP"],
+    ["-ERR unknown command\r\n", "a response that is not HTTP"],
     [`${gzip}content-length: 5\r\n\r\nhello`, "a body that cannot be decompressed"],
   ];
   for (const [answer, said] of answers) {
@@ -101,7 +101,7 @@ test("a server that speaks no HTTP is told at once", async () => {
   }
 });
 
-describe("a call ends when its time is up, wherever the answer stalls", () => {
+describe("a call times out wherever the response stalls", () => {
   const chunked = "transfer-encoding: chunked\r\n\r\n3\r\n{  \r\n";
   const stalls = {
     "before the head": "",
@@ -126,7 +126,7 @@ describe("a call ends when its time is up, wherever the answer stalls", () => {
     });
   }
 
-  test("within a backup", async () => {
+  test("in the middle of a backup", async () => {
     const head =
       "HTTP/1.1 200 OK\r\ncontent-type: application/octet-stream\r\nx-balsa-revision: 1\r\n";
     await using server = await rawServer((socket) => socket.write(head + chunked));
@@ -155,7 +155,7 @@ describe("with an HTTP proxy in the environment", () => {
     return proxy;
   };
 
-  test("a node on this machine is asked directly", async () => {
+  test("connects directly to a loopback node", async () => {
     await using proxy = await proxying();
     await using server = await rawServer((socket) => socket.write(answerText(200, found)));
     const client = createClient({ endpoints: [server.endpoint] });
@@ -163,11 +163,11 @@ describe("with an HTTP proxy in the environment", () => {
     expect(proxy.requests).toEqual([]);
   });
 
-  test("of another machine the proxy is named, without its password", async () => {
+  test("errors for a remote node name the proxy without its password", async () => {
     await using proxy = await proxying();
     const client = createClient({ endpoints: ["kv.example:8081"], timeoutMs: realMs(400) });
     const through = `http://kv.example:8081 through the proxy http://${proxy.endpoint}`;
-    await expect(client.get("a")).rejects.toThrow(`${through} does not answer as a node`);
+    await expect(client.get("a")).rejects.toThrow(`${through} did not respond like a Balsa node`);
     expect(proxy.requests.length).toBeGreaterThan(0);
   });
 });

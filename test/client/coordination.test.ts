@@ -6,7 +6,7 @@ import { FakeNetwork, failure } from "./fake-network";
 
 const [A, B] = ["http://a:1", "http://b:2"];
 
-test("who waits for a lock goes on after an outage that has outlasted the lease", async () => {
+test("a lock waiter continues after an outage longer than its TTL", async () => {
   const network = new FakeNetwork();
   const { backend, surroundings } = network;
   network.tell(A, "up", (request) => {
@@ -22,11 +22,11 @@ test("who waits for a lock goes on after an outage that has outlasted the lease"
   await expect(network.settle(unreachable)).rejects.toMatchObject({ code: "unreachable" });
 });
 
-describe("who waits for a lock", () => {
+describe("a lock waiter", () => {
   const isRenewal = ({ method, url }) => method === "PUT" || url.includes("/v1/leases/renew");
   const isForLock = ({ url }) => url.includes("/v1/locks/");
 
-  test("keeps its place while its renewals fail for longer than its lease lasts", async () => {
+  test("keeps its queue position while renewals fail for longer than the TTL", async () => {
     const network = new FakeNetwork();
     const { backend, surroundings } = network;
     const freeAtMs = 15_000;
@@ -44,7 +44,7 @@ describe("who waits for a lock", () => {
     expect(network.asked.filter((asked) => asked.includes("POST /v1/leases?"))).toHaveLength(1);
   });
 
-  test("soon asks another node where one hangs, though the lock may long be free", async () => {
+  test("fails over promptly when a node hangs", async () => {
     const network = new FakeNetwork();
     const { backend, surroundings } = network;
     network.tell(A, (request) =>
@@ -55,7 +55,7 @@ describe("who waits for a lock", () => {
     expect(network.now).toBeLessThan(11_000);
   });
 
-  test("does not ask the node that has just let its client wait", async () => {
+  test("avoids the node that has just timed out", async () => {
     const network = new FakeNetwork();
     network.tell(A, "frozen");
     const client = createClient({ endpoints: [A, B], surroundings: network.surroundings });
@@ -63,7 +63,7 @@ describe("who waits for a lock", () => {
     expect(network.now).toBeLessThan(3_000);
   });
 
-  test("begins no work with a lock that has ended while the program was stopped", async () => {
+  test("does not start work if the lock expired during a process suspension", async () => {
     const network = new FakeNetwork();
     const { backend, surroundings } = network;
     let stoppedMs = 0;
@@ -87,7 +87,7 @@ describe("who waits for a lock", () => {
   });
 });
 
-test("work that blocks the program for longer than its lock lasts is no success", async () => {
+test("lock fails if the work blocks the event loop for longer than the TTL", async () => {
   const network = new FakeNetwork();
   const { surroundings } = network;
   let blockedMs = 0;
@@ -104,7 +104,7 @@ test("work that blocks the program for longer than its lock lasts is no success"
   await expect(lockFor(15_000)).rejects.toMatchObject({ code: "lease_not_found" });
 });
 
-test("a lock that ends by itself after its work is a success", async () => {
+test("lock succeeds if the lease expires only after the work has finished", async () => {
   const network = new FakeNetwork();
   const { backend, surroundings } = network;
   const client = createClient({ endpoints: [A], surroundings });
@@ -123,7 +123,7 @@ describe("a lock", () => {
   afterAll(() => server.stop(true));
   const client = createClient({ endpoints: [server.url.origin] });
 
-  test("is held by one after the other, with tokens that grow", async () => {
+  test("has one holder at a time, with increasing fencing tokens", async () => {
     const tokens = [];
     let holders = 0;
     const work = async (token) => {
@@ -139,7 +139,7 @@ describe("a lock", () => {
     expect(node.items.size).toBe(0);
   });
 
-  test("is not waited for longer than wanted, and leaves nothing behind", async () => {
+  test("stops waiting after waitMs and leaves no state behind", async () => {
     await client.lock("a", async (token) => {
       const never = () => expect.unreachable();
       const held = { code: "lock_held", facts: { token, holder: expect.stringMatching(/^a\//) } };
@@ -162,12 +162,12 @@ describe("a lock", () => {
     });
   });
 
-  test("is released after the work, however long it would outlive a crash", async () => {
+  test("is released after the work, regardless of its TTL", async () => {
     await client.lock("a", () => {}, { ttlMs: 3_600_000 });
     expect(node.items.size).toBe(0);
   });
 
-  test("takes any value that can be stored, and refuses others by a rejection", async () => {
+  test("accepts any storable value and rejects others", async () => {
     const leaders = client.leaders("e");
     await leaders.next();
     const value = Uint8Array.of(1, 255);
@@ -179,7 +179,7 @@ describe("a lock", () => {
     await expect(client.lock("a", () => {}, { value: () => 1 })).rejects.toMatchObject(refused);
   });
 
-  test("that is lost tells the work, and is no success, whatever that makes of it", async () => {
+  test("aborts the work and fails when it is lost, whatever the work returns", async () => {
     const losing = (end) => async (_token, signal, key) => {
       await client.leases.revoke(`${Number.parseInt(key.slice(2), 16)}`);
       await new Promise((resolve) => signal.addEventListener("abort", resolve));
@@ -194,7 +194,7 @@ describe("a lock", () => {
     await Promise.all(locks);
   });
 
-  test("that somebody else has ended is no success, though its work heard nothing", async () => {
+  test("fails if another client revoked it, even if the work was not notified", async () => {
     const ends = {
       lease: async () => {
         const [lease] = (await client.leases.list()).items;
@@ -207,7 +207,7 @@ describe("a lock", () => {
     }
   });
 
-  test("of an election says who leads, to those who follow", async () => {
+  test("reports the leader of an election to observers", async () => {
     const leaders = client.leaders("e");
     expect((await leaders.next()).value).toBeNull();
     await client.elect(

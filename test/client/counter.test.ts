@@ -1,4 +1,4 @@
-/** Whatever the network does, an increment that returns has counted once. */
+/** A successful increment counts exactly once, despite network faults. */
 import { expect, test } from "bun:test";
 import { createClient } from "../../src/client";
 import { seededRandom } from "../seeded-random";
@@ -8,13 +8,13 @@ import { answerOf, type Behaviour, FakeNetwork, problem } from "./fake-network";
 const ENDPOINTS = ["http://a:1", "http://b:2", "http://c:3"];
 const CLIENTS = 3;
 const INCREMENTS_EACH = 10;
-/** What befalls the first requests to each endpoint; the later ones go well. */
+/** The faults of the first requests to each endpoint. Later requests succeed. */
 const MOODS = 200;
 
 const noLeader = () => answerOf(503, problem(503, "no_leader", { retryable: true }));
 const outcomeUnknown = () => answerOf(504, problem(504, "outcome_unknown", { outcome: "unknown" }));
 
-test("a counter stays exact while answers and requests get lost", async () => {
+test("a counter stays exact when requests and responses are lost", async () => {
   const { pick } = seededRandom("counter");
   const network = new FakeNetwork();
   const behaviours: readonly Behaviour[] = [
@@ -40,7 +40,7 @@ test("a counter stays exact while answers and requests get lost", async () => {
     value: { kind: "json", json: `${CLIENTS * INCREMENTS_EACH}` },
     version: CLIENTS * INCREMENTS_EACH,
   });
-  // The story was as bad as it was meant to be.
+  // Checks that the faults actually occurred.
   const sent = network.keysSent.filter((key) => key !== null);
   expect(sent.length).toBeGreaterThan(new Set(sent).size + 20);
 });

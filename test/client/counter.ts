@@ -1,7 +1,7 @@
-/** A counter that is kept by conditional writes alone, the way docs/client.md tells it. */
+/** A counter built on compare-and-swap, as described in docs/client.md. */
 import { type Client, isClientError } from "../../src/client";
 
-/** Adds one: reads, and writes on the condition that nobody was faster, until that holds. */
+/** Increments the counter, retrying until the compare-and-swap succeeds. */
 export async function increment(client: Client, key: string): Promise<void> {
   for (;;) {
     const found = await client.get(key);

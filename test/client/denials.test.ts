@@ -62,7 +62,7 @@ describe.each([
     }
   });
 
-  test("from one node alone, a registration stays", async () => {
+  test("a registration survives a denial from only one node", async () => {
     const { client, network, node } = clientOf(A, B);
     const registration = await network.settle(client.register("web/1", 1));
     network.tell(A, denied);

@@ -1,4 +1,4 @@
-/** One bad node does not hurt a client that knows healthy ones. */
+/** One failing node must not affect a client that has healthy endpoints. */
 import { describe, expect, test } from "bun:test";
 import { A, B, clientOf, saying } from "./three-endpoints";
 
@@ -102,7 +102,7 @@ test("a read that fails permanently everywhere tries each node once", async () =
   expect(askedOf()).toEqual([A, B]);
 });
 
-test("a caller with a deadline of its own leaves a node that hangs", async () => {
+test("a caller with its own deadline fails over from a hanging node", async () => {
   const { askedOf, client, network } = clientOf(A, B);
   network.tell(A, "frozen");
   const deadline = new AbortController();

@@ -1,20 +1,20 @@
-/** Endpoints that behave as told, in front of the API of a simulated node, on virtual time. */
+/** Scripted endpoints in front of a simulated node's API, on virtual time. */
 import type { Surroundings } from "../../src/client";
 import { type TestApiOptions, testApi } from "../api/asking";
 
-/** What becomes of a request. */
+/** The scripted outcome of a request. */
 export type Behaviour =
-  /** The node answers. */
+  /** The node responds. */
   | "up"
-  /** Nobody listens there. */
+  /** The connection is refused. */
   | "refused"
-  /** The node takes the request and never answers. */
+  /** The node accepts the request and never responds. */
   | "frozen"
-  /** The node has done what was asked, and the connection breaks before the answer. */
+  /** The node executes the request, and the connection breaks before the response. */
   | "answer lost"
-  /** The connection breaks before the node has got the request. */
+  /** The connection breaks before the node receives the request. */
   | "request lost"
-  /** Something else answers. */
+  /** Returns a custom response. */
   | ((request: Request) => Response | Promise<Response>);
 
 interface Timer {
@@ -22,20 +22,20 @@ interface Timer {
   readonly fire: () => void;
 }
 
-/** As Bun says it. */
+/** Builds an error in Bun's format. */
 export const failure = (code: string) => Object.assign(new TypeError(`${code}: told to`), { code });
 
-/** Every endpoint shares one node: what a follower forwards ends up in one place, too. */
+/** All endpoints share one node, just as followers forward to one leader. */
 export class FakeNetwork {
-  /** What was asked: `http://a:1 POST /set?timeout=1800ms`. */
+  /** The requests sent, such as `http://a:1 POST /set?timeout=1800ms`. */
   readonly asked: string[] = [];
   readonly headersSent: Readonly<Record<string, string>>[] = [];
-  /** How long each pause and each try was to last. */
+  /** The delay of each timer that was started. */
   readonly waitsMs: number[] = [];
   /** Set it before the first request. */
   backendOptions: TestApiOptions = {};
   private started: ReturnType<typeof testApi> | null = null;
-  /** What chance answers. */
+  /** The value that `random` returns. */
   chance = 0.5;
   private readonly queues = new Map<string, Behaviour[]>();
   private nowMs = 0;
@@ -70,7 +70,7 @@ export class FakeNetwork {
     this.started = testApi({ node: this.backend.node.restart() });
   }
 
-  /** The idempotency key that each request bore. */
+  /** The idempotency key of each request. */
   get keysSent(): readonly (string | null)[] {
     return this.headersSent.map((headers) => headers["idempotency-key"] ?? null);
   }
@@ -79,22 +79,22 @@ export class FakeNetwork {
     return this.nowMs;
   }
 
-  /** What the following requests to `endpoint` come to, one after the other; the last for ever. */
+  /** Scripts the outcomes of the next requests to `endpoint`. The last one repeats. */
   tell(endpoint: string, ...behaviours: readonly Behaviour[]): void {
     this.queues.set(endpoint, [...behaviours]);
   }
 
-  /** Has the program be stopped for so long: its timers fire late. */
+  /** Simulates a process suspension, after which timers fire late. */
   stop(ms: number): void {
     this.nowMs += ms;
   }
 
-  /** Resolves after `ms` of the network's time. */
+  /** Resolves after `ms` of virtual time. */
   passes(ms: number): Promise<void> {
     return new Promise((resolve) => this.surroundings.after(ms, resolve));
   }
 
-  /** Lets time pass whenever nothing else happens, until `promise` has come to its end. */
+  /** Advances virtual time whenever the network is idle, until `promise` settles. */
   async settle<T>(promise: Promise<T>): Promise<T> {
     let isOver = false;
     const end = () => {
@@ -111,7 +111,7 @@ export class FakeNetwork {
 
   private jump(): void {
     const [next] = this.timers.toSorted((a, b) => a.dueMs - b.dueMs);
-    // A file or a stream is at work: time has nothing to do with that.
+    // Virtual time must not advance during real file or stream I/O.
     if (next === undefined) return;
     this.timers = this.timers.filter((other) => other !== next);
     this.nowMs = Math.max(this.nowMs, next.dueMs);
@@ -121,7 +121,7 @@ export class FakeNetwork {
   private async fetch(url: string, init: RequestInit): Promise<Response> {
     const { origin, pathname, search } = new URL(url);
     this.asked.push(`${origin} ${init.method ?? "GET"} ${pathname}${search}`);
-    // A node of a test is known as localhost, whatever the endpoint is called.
+    // The test node accepts only localhost, regardless of the endpoint's name.
     const { signal } = init;
     const request = new Request(`http://localhost${pathname}${search}`, init);
     this.headersSent.push(Object.fromEntries(request.headers));
@@ -143,7 +143,7 @@ export class FakeNetwork {
     }
   }
 
-  /** The body of a node that is at work while it is read: no time passes meanwhile. */
+  /** Wraps a response body so that virtual time does not advance while it is read. */
   private working({ body }: Response): ReadableStream {
     const reader = body?.getReader();
     return new ReadableStream({
@@ -174,7 +174,7 @@ const never = (signal: AbortSignal | null): Promise<Response> =>
     signal?.addEventListener("abort", abort);
   });
 
-/** An answer of another making. */
+/** Builds a custom response. */
 export const answerOf = (
   status: number,
   body: unknown,
@@ -185,7 +185,7 @@ export const answerOf = (
     headers: { "content-type": "application/problem+json", ...headers },
   });
 
-/** A problem as a node words it. */
+/** Builds a problem response in a node's format. */
 export const problem = (status: number, code: string, more: object = {}) => ({
   type: `urn:balsa:problem:${code}`,
   title: code,

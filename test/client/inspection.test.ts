@@ -1,4 +1,4 @@
-/** Following what machines do: through broken streams, from node to node. */
+/** Tests of following transitions across broken streams and nodes. */
 import { describe, expect, test } from "bun:test";
 import { createClient, type Followed, type FollowOptions } from "../../src/client";
 import { answerOf, FakeNetwork, problem } from "./fake-network";
@@ -6,7 +6,7 @@ import { streaming, told, transition } from "./scripted-stream";
 
 const [A, B] = ["http://a:1", "http://b:2"] as const;
 
-/** What is heard until `count` things were told, in words. */
+/** Collects the first `count` events as text. */
 async function hear(network: FakeNetwork, count: number, options: FollowOptions = {}) {
   const { surroundings } = network;
   const client = createClient({ endpoints: [A, B], surroundings, timeoutMs: 3_000 });
@@ -36,8 +36,8 @@ function inWords(followed: Followed): string {
   }
 }
 
-describe("following", () => {
-  test("hears what is told, however it is cut into pieces", async () => {
+describe("inspection.follow", () => {
+  test("parses events regardless of chunk boundaries", async () => {
     const network = new FakeNetwork();
     const text = `: beat\n\n${told(transition(1, 5, 10))}${told(transition(1, 6, 11))}`;
     network.tell(A, streaming(1, [...text], "is silent"));
@@ -45,17 +45,17 @@ describe("following", () => {
     expect(network.headersSent[0]).toMatchObject({ accept: "text/event-stream" });
   });
 
-  test("asks for a machine, and from a number on", async () => {
+  test("sends the machine filter and the first sequence number", async () => {
     const network = new FakeNetwork();
     network.tell(A, streaming(1, [told(transition(1, 5, 10))]), "refused");
     network.tell(B, streaming(2, [told(transition(2, 9, 11))], "is silent"));
     await hear(network, 5, { machine: "replicator/2", from: 5 });
     expect(network.asked[0]).toEndWith("/v1/inspect/transitions?machine=replicator%2F2&from=5");
-    // The number was one of the first node's.
+    // The sequence number applies only to the first node.
     expect(network.asked.at(-1)).toEndWith("/v1/inspect/transitions?machine=replicator%2F2");
   });
 
-  test("a stream that breaks goes on with the other node, from where the story stood", async () => {
+  test("resumes on another node from the time at which the stream broke", async () => {
     const network = new FakeNetwork();
     const first = [transition(1, 5, 10), transition(1, 6, 20)].map(told);
     const others = [transition(2, 90, 9), transition(2, 91, 20), transition(2, 92, 21)].map(told);
@@ -70,14 +70,14 @@ describe("following", () => {
       "2:92",
       "lost http://b:2: the stream ended",
       "opened 1",
-      // Back with a node that was heard before: behind what it told last, whatever the clocks say.
+      // On a node seen before, it resumes after the last sequence number, regardless of clocks.
       "1:7",
     ]);
     const resumed = network.headersSent.map((headers) => headers["last-event-id"] ?? null);
     expect(resumed).toEqual([null, null, "6"]);
   });
 
-  test("a gap and an end are told", async () => {
+  test("reports gap and end events", async () => {
     const network = new FakeNetwork();
     const gap = `event: gap\ndata: {"from":59,"first_seq":400}\n\n`;
     const end = `event: end\ndata: {"code":"shutting_down","says":"this node is going"}\n\n`;
@@ -91,19 +91,19 @@ describe("following", () => {
     ]);
   });
 
-  test("a node that is silent is left, though its connection stands", async () => {
+  test("leaves an idle node although the connection is open", async () => {
     const network = new FakeNetwork();
     network.tell(A, streaming(1, [": beat\n\n"], "is silent"));
     network.tell(B, streaming(2, [], "is silent"));
     expect(await hear(network, 3)).toEqual([
       "opened 1",
-      "lost http://a:1: nothing was heard for 15 s",
+      "lost http://a:1: no data was received for 15 s",
       "opened 2",
     ]);
     expect(network.now).toBeGreaterThanOrEqual(15_000);
   });
 
-  test("one who listens no more leaves no connection behind", async () => {
+  test("closes the connection when the consumer stops", async () => {
     const network = new FakeNetwork();
     const requests: Request[] = [];
     network.tell(A, (request) => {
@@ -120,7 +120,7 @@ describe("following", () => {
     }
   });
 
-  test("while nobody answers it says so, and tries on", async () => {
+  test("reports failures and keeps retrying while no node responds", async () => {
     const network = new FakeNetwork();
     network.tell(A, "refused");
     network.tell(B, "refused");
@@ -129,14 +129,14 @@ describe("following", () => {
     expect(network.now).toBeGreaterThan(3 * 2_000);
   });
 
-  test("what no try will better is an error", async () => {
+  test("throws on a permanent error", async () => {
     const network = new FakeNetwork();
     network.tell(A, () => answerOf(410, problem(410, "compacted")));
     await expect(hear(network, 1, { from: 1 })).rejects.toMatchObject({ code: "compacted" });
   });
 });
 
-test("machines, transitions, chart, live and why come as the routes tell them", async () => {
+test("machines, transitions, chart, live and why return the API's responses", async () => {
   const network = new FakeNetwork();
   const { surroundings } = network;
   const { inspection } = createClient({ endpoints: [A], surroundings });

@@ -18,7 +18,7 @@ describe("a lease", () => {
     return { client, lease, network, passes: (ms) => network.settle(after(ms)) };
   };
 
-  test("renews itself until it is ended, and its keys end with it", async () => {
+  test("renews itself until it is revoked, which deletes its keys", async () => {
     const { client, lease, network, passes } = await begin();
     await network.settle(client.set("a", { at: 1 }, { lease: lease.id }));
     await network.settle(client.set("b", "text", { lease: lease.id }));
@@ -31,7 +31,7 @@ describe("a lease", () => {
     expect(network.backend.node.items.size).toBe(0);
   });
 
-  test("is lost a little before the nodes end it, where none of them answers", async () => {
+  test("is reported lost shortly before it expires if no node responds", async () => {
     const { lease, network, passes } = await begin();
     await passes(2_900);
     for (const endpoint of [A, B]) network.tell(endpoint, "refused");
@@ -41,7 +41,7 @@ describe("a lease", () => {
     expect(lease.signal.reason).toMatchObject({ code: "lease_not_found" });
   });
 
-  test("shares its renewals with the others of its program", async () => {
+  test("is renewed in a batch with the client's other leases", async () => {
     const { client, lease, network, passes } = await begin();
     const granting = Array.from({ length: 20 }, () => client.lease({ ttlMs: 9_000 }));
     const others = await network.settle(Promise.all(granting));
@@ -50,7 +50,7 @@ describe("a lease", () => {
     expect([lease, ...others].some(({ signal }) => signal.aborted)).toBe(false);
   });
 
-  test("is renewed alone by nodes that take no more, or refuse another one", async () => {
+  test("is renewed individually if the node rejects the batch", async () => {
     const { lease, network, passes } = await begin();
     for (const [status, code] of [
       [405, "method_not_allowed"],
@@ -70,13 +70,13 @@ describe("a lease", () => {
     }
   });
 
-  test("may last for a month", async () => {
+  test("can have a TTL of a month", async () => {
     const { client, network } = await begin();
     const ttl_ms = 30 * 86_400_000;
     expect(await network.settle(client.leases.grant(ttl_ms))).toMatchObject({ ttl_ms });
   });
 
-  test("is lost at once where the nodes know nothing of it", async () => {
+  test("is lost immediately on lease_not_found", async () => {
     const { client, lease, network, passes } = await begin();
     await network.settle(client.leases.revoke(lease.id));
     await passes(3_100);
@@ -92,7 +92,7 @@ describe("a registration", () => {
     return { client, network, registration, node: network.backend.node };
   };
 
-  test("outlasts an outage, in which no lease ends", async () => {
+  test("survives an outage", async () => {
     const { client, network, node, registration } = await begin();
     const lease = node.items.get("web/1").lease;
     network.tell(A, "refused");
@@ -112,7 +112,7 @@ describe("a registration", () => {
     expect(node.items.size).toBe(0);
   });
 
-  test("is made anew where its lease has ended, as while the program was stopped", async () => {
+  test("is restored after its lease expires during a process suspension", async () => {
     const { client, network, node, registration } = await begin();
     const endLease = async () => {
       const [{ lease }] = (await network.settle(client.leases.list())).items;
@@ -144,7 +144,7 @@ describe("a registration", () => {
     await network.settle(registration.end());
   });
 
-  test("ends within its timeout while a change of its value hangs", async () => {
+  test("end returns within its timeout while an update hangs", async () => {
     const { network, registration } = await begin();
     network.tell(A, "frozen");
     const set = registration.set({ port: 81 });
@@ -153,7 +153,7 @@ describe("a registration", () => {
     expect(network.now).toBeLessThanOrEqual(600);
   });
 
-  test("that is refused leaves nothing behind", async () => {
+  test("leaves no state behind if it is rejected", async () => {
     const { client, network } = await begin();
     for (const [key, value] of Object.entries({ a: () => 1, ".": 1 })) {
       const refused = network.settle(client.register(key, value));

@@ -1,4 +1,4 @@
-/** A holder learns that its lock is lost, and cleanup does not hold up a call that has failed. */
+/** A holder is notified when its lock is lost, and cleanup does not delay a failed call. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
 import { testApi } from "../api/asking";
@@ -39,7 +39,7 @@ describe("a holder's signal", () => {
     await until(() => node.watchCount === 0);
   });
 
-  test("aborts for each of more locks than are watched", async () => {
+  test("aborts even when more locks are held than can be watched", async () => {
     let holders = 0;
     const work = (_token, signal) => {
       holders++;
@@ -76,7 +76,7 @@ describe("a holder's signal", () => {
 
 describe.each(["refused", "frozen"])("when the node is %s after the grant", (outage) => {
   const ttlMs = 60_000;
-  /** The node answers so many requests, and the signal aborts after a second. */
+  /** The node serves this many requests, and the signal aborts after a second. */
   function outageAfter(requests) {
     const network = new FakeNetwork();
     network.tell(A, ...Array(requests).fill("up"), outage);
@@ -94,14 +94,14 @@ describe.each(["refused", "frozen"])("when the node is %s after the grant", (out
     expect(network.now).toBeLessThanOrEqual(1_500);
   });
 
-  test("a wait ends soon after its time", async () => {
+  test("a lock wait returns soon after waitMs", async () => {
     const { client, codeOf, network } = outageAfter(1);
     const code = await codeOf(client.lock("job", () => {}, { ttlMs, waitMs: 2_000 }));
     expect(["unreachable", "no_answer"]).toContain(code);
     expect(network.now).toBeLessThanOrEqual(5_500);
   });
 
-  test("register ends soon after its timeout", async () => {
+  test("register returns soon after its timeout", async () => {
     const { client, codeOf, network } = outageAfter(1);
     const code = await codeOf(client.register("job", "value", { timeoutMs: 4_000, ttlMs }));
     expect(["unreachable", "no_answer"]).toContain(code);

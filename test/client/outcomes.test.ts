@@ -1,9 +1,9 @@
-/** What became of a write, all its tries considered: it happens once, and what is said is true. */
+/** A retried write is applied at most once, and its reported outcome covers all attempts. */
 import { describe, expect, test } from "bun:test";
 import { A, B, C, clientOf, noLeader } from "./three-endpoints";
 
 describe("exactly once", () => {
-  test("a write whose answer was lost is sent again under its key: it happened once", async () => {
+  test("a write is retried with the same idempotency key after a lost response", async () => {
     const { client, network, node } = clientOf(A, B);
     network.tell(A, "answer lost");
     expect(await network.settle(client.set("name", 1))).toMatchObject({ revision: 1 });
@@ -15,7 +15,7 @@ describe("exactly once", () => {
     expect(network.keysSent.slice(2)).toEqual(["key-2", "key-2"]);
   });
 
-  test("a conditional write whose answer was lost succeeds, and does not meet itself", async () => {
+  test("a retried conditional write does not conflict with its own first attempt", async () => {
     const { client, network } = clientOf(A, B);
     network.tell(A, "answer lost");
     expect(await network.settle(client.set("name", 1, { ifRevision: 0 }))).toMatchObject({
@@ -23,19 +23,19 @@ describe("exactly once", () => {
     });
   });
 
-  test("a refusal after a lost answer says nothing of the first try: unknown", async () => {
+  test("a rejection after a lost response reports an unknown outcome", async () => {
     const { client, network } = clientOf(A, B);
     network.tell(A, "answer lost", "refused");
     network.tell(B, noLeader);
     const late = network.settle(client.set("name", 1));
     await expect(late).rejects.toMatchObject({
       code: "outcome_unknown",
-      message: "it is no_leader; an earlier try may have been applied",
+      message: "it is no_leader; an earlier attempt may have been applied",
       facts: { outcome: "unknown", retryable: false, idempotencyKey: "key-1", endpoint: B },
     });
   });
 
-  test("what the state decided under the key holds for every try", async () => {
+  test("a cached result is final for all attempts", async () => {
     const { client, network } = clientOf(A, B);
     network.tell(A, "request lost");
     await network.settle(client.set("name", 0, { idempotencyKey: "before" }));
@@ -48,7 +48,7 @@ describe("exactly once", () => {
     });
   });
 
-  test("nobody ever took it: not applied", async () => {
+  test("a write that no node accepted reports not_applied", async () => {
     const { client, network } = clientOf(A, B);
     network.tell(A, "refused");
     network.tell(B, noLeader);
@@ -58,7 +58,7 @@ describe("exactly once", () => {
     });
   });
 
-  test("with the key of a write that stayed unknown its outcome is found out", async () => {
+  test("reusing the idempotency key resolves an unknown outcome", async () => {
     const { client, network, node } = clientOf(A);
     network.tell(A, "answer lost", "refused");
     const error = await network.settle(client.set("name", 1).catch((thrown: unknown) => thrown));
@@ -69,8 +69,8 @@ describe("exactly once", () => {
   });
 });
 
-describe("changes of the cluster happen once", () => {
-  test("sent again only where nothing can have happened", async () => {
+describe("cluster changes are applied at most once", () => {
+  test("retries only if the change was certainly not applied", async () => {
     const { askedOf, client, network } = clientOf(A, B, C);
     network.tell(A, "refused");
     network.tell(B, "up", noLeader);
@@ -79,7 +79,7 @@ describe("changes of the cluster happen once", () => {
     expect(askedOf()).toEqual([A, B, B, C, C]);
   });
 
-  test("a lost answer is told, not asked for again", async () => {
+  test("reports a lost response instead of retrying", async () => {
     const { askedOf, client, network } = clientOf(A, B);
     network.tell(A, "up", "answer lost");
     await expect(network.settle(client.members.remove(1))).rejects.toMatchObject({
@@ -97,7 +97,7 @@ describe("the caller's signal", () => {
     return aborter.signal;
   };
 
-  test("ends a call under way, whose write may have left", async () => {
+  test("aborts an in-flight write with an unknown outcome", async () => {
     const { client, network } = clientOf(A, B);
     network.tell(A, "frozen");
     await expect(client.set("name", 1, { signal: abortSoon() })).rejects.toMatchObject({
@@ -110,7 +110,7 @@ describe("the caller's signal", () => {
     });
   });
 
-  test("ends a pause, with what the tries before it came to", async () => {
+  test("aborts a backoff and reports the outcome of earlier attempts", async () => {
     const { client, network } = clientOf(A);
     network.tell(A, "refused");
     await expect(client.set("name", 1, { signal: abortSoon() })).rejects.toMatchObject({
@@ -124,7 +124,7 @@ describe("the caller's signal", () => {
     });
   });
 
-  test("lets nothing leave where it was given too late", async () => {
+  test("prevents sending if it is already aborted", async () => {
     const { client, network } = clientOf(A);
     await expect(client.set("name", 1, { signal: AbortSignal.abort() })).rejects.toMatchObject({
       code: "aborted",

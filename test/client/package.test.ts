@@ -1,4 +1,4 @@
-/** The client as others get it: the example of its page, and its code by itself. */
+/** Tests of the documented example and of the client bundle. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,7 +18,7 @@ afterAll(async () => {
   await server.stop(true);
 });
 
-test("the example of docs/client.md does what it says", async () => {
+test("the example in docs/client.md runs as documented", async () => {
   const [imported, ...code] = example.trim().split("\n");
   expect(imported).toBe('import { createClient, isClientError } from "balsa";');
   const script = [...code, 'await increment("visits");', 'await increment("visits");'].join("\n");
@@ -33,7 +33,7 @@ test("the example of docs/client.md does what it says", async () => {
   expect(await here().get("visits")).toMatchObject({ value: 2, version: 2 });
 });
 
-describe("bundled", () => {
+describe("the client bundle", () => {
   const bundle = join(folder, "client.mjs");
   let files: readonly string[] = [];
   beforeAll(async () => {
@@ -46,7 +46,7 @@ describe("bundled", () => {
     await Bun.write(bundle, text);
   });
 
-  test("it brings nothing of the server", () => {
+  test("contains no server code", () => {
     const brought = files.map((file) =>
       file.replace(/.*?(node_modules\/(@[^/]+\/)?[^/]+|src\/client|src\/.+).*/, "$1"),
     );
@@ -64,7 +64,7 @@ describe("bundled", () => {
     );
   });
 
-  test("it runs where there is no Bun", async () => {
+  test("runs without Bun", async () => {
     const script = [
       `import { createClient } from ${JSON.stringify(bundle)};`,
       `const client = createClient({ endpoints: ["127.0.0.1:1", "${server.url.host}"] });`,

@@ -1,7 +1,7 @@
-/** A server of one's own making on a real port: answers with bytes, or not at all. */
+/** A TCP server that responds with scripted bytes or not at all. */
 import { createServer, type Socket } from "node:net";
 
-/** The text of an answer in JSON. */
+/** Builds a raw HTTP response with a JSON body. */
 export function answerText(status: number, body: unknown, type = "application/json"): string {
   const text = JSON.stringify(body);
   const head = [`HTTP/1.1 ${status} Said`, `content-type: ${type}`, "x-balsa-node: 1"];
@@ -11,14 +11,14 @@ export function answerText(status: number, body: unknown, type = "application/js
 export interface RawServer {
   /** `host:port`. */
   readonly endpoint: string;
-  /** What came: `PUT /v1/kv/a`. */
+  /** The requests received, such as `PUT /v1/kv/a`. */
   readonly requests: string[];
-  /** Nobody listens any more; connections stay. */
+  /** Stops listening but keeps open connections. */
   deafen(): void;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** Calls `answer` for each request that arrives, with the first line of it. */
+/** Calls `answer` with the request line of each request. */
 export async function rawServer(
   answer: (socket: Socket, request: string, server: RawServer) => void,
 ): Promise<RawServer> {

@@ -1,4 +1,4 @@
-/** The recipes of docs/coordination.md, run as they stand there. */
+/** Runs the recipes of docs/coordination.md unchanged. */
 import { afterAll, beforeEach, expect, spyOn, test } from "bun:test";
 import { createClient, isClientError } from "../../src/client";
 import { testApi } from "../api/asking";
@@ -23,7 +23,7 @@ beforeEach(() => {
 
 const AsyncFunction = (async () => {}).constructor as FunctionConstructor;
 
-/** Runs a recipe; answers what it logs, and what it defines by the name `wanted`. */
+/** Runs a recipe, and returns its log output and its definition of `wanted`. */
 function run(name: string, { wanted = "undefined", ...given }: Record<string, unknown> = {}) {
   const logged: unknown[][] = [];
   const code = `${recipes.get(name)}\nreturn { defined: ${wanted} };`;
@@ -48,7 +48,7 @@ const until = async (isSo: () => boolean) => {
   while (!isSo()) await Bun.sleep(2);
 };
 
-test("services are found while they live", async () => {
+test("the service discovery recipe finds running services", async () => {
   const registration = (await run("register", { wanted: "registration" }).ended).defined;
   const { logged: found } = run("discover");
   await until(() => found.length === 1);
@@ -60,7 +60,7 @@ test("services are found while they live", async () => {
   expect(found).toEqual([[[one]], [[one, two]], [[two]]]);
 });
 
-test("one scheduler works at a time, and one backup", async () => {
+test("the election and lock recipes run one scheduler and one backup at a time", async () => {
   const tokens: unknown[] = [];
   run("elect", { runJobs: (token: unknown) => tokens.push(token), setTimeout: () => {} });
   await until(() => tokens.length === 1);
@@ -70,7 +70,7 @@ test("one scheduler works at a time, and one backup", async () => {
   expect(begun[0]?.token).toBeGreaterThan(Number(tokens[0]));
 });
 
-test("a report is written by the holder of its lock alone", async () => {
+test("the fencing recipe lets only the lock holder write the report", async () => {
   await run("fence", { makeReport: () => "first" }).ended;
   const makeReport = async () => {
     const [lease] = (await client.leases.list()).items;
@@ -81,9 +81,9 @@ test("a report is written by the holder of its lock alone", async () => {
   expect((await client.get("reports/latest"))?.value).toBe("first");
 });
 
-test("configuration is loaded again when it has changed", async () => {
+test("the configuration recipe reloads after a change", async () => {
   await client.set("config", { users: 1 });
-  // What has happened since may not be kept.
+  // Later changes may have been compacted.
   await client.compact((await client.set("other", 1)).revision);
   const { logged } = run("configuration");
   await until(() => logged.length === 1);
@@ -92,7 +92,7 @@ test("configuration is loaded again when it has changed", async () => {
   expect(logged.flat()).toEqual(["loaded", { users: 1 }, "loaded", { users: 2 }]);
 });
 
-test("calls above the limit are refused, however many come at once", async () => {
+test("the rate limit recipe rejects concurrent calls above the limit", async () => {
   const { defined: isAllowed } = await run("limit", { wanted: "isAllowed" }).ended;
   // A new minute begins a new count.
   const now = spyOn(Date, "now").mockReturnValue(Date.now());
@@ -102,7 +102,7 @@ test("calls above the limit are refused, however many come at once", async () =>
   expect((await client.leases.list()).items.some(({ key_count }) => key_count === 1)).toBe(true);
 });
 
-test("each job of a queue is taken by one worker, in turn", async () => {
+test("the queue recipe gives each job to one worker, in order", async () => {
   const { defined } = await run("queue", { wanted: "{ add, take }" }).ended;
   const { add, take } = defined as { add(job: string): Promise<void>; take(): Promise<unknown> };
   const workers = [take(), take(), take()];
@@ -111,7 +111,7 @@ test("each job of a queue is taken by one worker, in turn", async () => {
   expect(node.items.size).toBe(0);
 });
 
-test("each job is done once, by a worker that lives to delete it", async () => {
+test("the worker recipe runs each job once if no worker dies", async () => {
   const { work } = (await run("worker", { wanted: "{ work }" }).ended).defined;
   for (const job of ["a", "b", "c"]) await client.set(`jobs/${job}`, job);
   const done: unknown[] = [];

@@ -21,7 +21,7 @@ test("accepts the log of the first release, which has no took_effect and no reas
   expect(items).toEqual([{ ...entry, took_effect: null, reason: null }]);
 });
 
-test("accepts fields and words that a later release adds", async () => {
+test("accepts fields and enum values that a later release adds", async () => {
   const item = { ...entry, took_effect: false, reason: "over_quota", account: "worker" };
   const page = { ...logOf(item), extra: [1] };
   expect(await respondingWith(page).log()).toEqual(page);

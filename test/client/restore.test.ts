@@ -1,4 +1,4 @@
-/** Loops that promise to continue survive when another cluster replaces theirs. */
+/** Long-running calls continue after a restore replaces the cluster. */
 import { describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
 import { KnownCluster } from "../../src/client/known-cluster";
@@ -26,7 +26,7 @@ describe.each([
   async function begin() {
     const { client, network } = clientOf(A, B, C);
     const [old, restored] = [clusterOf("old"), clusterOf("restored")];
-    // The client has met the old cluster at every endpoint.
+    // The client has reached the old cluster at every endpoint.
     for (const up of [B, C, A]) {
       for (const at of [A, B, C]) network.tell(at, at === up ? old.behaviour : "refused");
       await network.settle(client.status());
@@ -40,7 +40,7 @@ describe.each([
     return { client, network, old, restore, restored };
   }
 
-  /** Has another call of the client move on to the new cluster first. */
+  /** Makes the client adopt the new cluster through another call first. */
   async function adopt({ client, network }) {
     while (client.clusterId !== "restored") await network.settle(client.status().catch(() => {}));
   }

@@ -2,7 +2,7 @@
 import type { Transition } from "../../src/client";
 import { failure } from "./fake-network";
 
-/** A transition of `node`, which happened at `wallMs`. */
+/** Builds a transition of `node` at `wallMs`. */
 export const transition = (
   node: number,
   seq: number,
@@ -23,11 +23,11 @@ export const transition = (
   ...more,
 });
 
-/** As an event of a stream. */
+/** Formats a server-sent event. */
 export const told = (item: Transition): string =>
   `id: ${item.seq}\nevent: transition\ndata: ${JSON.stringify(item)}\n\n`;
 
-/** A stream of these pieces, which then ends, breaks, or is silent until it is hung up. */
+/** Builds a stream of these chunks that then closes, breaks or stays idle until aborted. */
 export const streaming =
   (node: number, pieces: readonly string[], then: "ends" | "breaks" | "is silent" = "ends") =>
   (request: Request): Response => {

@@ -1,8 +1,8 @@
-/** Watches that begin with the keys as they are. */
+/** Tests of watches with `initial`. */
 import { expect, test } from "bun:test";
 import { A, clientOf } from "./three-endpoints";
 
-test("the initial state of an empty store has no key that is set while it is read", async () => {
+test("the initial state of an empty store excludes keys set during the read", async () => {
   const { client, network } = clientOf(A);
   const answerThenWrite = async (request: Request) => {
     const response = await network.backend.api.handle(request);

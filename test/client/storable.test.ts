@@ -1,4 +1,4 @@
-/** What a client stores, and what it refuses because JSON would change it. */
+/** Tests of which values the client stores, and which it rejects because JSON would change them. */
 import { describe, expect, test } from "bun:test";
 import { type Client, createClient, JsonText } from "../../src/client";
 import { FakeNetwork } from "./fake-network";
@@ -9,7 +9,7 @@ function clientOnMap() {
   return { network, client: createClient({ endpoints: ["127.0.0.1:8081"], surroundings }) };
 }
 
-/** Programs hand over what their types do not know: rows of a database, answers of a library. */
+/** Bypasses the types, as values from a database or a library do. */
 const setAnything = (client: Client, value: unknown) =>
   client.set("k", value as Parameters<Client["set"]>[1]);
 
@@ -96,7 +96,7 @@ describe("a value that JSON would change is refused before anything is sent", ()
     });
   }
 
-  test("other arguments that cannot be sent as well", async () => {
+  test("as are other arguments that cannot be sent", async () => {
     const { client, network } = clientOnMap();
     const id = 4n as unknown as number;
     const calls: readonly (() => Promise<unknown>)[] = [
@@ -117,7 +117,7 @@ describe("a value that JSON would change is refused before anything is sent", ()
   });
 });
 
-describe("a value is stored as JSON.stringify means it", () => {
+describe("a value is stored as JSON.stringify serializes it", () => {
   const stored: readonly (readonly [name: string, value: unknown, kept: unknown])[] = [
     ["a Date as its text", { at: new Date(0) }, { at: "1970-01-01T00:00:00.000Z" }],
     ["an object with toJSON as what that gives", new URL("http://a/b"), "http://a/b"],
@@ -138,7 +138,7 @@ describe("a value is stored as JSON.stringify means it", () => {
     });
   }
 
-  test("a BigInt whose program has given it a toJSON", async () => {
+  test("a BigInt with a toJSON method", async () => {
     const { client } = clientOnMap();
     const prototype = BigInt.prototype as { toJSON?: () => string };
     prototype.toJSON = function () {
@@ -152,7 +152,7 @@ describe("a value is stored as JSON.stringify means it", () => {
     expect((await client.get("k"))?.value).toEqual({ id: "12" });
   });
 
-  test("as it was at the call, though the caller changes it before a second try", async () => {
+  test("even if the caller mutates it before a retry", async () => {
     const { client, network } = clientOnMap();
     for (const value of [new Uint8Array([1]), [1]]) {
       network.tell("http://127.0.0.1:8081", "request lost", "up");
@@ -166,7 +166,7 @@ describe("a value is stored as JSON.stringify means it", () => {
   });
 });
 
-test("JSON as text goes to the node as it is written, which judges every digit", async () => {
+test("JsonText is sent unchanged and validated by the node", async () => {
   const { client } = clientOnMap();
   await client.set("k", new JsonText(' {"a": [1, null]}'));
   expect((await client.get("k"))?.value).toEqual({ a: [1, null] });
@@ -176,9 +176,9 @@ test("JSON as text goes to the node as it is written, which judges every digit",
   });
 });
 
-test("a key that is no text is refused, as by programs without types", async () => {
+test("rejects a key that is not a string", async () => {
   const client = createClient({ endpoints: ["a:1"] });
-  const message = "the key is undefined; a key is a text";
+  const message = "the key is undefined; it must be a string";
   const refused = { code: "invalid_request", message };
   await expect(client.get(undefined as never)).rejects.toMatchObject(refused);
 });

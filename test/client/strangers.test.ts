@@ -1,4 +1,4 @@
-/** Other servers behind an endpoint: a log-in page, a gateway, another product, another cluster. */
+/** Tests of endpoints that lead to a login page, a gateway, another product or another cluster. */
 import { describe, expect, test } from "bun:test";
 import { type Client, createClient, type Surroundings } from "../../src/client";
 import { testApi } from "../api/asking";
@@ -82,30 +82,30 @@ const strangers: readonly (readonly [name: string, answer: Behaviour, described:
   ],
 ];
 
-describe("an answer of another server is no answer of a node", () => {
+describe("a response from a server other than Balsa", () => {
   for (const [name, answer, described] of strangers) {
     test(name, async () => {
       for (const [asked, ask] of calls) {
         const { client, network } = clientOf(A);
         network.tell(A, answer);
         const error = await network.settle(ask(client).catch((thrown: unknown) => thrown));
-        expect(String(error)).toContain(`${A} does not answer as a node of Balsa does: `);
+        expect(String(error)).toContain(`${A} did not respond like a Balsa node: `);
         expect(String(error)).toContain(described);
         expect({ asked, error }).toMatchObject({
           asked,
           error: {
             code: "unexpected_answer",
-            // Whoever answered may have passed a write on.
+            // That server may have forwarded the write.
             facts: { outcome: asked in writes ? "unknown" : null, endpoint: A },
           },
         });
-        // The page will still be there in a moment.
+        // A retry would get the same page.
         expect(network.asked.length).toBe(1);
       }
     });
   }
 
-  test("another endpoint may be a node", async () => {
+  test("causes a failover to another endpoint", async () => {
     const repeatable = ["set", "set of bytes", "delete", "snapshot"];
     for (const [asked, ask] of calls) {
       if (asked in writes && !repeatable.includes(asked)) continue;
@@ -117,7 +117,7 @@ describe("an answer of another server is no answer of a node", () => {
     }
   });
 
-  test("a web page is told of the flag that lets it read the answers of nodes", async () => {
+  test("suggests --allow-origin when CORS blocks a web page", async () => {
     for (const [asked, ask] of calls) {
       const network = new FakeNetwork();
       const modes: (string | undefined)[] = [];
@@ -126,7 +126,7 @@ describe("an answer of another server is no answer of a node", () => {
         pageOrigin: "http://app.example",
         fetch: async (url, init) => {
           modes.push(init.mode);
-          // A browser gives no reason, and hides what it has got.
+          // A browser hides both the response and the cause of the failure.
           if (init.mode !== "no-cors") throw new TypeError("Failed to fetch");
           return new Response(await (await network.surroundings.fetch(url, init)).bytes());
         },
@@ -147,7 +147,7 @@ describe("an answer of another server is no answer of a node", () => {
     }
   });
 
-  test("a gateway whose node is down is asked again, until the node is back", async () => {
+  test("is retried if it is a gateway error, until the node is back", async () => {
     const { client, network } = clientOf(A);
     const badGateway = () => answerOf(502, "<title>502 Bad Gateway</title>", html);
     network.tell(A, badGateway, badGateway, badGateway, "up");
@@ -159,13 +159,15 @@ describe("an answer of another server is no answer of a node", () => {
     });
   });
 
-  test("a proxy on the way is named", async () => {
+  test("names the proxy in the error", async () => {
     const network = new FakeNetwork();
     const surroundings = { ...network.surroundings, proxyOf: () => "http://proxy:3128" };
     const client = createClient({ endpoints: [A], surroundings });
     const through = `${A} through the proxy http://proxy:3128`;
     network.tell(A, () => answerOf(200, page, html));
-    await expect(client.get("name")).rejects.toThrow(`${through} does not answer as a node`);
+    await expect(client.get("name")).rejects.toThrow(
+      `${through} did not respond like a Balsa node`,
+    );
     network.tell(A, "refused");
     const refused = network.settle(client.get("name", { timeoutMs: 100 }));
     await expect(refused).rejects.toThrow(
@@ -174,7 +176,7 @@ describe("an answer of another server is no answer of a node", () => {
   });
 });
 
-/** The whole API of a node, whose answers `change` may alter. */
+/** Serves a node's API and passes each response through `change`. */
 const nodeOf =
   (cluster: string, change: (response: Response) => void = () => {}, nodes = 1) =>
   () => {
@@ -187,8 +189,8 @@ const nodeOf =
     return { behaviour, node };
   };
 
-describe("nodes of an earlier version, which do not name their cluster", () => {
-  test("every call takes their answers", async () => {
+describe("older nodes that send no cluster id", () => {
+  test("every call accepts their responses", async () => {
     const old = nodeOf("any", ({ headers }) => headers.delete("x-balsa-cluster"), 3);
     for (const [, ask] of calls) {
       const { client, network } = clientOf(A);
@@ -200,7 +202,7 @@ describe("nodes of an earlier version, which do not name their cluster", () => {
 });
 
 describe("a second cluster behind the endpoints", () => {
-  test("every call says so, and a write is not applied there", async () => {
+  test("every call reports it, and writes are not applied there", async () => {
     const message = `${B} belongs to cluster second, but ${A} to cluster first`;
     for (const [asked, ask] of calls) {
       const { client, network } = clientOf(A, B);
@@ -209,7 +211,7 @@ describe("a second cluster behind the endpoints", () => {
       network.tell(B, second.behaviour);
       await client.status();
       expect(client.clusterId).toBe("first");
-      // Twice, for it stays wrong.
+      // The error repeats on the second call.
       for (const _ of [1, 2]) {
         const error = await network.settle(ask(client).catch((thrown: unknown) => thrown));
         expect({ asked, error }).toMatchObject({
@@ -225,7 +227,7 @@ describe("a second cluster behind the endpoints", () => {
     }
   });
 
-  test("a write that it took all the same has an unknown outcome", async () => {
+  test("a write that it accepted anyway has an unknown outcome", async () => {
     const { client, network } = clientOf(A, B);
     network.tell(A, nodeOf("first")().behaviour, "refused");
     network.tell(B, () =>
@@ -242,7 +244,7 @@ describe("a second cluster behind the endpoints", () => {
     });
   });
 
-  test("a client goes on with a restored cluster after it has reported it", async () => {
+  test("a client reports a restored cluster once and then uses it", async () => {
     const { client, network } = clientOf(A, B, C);
     const first = nodeOf("first")();
     for (const endpoint of [A, B, C]) network.tell(endpoint, first.behaviour);
@@ -261,7 +263,7 @@ describe("a second cluster behind the endpoints", () => {
   test("a client never goes back to a cluster that another one has replaced", async () => {
     const { client, network } = clientOf(A);
     const [first, second] = [nodeOf("first")(), nodeOf("second")()];
-    // A load balancer before two clusters.
+    // Simulates a load balancer in front of two clusters.
     network.tell(A, first.behaviour, second.behaviour, first.behaviour);
     await client.status();
     const error = { code: "wrong_cluster", facts: { outcome: "not_applied" } };
@@ -270,7 +272,7 @@ describe("a second cluster behind the endpoints", () => {
     expect(client.clusterId).toBe("second");
   });
 
-  test("the next call goes on with the first cluster", async () => {
+  test("the next call uses the first cluster", async () => {
     const { client, network } = clientOf(A, B);
     const first = nodeOf("first")().behaviour;
     network.tell(A, first, noLeader, first);
@@ -283,7 +285,7 @@ describe("a second cluster behind the endpoints", () => {
   });
 });
 
-test("an answer about another key is none", async () => {
+test("rejects a response for a different key", async () => {
   const item = { key: "other", value: 1, create_revision: 1, mod_revision: 1, version: 1 };
   const answer = { ...item, revision: 1, term: 1, index: 1, deleted: true };
   for (const ask of [reads.get, reads.getStale, writes.set, writes.delete]) {

@@ -1,10 +1,10 @@
-/** A client of endpoints that behave as told. */
+/** A client with three scripted endpoints. */
 import { createClient } from "../../src/client";
 import { answerOf, FakeNetwork, problem } from "./fake-network";
 
 export const [A, B, C] = ["http://a:1", "http://b:2", "http://c:3"] as const;
 
-/** One with 10 s for a call and 2 s for a try; who is asked, in order. */
+/** Creates a client with 10 s per call and 2 s per attempt, and records the endpoints it tries. */
 export function clientOf(...endpoints: string[]) {
   const network = new FakeNetwork();
   const { surroundings } = network;
@@ -20,7 +20,7 @@ export function clientOf(...endpoints: string[]) {
   };
 }
 
-/** A problem that a node answers. */
+/** Builds a node's problem response. */
 export const saying =
   (status: number, code: string, more: object = {}, headers: Record<string, string> = {}) =>
   () =>

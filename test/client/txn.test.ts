@@ -13,7 +13,7 @@ interface Place {
   at: readonly (number | null)[];
 }
 
-test("a transaction takes and gives values as a program has them", async () => {
+test("a transaction encodes and decodes values", async () => {
   const { client } = clientOnMap();
   const bytes = new Uint8Array([0xff, 0]);
   const place: Place = { at: [1, null] };
@@ -42,7 +42,7 @@ test("a transaction takes and gives values as a program has them", async () => {
   ]);
 });
 
-test("a transaction happens once, though its answer is lost", async () => {
+test("a transaction is applied once even if its response is lost", async () => {
   const { client, network } = clientOnMap();
   network.tell("http://127.0.0.1:8081", "answer lost", "up");
   const answer = await network.settle(client.txn({ then: [{ set: "k", value: 1 }] }));
@@ -58,7 +58,7 @@ test("a value that JSON would change is refused before anything is sent", async 
   expect(network.asked).toEqual([]);
 });
 
-test("what was there before can be read until it is compacted", async () => {
+test("old revisions can be read until they are compacted", async () => {
   const { client } = clientOnMap();
   await client.set("k", "one");
   await client.delete("k");

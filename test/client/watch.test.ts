@@ -1,4 +1,4 @@
-/** Watching through broken streams, from node to node, without a gap. */
+/** Watches resume across broken streams and nodes without gaps. */
 import { describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
 import { answerOf, FakeNetwork, problem } from "./fake-network";
@@ -14,7 +14,7 @@ const told = (event, data) => `event: ${event}\ndata: ${JSON.stringify(data)}\n\
 const change = (revision, events, more = {}) => told("change", { revision, events, ...more });
 const progress = (revision) => told("progress", { revision });
 
-/** The first `count` revisions that are told, in words. */
+/** Collects the first `count` revisions as text. */
 async function hear(network, count, options = {}) {
   const { surroundings } = network;
   const client = createClient({ endpoints: [A, B], surroundings, timeoutMs: 3_000 });
@@ -32,7 +32,7 @@ const queriesOf = ({ asked }) =>
   asked.map((request) => /watch\?(.*)&timeout=\d+ms$/.exec(request)?.[1]);
 
 describe("a watch", () => {
-  test("goes on at another node behind what it has told, quiet times included", async () => {
+  test("resumes on another node after the last revision or progress notification", async () => {
     const network = new FakeNetwork();
     const first = [progress(3), change(5, [set("k", "a", 5)])];
     network.tell(A, streaming(1, first, "breaks"), streaming(1, [change(10, [set("k", "c", 10)])]));
@@ -44,7 +44,7 @@ describe("a watch", () => {
     expect(lost).toEqual(["the connection broke", "the stream ended"]);
   });
 
-  test("tells a revision once and whole, though a node dies within it", async () => {
+  test("emits a revision once and completely if a node dies while sending it", async () => {
     const network = new FakeNetwork();
     const parts = [change(5, [set("a", 1, 5)], { more: true }), change(5, [set("b", 2, 5)])];
     network.tell(A, streaming(1, parts.slice(0, 1), "breaks"));
@@ -55,7 +55,7 @@ describe("a watch", () => {
     expect(queriesOf(network)).toEqual([query, query]);
   });
 
-  test("has values as they were stored, and tells progress to those who ask", async () => {
+  test("decodes values, and emits progress notifications on request", async () => {
     const network = new FakeNetwork();
     const bytes = { ...set("k", "AQI=", 6), encoding: "base64" };
     const previous = { ...bytes, type: undefined };
@@ -69,7 +69,7 @@ describe("a watch", () => {
     await watch.return();
   });
 
-  test("ends at once when it is left while it waits for a change", async () => {
+  test("stops immediately if it is closed while waiting for a change", async () => {
     const network = new FakeNetwork();
     let isOpen = true;
     network.tell(A, (request) => {
@@ -87,7 +87,7 @@ describe("a watch", () => {
     expect(network.now).toBe(0);
   });
 
-  test("leaves a node that is silent, but not because its own reader is slow", async () => {
+  test("fails over from an idle node, but not because its consumer is slow", async () => {
     const network = new FakeNetwork();
     const { surroundings } = network;
     network.tell(A, streaming(1, [progress(4), progress(5)], "is silent"));
@@ -101,11 +101,11 @@ describe("a watch", () => {
     expect((await network.settle(watch.next())).value.revision).toBe(5);
     expect(lost).toEqual([]);
     expect((await network.settle(watch.next())).value.revision).toBe(6);
-    expect(lost).toEqual(["nothing was heard for 15 s"]);
+    expect(lost).toEqual(["no data was received for 15 s"]);
     await watch.return();
   });
 
-  test("ends where changes are lost, and says from where another can begin", async () => {
+  test("throws compacted with the oldest available revision", async () => {
     const end = { code: "compacted", says: "gone", compacted_revision: 9 };
     const network = new FakeNetwork();
     network.tell(A, streaming(1, [told("end", end)]));
@@ -115,7 +115,7 @@ describe("a watch", () => {
     await expect(hear(network, 1)).rejects.toMatchObject({ code: "compacted", facts });
   });
 
-  test("tells the state first, and again what has changed where changes are lost", async () => {
+  test("with initial emits the current keys, and the differences after compaction", async () => {
     const network = new FakeNetwork();
     const { backend, surroundings } = network;
     const end = { code: "compacted", says: "gone", compacted_revision: 9 };
@@ -154,7 +154,7 @@ describe("a watch", () => {
     expect(network.asked).toHaveLength(asked);
   });
 
-  test("does not begin where nobody answers, but survives it later", async () => {
+  test("fails to start if no node responds, but survives a later outage", async () => {
     const network = new FakeNetwork();
     network.tell(A, "refused");
     network.tell(B, "refused");

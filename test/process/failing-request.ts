@@ -1,4 +1,4 @@
-/** Preloaded, it lets an assertion fail in every request for the diagnosis of a node. */
+/** A preload script that makes an assertion fail in every request for a node's diagnostics. */
 import { assert } from "../../src/base/assert";
 import { Observatory } from "../../src/observe/observatory";
 

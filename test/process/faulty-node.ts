@@ -1,7 +1,6 @@
 /**
- * A node in which something breaks once SIGUSR2 comes: by the first argument every data sync of the
- * log, an assumption about the state that committed entries make, the value of a key in memory, or
- * the next value that is written.
+ * A node that injects a fault on SIGUSR2. The first argument selects what fails: every data sync of
+ * the log, an invariant of the applied state, a key's value in memory, or the next value written.
  */
 
 import { assert } from "../../src/base/assert";
@@ -29,7 +28,7 @@ process.on("SIGUSR2", () => {
 const { open } = DataDirectory.prototype;
 DataDirectory.prototype.open = function failing(name, options) {
   const file = open.call(this, name, options);
-  // Other files are synced too, and a failure of theirs would hide one that the log overlooks.
+  // Only the log's syncs fail, because a failure in another file would mask an ignored log error.
   if (fault !== "sync" || !name.startsWith("log-")) return file;
   const startDataSync = file.startDataSync.bind(file);
   file.startDataSync = (done) =>

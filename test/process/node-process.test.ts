@@ -1,4 +1,4 @@
-/** What a node owes to the process that it runs in: signals, its log, and its end. */
+/** Tests of a node's signal handling, log output and exit. */
 import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,7 +13,7 @@ import { EVENT_MS_MAX } from "../patience";
 import { runProgram } from "../run-program";
 
 for (const [program, ...args] of [["main.ts"], ["balsa.ts", "serve"]]) {
-  test(`SIGTERM while ${program} still loads ends it with exit code 0`, async () => {
+  test(`SIGTERM while ${program} is loading exits with 0`, async () => {
     const preload = join(import.meta.dir, "stopped-while-loading.ts");
     const command = [process.execPath, "--preload", preload, `src/${program}`, ...args];
     const child = Bun.spawn([...command, "--id", "1"], { cwd: projectRoot });
@@ -21,7 +21,7 @@ for (const [program, ...args] of [["main.ts"], ["balsa.ts", "serve"]]) {
   });
 }
 
-test("Ctrl-C in the first moment of balsa dev ends it before any node is started", async () => {
+test("an early Ctrl-C stops balsa dev before any node starts", async () => {
   const preload = join(import.meta.dir, "interrupted-early.ts");
   const data = mkdtempSync(join(tmpdir(), "balsa-"));
   const command = [process.execPath, "--preload", preload, "src/balsa.ts", "dev", "--data", data];
@@ -37,14 +37,14 @@ test("Ctrl-C in the first moment of balsa dev ends it before any node is started
 
 const isLinux = process.platform === "linux";
 
-/** What becomes of each node's log. */
+/** The ways in which each node's log fails. */
 const logs: readonly (readonly string[])[] = [
   bash(`exec "$@" 2>${isLinux ? "/dev/full" : "/dev/null"}`),
   bash('exec "$@" 2> >(true)'),
   bash('exec "$@" >&- 2>&- <&-'),
 ];
 
-test("nodes whose logs cannot be written serve on when one of them dies", () =>
+test("nodes with unwritable logs keep serving when one of them dies", () =>
   withCluster({ wrapper: (id) => logs[id - 1] ?? [] }, async (cluster) => {
     const leader = await cluster.leader();
     await leader.kill();
@@ -53,7 +53,7 @@ test("nodes whose logs cannot be written serve on when one of them dies", () =>
     expect(await Promise.all(others.map((node) => node.stop()))).toEqual([0, 0]);
   }));
 
-/** Opens connections that say no more than `said`; answers how many the node has closed since. */
+/** Opens connections that send only `said`, and counts how many the node has closed. */
 async function leakConnections(port: number, said: string): Promise<() => number> {
   let closed = 0;
   const socket = {
@@ -106,7 +106,7 @@ test("a compiled node starts and serves", async () => {
   }
 });
 
-/** What the node's latest start tells of the life before. */
+/** Returns how the previous run ended, as reported by the latest start. */
 const lifeBefore = (node: NodeProcess) =>
   eventually("the story of the start", EVENT_MS_MAX, async () => {
     const path = `http://127.0.0.1:${node.apiPort}/v1/inspect/transitions?machine=recovery`;
@@ -129,7 +129,7 @@ test("an assertion that fails in a request stops the node", () =>
     expect(await lifeBefore(node)).toBe("a failure");
   }));
 
-test("a start tells how the node ended before", async () => {
+test("a node reports at startup how its previous run ended", async () => {
   const cluster = new Cluster({ size: 1 });
   try {
     const node = cluster.node(1);
@@ -142,7 +142,7 @@ test("a start tells how the node ended before", async () => {
 
     node.start();
     expect(await lifeBefore(node)).toBe("a failure");
-    // Other systems do not say whether a process is to outlive its terminal.
+    // Other systems do not report whether SIGHUP is ignored.
     node.signal(isLinux ? "SIGHUP" : "SIGTERM");
     expect(await node.exitCode(EVENT_MS_MAX)).toBe(0);
     node.start();

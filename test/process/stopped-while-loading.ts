@@ -1,10 +1,10 @@
-/** Preloaded, it sends SIGTERM to the process while that loads the program of a node. */
+/** A preload script that sends SIGTERM while the node program is loading. */
 Bun.plugin({
   name: "stop while loading",
   setup(build) {
     build.onLoad({ filter: /\/src\/program\/node-program\.ts$/ }, () => {
       process.kill(process.pid, "SIGTERM");
-      // Never done: the process ends by the signal or not at all.
+      // Never resolves, so only the signal can end the process.
       return new Promise(() => {});
     });
   },

@@ -12,7 +12,7 @@ function configOf(args: readonly string[], environment: Record<string, string> =
   return invocation.config;
 }
 
-/** The message of the error that a command line meets. */
+/** Returns the error message for an invalid command line. */
 function refusalOf(args: readonly string[], environment: Record<string, string> = {}): string {
   try {
     readInvocation(args, environment);
@@ -28,7 +28,7 @@ function refusalOf(args: readonly string[], environment: Record<string, string> 
 }
 
 describe("a command line", () => {
-  test("of docs/configuration.md", () => {
+  test("from docs/configuration.md parses as documented", () => {
     const page = readPage("docs/configuration.md");
     const [, shown = ""] = /balsa serve (.+?)\n```/s.exec(page) ?? [];
     const given = shown.replace(/["\\]/g, "").split(/\s+/);
@@ -61,7 +61,7 @@ describe("a command line", () => {
     });
   });
 
-  test("of balsa serve without any flag founds a cluster of one node", () => {
+  test("for balsa serve without flags creates a single-node cluster", () => {
     expect(configOf(withSingleNode([], { BALSA_ID: "" }))).toMatchObject({
       nodeId: nodeId(1),
       founders: [{ id: nodeId(1), peerAddress: "127.0.0.1:9080" }],
@@ -86,7 +86,7 @@ describe("a command line", () => {
     });
   });
 
-  test("with everything", () => {
+  test("with every flag sets every field", () => {
     const given = [
       ...["--id", "1", "--cluster", CLUSTER, "--cluster-token", "blue", "--api", "0.0.0.0:80"],
       ...["--advertise-api", "KV1.example:80", "--peer", "0.0.0.0:9081", "--log-level", "debug"],
@@ -109,7 +109,7 @@ describe("a command line", () => {
     });
   });
 
-  test("names founders in any order, with IPv6 addresses", () => {
+  test("accepts founding members in any order, with IPv6 addresses", () => {
     const { founders } = configOf(["--id", "1", "--cluster", "2=[::2]:9082, 1=[::1]:9081"]);
     expect(founders?.map(({ id, peerAddress }) => [id, peerAddress])).toEqual([
       [nodeId(1), "[::1]:9081"],
@@ -117,18 +117,18 @@ describe("a command line", () => {
     ]);
   });
 
-  test("joins by any members, in their order", () => {
+  test("keeps the order of --join addresses", () => {
     const environment = { BALSA_JOIN: "KV2.example:80, [::1]:8081" };
     expect(configOf(["--id", "4"], environment).join).toEqual(["kv2.example:80", "[::1]:8081"]);
   });
 
-  test("gives a configuration that nobody can change", () => {
+  test("produces a frozen configuration", () => {
     expect(Object.isFrozen(configOf(["--id", "1"]))).toBe(true);
   });
 });
 
 describe("the environment", () => {
-  test("stands in for flags, and flags win", () => {
+  test("supplies defaults that flags override", () => {
     const environment = {
       BALSA_ID: "3",
       BALSA_API: "127.0.0.1:1",
@@ -139,7 +139,7 @@ describe("the environment", () => {
     expect(config.api.port).toBe(2);
     expect(config.heartbeatIntervalMs).toBe(9);
   });
-  test("an empty variable is none", () => {
+  test("treats an empty variable as unset", () => {
     expect(configOf(["--id", "1"], { BALSA_API: "" }).api.port).toBe(8080);
   });
   test("is checked like flags", () => {
@@ -153,7 +153,7 @@ describe("recover", () => {
     if (invocation.kind !== "recover") throw new Error(`not recover but ${invocation.kind}`);
     return invocation.command;
   };
-  test("names a directory, and does nothing unless told so", () => {
+  test("takes a data directory and is a dry run by default", () => {
     expect(recoverOf(["--data", "d/2"])).toEqual({
       dataDirectory: "d/2",
       nodeId: null,
@@ -170,7 +170,7 @@ describe("recover", () => {
       isForced: true,
     });
   });
-  test("knows a node's usual directory, and the environment", () => {
+  test("uses the default data directory and the environment", () => {
     expect(recoverOf(["--id", "2"]).dataDirectory).toBe("data/2");
     const environment = { BALSA_DATA: "d", BALSA_ID: "3", BALSA_PEER: "0.0.0.0:9083" };
     expect(recoverOf([], environment)).toMatchObject({
@@ -179,12 +179,12 @@ describe("recover", () => {
       peerAddress: null,
     });
   });
-  test("has help of its own", () => {
+  test("has its own help", () => {
     const answer = readInvocation(["recover", "-h"], {});
     const text = answer.kind === "help" ? answer.text : "";
     for (const name of ["data", "id", "peer", "yes", "force"]) expect(text).toContain(`--${name} `);
   });
-  test("refuses what it does not know", () => {
+  test("rejects unknown flags", () => {
     expect(refusalOf(["recover"])).toStartWith("--data is missing");
     expect(refusalOf(["recover", "--data", "d", "--api", "h:1"])).toStartWith("there is no flag");
     expect(refusalOf(["recover", "--data", "d", "--yes=1"])).toStartWith("--yes takes no value");
@@ -193,7 +193,7 @@ describe("recover", () => {
   });
 });
 
-describe("questions", () => {
+describe("help and version", () => {
   test("--help lists every flag and its variable", () => {
     const answer = readInvocation(["--help"], {});
     const text = answer.kind === "help" ? answer.text : "";
@@ -201,13 +201,13 @@ describe("questions", () => {
       expect(text).toMatch(new RegExp(`--${name} +${environment} `));
     }
   });
-  test("-h and --version", () => {
+  test("accepts -h and --version", () => {
     expect(readInvocation(["-h"], {}).kind).toBe("help");
     expect(readInvocation(["--version"], {})).toEqual({ kind: "version" });
   });
 });
 
-describe("a bad flag is refused with how to mend it", () => {
+describe("an invalid flag is rejected with a hint", () => {
   const id = ["--id", "1"];
   const refused: readonly (readonly [args: readonly string[], message: string])[] = [
     [[], "--id is missing: give this node's number, such as --id 1"],
@@ -239,11 +239,11 @@ describe("a bad flag is refused with how to mend it", () => {
     ],
     [
       [...id, "--join", "h:1", "--cluster", "1=h:2"],
-      "--cluster founds a cluster and --join enters one: give one of them",
+      "--cluster creates a cluster and --join joins one: use only one of them",
     ],
     [
       [...id, "--join", "h:1", "--restore", "b"],
-      "--restore founds a cluster and --join enters one: give one of them",
+      "--restore creates a cluster and --join joins one: use only one of them",
     ],
     [[...id, "-x"], "there is no flag -x"],
     [[...id, "start"], '"start" is not a flag'],
@@ -290,7 +290,7 @@ describe("a bad flag is refused with how to mend it", () => {
     test(args.join(" ") || "nothing at all", () => expect(refusalOf(args)).toStartWith(message));
   }
 
-  test("but what is just within the limits is taken", () => {
+  test("values at the limits are accepted", () => {
     expect(configOf([...id, "--heartbeat-interval", "166ms"]).heartbeatIntervalMs).toBe(166);
     const slow = ["--election-timeout", "10m", "--heartbeat-interval", "1ms"];
     expect(configOf([...id, ...slow]).electionTimeoutMs).toBe(600_000);

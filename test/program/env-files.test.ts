@@ -1,4 +1,4 @@
-/** Settings beside a node that have no effect on it. */
+/** Tests of the warnings for ignored settings. */
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -30,7 +30,7 @@ const cases: readonly (readonly [what: string, bytes: string | Buffer, warning: 
     [
       "in Latin-1",
       Buffer.from("BALSA_CLUSTER_TOKEN=café\n", "latin1"),
-      "is not UTF-8: save it so, or values are damaged",
+      "is not UTF-8, which corrupts its values: save it as UTF-8",
     ],
     [
       "with a line that is no setting",
@@ -44,7 +44,7 @@ const cases: readonly (readonly [what: string, bytes: string | Buffer, warning: 
     ],
   ];
 for (const [what, bytes, warning] of cases) {
-  test(`a node beside a .env ${what} says ${warning === null ? "nothing" : "so"}`, () => {
+  test(`a .env ${what} causes ${warning === null ? "no" : "a"} warning`, () => {
     writeFileSync(join(folder, ".env"), bytes);
     expect(warningsOf({ BALSA_API: "127.0.0.1:8081" })).toEqual(
       warning === null ? [] : [`.env ${warning}`],
@@ -52,7 +52,7 @@ for (const [what, bytes, warning] of cases) {
   });
 }
 
-test("warns of a $ that the runtime takes for a variable, and of no other", () => {
+test("warns only of a $ that the runtime expands as a variable", () => {
   const lines = [
     "BALSA_TOKEN='ada:pa$word'",
     "BALSA_DATA=$HOME/data",
@@ -93,14 +93,14 @@ test("warns of arguments and variables whose bytes the runtime has replaced", ()
   ]);
 });
 
-/** Starts a node in the folder, without any setting from elsewhere. */
+/** Starts a node in the folder without inherited settings. */
 function startNode() {
   const { HOME = "", PATH = "" } = process.env;
   const command = [process.execPath, join(import.meta.dir, "../../src/main.ts")];
   return runProgram(command, { cwd: folder, env: { HOME, PATH } });
 }
 
-test("a start that fails for want of a setting says that its file has no effect", async () => {
+test("a start that lacks a setting warns that its .env file was ignored", async () => {
   writeFileSync(join(folder, ".env"), utf16("BALSA_ID=1\n"));
   const { exitCode, stderr } = await startNode();
   expect(stderr).toMatch(
@@ -115,7 +115,7 @@ test("a node takes its settings from a .env with a byte order mark", async () =>
   expect(stderr).toMatch(/^balsa: bad_flag: --id 0 is .*\n$/);
 });
 
-test("a node takes settings that keep the ends of lines of Windows", () => {
+test("a node accepts settings with Windows line endings", () => {
   const environment = { BALSA_ID: "3\r", BALSA_API: " \r", BALSA_DATA: "my data \r" };
   expect(readInvocation([], environment)).toMatchObject({
     config: { nodeId: 3, api: { port: 8080 }, dataDirectory: "my data" },

@@ -1,4 +1,4 @@
-/** The last line of a process that ends by a fault. */
+/** Tests of the final log line after a fatal error. */
 import { describe, expect, test } from "bun:test";
 import { AssertionError, assert } from "../../src/base/assert";
 import { FatalError, StartupError } from "../../src/model/errors";
@@ -16,7 +16,7 @@ const messages: readonly (readonly [what: string, message: string])[] = [
 
 describe("the last line of a process", () => {
   for (const [what, message] of messages) {
-    test(`says in one line where it was, for ${what} as message`, () => {
+    test(`is one line with the location, for ${what} as the message`, () => {
       for (const error of [new Error(message), new AssertionError(message)]) {
         const words = describeEnd(error);
         expect(words).toMatch(/^(internal|assertion_failed): /);
@@ -26,7 +26,7 @@ describe("the last line of a process", () => {
     });
   }
 
-  test("names the place whose assertion failed", () => {
+  test("names the location of a failed assertion", () => {
     const fail = () => assert(false, "one is two");
     expect(fail).toThrow(AssertionError);
     try {
@@ -36,13 +36,13 @@ describe("the last line of a process", () => {
     }
   });
 
-  test("names what was thrown where that is no error", () => {
+  test("describes a thrown value that is not an Error", () => {
     expect(describeEnd("a text")).toStartWith("internal: a text; next: ");
     expect(describeEnd(undefined)).toStartWith("internal: undefined; next: ");
-    expect(describeEnd(Object.create(null))).toStartWith("internal: something was thrown");
+    expect(describeEnd(Object.create(null))).toStartWith("internal: a value was thrown");
   });
 
-  test("stays one line whatever a path holds", () => {
+  test("stays on one line for any file path", () => {
     const nextStep = "check the disk";
     const fatal = new FatalError("write_failed", "/a\nb/log: refused", { nextStep });
     expect(describeEnd(fatal)).toBe("write_failed: /a b/log: refused; next: check the disk");

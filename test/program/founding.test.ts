@@ -13,13 +13,13 @@ const founderOf = (count: number, isFirstStart: boolean) => {
   return joinInfoOfFounder({ founders, clusterToken: "", nodeId: nodeId(1), isFirstStart });
 };
 
-test("a cluster is not founded with more members than it may have", () => {
+test("rejects a new cluster above the member limit", () => {
   expect(founderOf(MEMBERS_MAX, true).peerAddress).toBe("h:1");
   expect(() => founderOf(MEMBERS_MAX + 1, true)).toThrow(
     "--cluster names 17 founders, and a cluster has at most 16 members",
   );
 });
 
-test("a node of a cluster that was founded with more members starts again", () => {
+test("a node of an existing cluster above the member limit still starts", () => {
   expect(founderOf(MEMBERS_MAX + 1, false).peerAddress).toBe("h:1");
 });

@@ -35,7 +35,7 @@ const joining = {
 } as const;
 const added: View = { ...before, members: [voter, joining] };
 
-/** Lets node `id` ask members who answer so, round by round: a view, or a reason for none. */
+/** Runs the join of node `id` against scripted rounds, each with a member list or an error. */
 async function join(id: number, rounds: readonly Readonly<Record<string, View | string>>[]) {
   const lines: string[] = [];
   let round = 0;
@@ -66,7 +66,7 @@ const refusalOf = (id: number, view: View) =>
   );
 
 describe("a node that is being added", () => {
-  test("learns the cluster, its founders and its own address", async () => {
+  test("gets the cluster id, the founding members and its own address", async () => {
     const { joinInfo, lines } = await join(4, [{ "h:8081": added }]);
     expect(joinInfo).toEqual({
       clusterId: clusterId("c0ffee"),
@@ -76,12 +76,12 @@ describe("a node that is being added", () => {
     expect(lines).toEqual([]);
   });
 
-  test("asks every address in turn, and believes the first who knows it", async () => {
+  test("tries each address and uses the first that lists it as a member", async () => {
     const { lines } = await join(4, [{ "h:1": "refused", "h:2": before, "h:3": added }]);
     expect(lines).toEqual([]);
   });
 
-  test("asks again each second, and says why once for each reason", async () => {
+  test("retries every second and logs each reason once", async () => {
     const { lines, rounds } = await join(4, [
       { "h:8081": "refused" },
       { "h:8081": "refused" },
@@ -100,7 +100,7 @@ describe("a node that is being added", () => {
     ]);
   });
 
-  test("under an id that was removed is refused, once that is committed", async () => {
+  test("is rejected if the removal of its id is committed", async () => {
     expect(await refusalOf(3, before)).toEqual({
       code: "bad_flag",
       message:
@@ -114,7 +114,7 @@ describe("a node that is being added", () => {
     expect(lines).toHaveLength(1);
   });
 
-  test("with a blank directory under an id that has taken part is refused", async () => {
+  test("is rejected if its id was active before and its directory is empty", async () => {
     for (const state of ["learner", "voter"] as const) {
       const known = { ...added, members: [{ ...joining, state }] };
       expect(await refusalOf(4, known)).toMatchObject({
@@ -125,7 +125,7 @@ describe("a node that is being added", () => {
   });
 });
 
-describe("asking a member over HTTP", () => {
+describe("fetching the member list over HTTP", () => {
   const servers: { stop(force: boolean): unknown }[] = [];
   afterEach(() => {
     for (const server of servers.splice(0)) server.stop(true);
@@ -145,16 +145,16 @@ describe("asking a member over HTTP", () => {
     return { address: `127.0.0.1:${server.port}`, paths };
   };
 
-  test("takes what is a list of members", async () => {
+  test("accepts a valid member list", async () => {
     const { address, paths } = answering(added);
     expect(await askMembers(address)).toEqual(added);
     expect(paths).toEqual(["/v1/cluster/members"]);
   });
-  test("passes over what only a later version tells", async () => {
+  test("ignores fields from a later release", async () => {
     const { address } = answering({ ...added, epoch: 7, members: [{ ...voter, rack: "a" }] });
     expect(await askMembers(address)).toEqual({ ...added, members: [voter] });
   });
-  test("and nothing else", async () => {
+  test("rejects any other response", async () => {
     const answers: readonly (readonly [body: unknown, status: number, reason: string])[] = [
       [{ detail: "shutting down" }, 503, "it answers 503: shutting down"],
       [{ ...added, cluster_id: 7 }, 200, "it answers 200, which is not a list of members"],
@@ -173,7 +173,7 @@ describe("asking a member over HTTP", () => {
     await expect(askMembers(plain.address, { credentials })).rejects.toThrow();
     expect(await askMembers(plain.address, { credentials, acceptsPlain: true })).toEqual(added);
   });
-  test("asks it directly, whatever proxy the environment names", async () => {
+  test("bypasses the proxy in the environment", async () => {
     const { address, paths } = answering(added);
     const proxy = answering("a proxy");
     const { http_proxy: before } = process.env;
@@ -186,7 +186,7 @@ describe("asking a member over HTTP", () => {
     }
     expect([paths.length, proxy.paths.length]).toEqual([1, 0]);
   });
-  test("where nobody listens fails with a reason", async () => {
+  test("fails with a reason if the connection is refused", async () => {
     const { address } = answering(added);
     servers.pop()?.stop(true);
     await expect(askMembers(address)).rejects.toThrow();

@@ -1,4 +1,4 @@
-/** A log whose reader is slow, gone, or a full disk. */
+/** Tests of logging to a slow reader, a closed pipe and a full disk. */
 import { afterAll, expect, test } from "bun:test";
 import { closeSync, constants, mkdtempSync, openSync, readSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -21,7 +21,7 @@ function openPipe(name: string) {
   return { reader, writer: openSync(path, O_WRONLY | O_NONBLOCK) };
 }
 
-/** What the pipe holds now. */
+/** Reads the current content of the pipe. */
 function readAll(descriptor: number): string {
   const bytes = Buffer.alloc(WAITING_BYTES_MAX);
   try {
@@ -31,7 +31,7 @@ function readAll(descriptor: number): string {
   }
 }
 
-test("a reader that stands still loses what exceeds the limit, and gets the rest in order", () => {
+test("drops lines above the buffer limit and delivers the rest in order", () => {
   const { reader, writer } = openPipe("slow");
   const log = new LogStream(writer);
   const line = (at: number) => `${at} ${"x".repeat(1_000)}\n`;
@@ -50,7 +50,7 @@ test("a reader that stands still loses what exceeds the limit, and gets the rest
   expect(readAll(reader)).toBe("more\n");
 });
 
-test("lines that a slow reader had no room for follow by themselves", async () => {
+test("flushes buffered lines when a slow reader catches up", async () => {
   const { reader, writer } = openPipe("late");
   const log = new LogStream(writer);
   const text = "y".repeat(200_000);
@@ -63,9 +63,9 @@ test("lines that a slow reader had no room for follow by themselves", async () =
   expect(received === text).toBe(true);
 });
 
-test("a log in a pipe whose reader stands still holds nobody up", async () => {
+test("does not block when the pipe's reader stalls", async () => {
   openPipe("still");
-  // In a process of its own, which can be ended if it stands still as well.
+  // Runs in a separate process, which can be killed if it blocks.
   const program =
     'import { logStreamAt } from "./src/program/log-stream";' +
     'logStreamAt(process.env.PIPE).write("z".repeat(200_000)); console.log("goes on")';
@@ -78,7 +78,7 @@ test("a log in a pipe whose reader stands still holds nobody up", async () => {
   expect(await child.stdout.text()).toBe("goes on\n");
 });
 
-test("a reader that is gone, and a full disk, lose lines and nothing else", () => {
+test("drops lines without failing on a closed pipe or a full disk", () => {
   const { reader, writer } = openPipe("gone");
   closeSync(reader);
   const log = new LogStream(writer);
@@ -87,7 +87,7 @@ test("a reader that is gone, and a full disk, lose lines and nothing else", () =
   expect(new LogStream(openSync("/dev/full", "w")).write("one\n")).toBe(false);
 });
 
-test("once lines can be written again, the next one says how many were lost", () => {
+test("reports the number of dropped lines when writing resumes", () => {
   const written: string[] = [];
   let hasRoom = false;
   const logger = logLines({

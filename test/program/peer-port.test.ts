@@ -24,7 +24,7 @@ function configOf(...flags: string[]) {
   return invocation.config;
 }
 
-describe("what a node announces", () => {
+describe("the advertised peer address", () => {
   const direct: FirstPeerPort = { listen: "10.0.0.2:9082", configured: "10.0.0.2:9082" };
   const proxied: FirstPeerPort = { listen: "127.0.0.1:9082", configured: "kv.example:19082" };
   const everywhere: FirstPeerPort = { listen: "0.0.0.0:9082", configured: "kv.example:9082" };
@@ -55,7 +55,7 @@ describe("what a node announces", () => {
   }
 });
 
-describe("where a node listens", () => {
+describe("the peer listen address", () => {
   const founders = foundedBy([{ id: nodeId(2), peerAddress: "h:2", diskId: null }]);
   const identityOf = (listen: string | null, members = founders) => ({
     nodeId: nodeId(2),
@@ -67,7 +67,7 @@ describe("where a node listens", () => {
     listen,
     configured: listen,
   });
-  test("as told, as at first, or as the founders have it; --peer before all", () => {
+  test("comes from --peer, then --cluster, the first start or the founders", () => {
     const given = new Map([[nodeId(2), "h:4"]]);
     const none = new Map();
     const told = configOf("--peer", "0.0.0.0:7");
@@ -78,7 +78,7 @@ describe("where a node listens", () => {
     const nowhere = identityOf(null, foundedBy([]));
     expect(() => listenAddress(configOf(), nowhere, none)).toThrow("give it with --peer host:port");
   });
-  test("is written down at the first start, beside what the others know", () => {
+  test("is stored on the first start with the configured address", () => {
     expect(firstPeerPort(configOf(), "h:2")).toEqual({ listen: "h:2", configured: "h:2" });
     expect(firstPeerPort(configOf("--peer", "0.0.0.0:7"), "h:2")).toEqual({
       listen: "0.0.0.0:7",
@@ -103,7 +103,7 @@ describe("a --cluster at a later start", () => {
     listen: "h:2",
     configured: "h:2",
   };
-  /** What the log says of members, by a snapshot or by an entry. */
+  /** Builds a configuration in a snapshot or in a log entry. */
   const recoveredWith = (...voters: Member[]) => {
     const configuration = { ...foundedBy([]), voters };
     const entry = {
@@ -119,13 +119,13 @@ describe("a --cluster at a later start", () => {
     ...givenAddresses(configOf("--cluster", cluster), identity, recovered),
   ];
 
-  test("changes nothing where it is that of the first start, in any order", () => {
+  test("has no effect if it matches the first start in any order", () => {
     expect(given("3=h:3,1=h:1,2=h:2")).toEqual([]);
     expect(given("3=h:3,1=h:1,2=h:2", recoveredWith(member(2, "d")))).toEqual([]);
     expect([...givenAddresses(configOf(), identity, begun)]).toEqual([]);
   });
 
-  test("says where the members are now, those in the log and no others", () => {
+  test("updates addresses, and must list exactly the current members", () => {
     const moved = [
       [1, "new:1"],
       [2, "new:2"],
@@ -138,7 +138,7 @@ describe("a --cluster at a later start", () => {
     expect(() => given("1=new:1,2=new:2")).toThrow("name the nodes 1,2,3");
   });
 
-  test("must be the same where the cluster has never had a leader", () => {
+  test("must be unchanged if the cluster has never had a leader", () => {
     const wrong = () => given("1=new:1,2=new:2,3=new:3", { snapshot: null, entries: [] });
     expect(wrong).toThrow(/founded with --cluster "1=h:1,2=h:2,3=h:3".*another --data directory$/);
   });

@@ -1,4 +1,4 @@
-/** One node is left of three: it becomes the only voter, with all that its log holds. */
+/** The last of three nodes becomes the only voter and keeps its whole log. */
 import { describe, expect, test } from "bun:test";
 import { encodeEntry } from "../../src/codec/entries";
 import {
@@ -22,7 +22,9 @@ const WALL_MS = 1_000_000;
 
 const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 
-/** A disk whose store neither rig nor test follows: recovery appends what nobody has promised. */
+/**
+ * A disk without the rig's invariant checks, because recovery appends outside the Raft protocol.
+ */
 class Survivor {
   readonly rig = new StoreRig();
   #onDurable = () => {};
@@ -35,7 +37,7 @@ class Survivor {
     return this.rig.open({ clusterId: null, founders: null, onDurable: () => this.#onDurable() });
   }
 
-  /** Founded, with entries of term 1 and a vote in term 4. */
+  /** Creates a node with entries of term 1 and a vote in term 4. */
   static withEntries(count: number): Survivor {
     const survivor = new Survivor();
     const opened = survivor.rig.open();
@@ -58,7 +60,7 @@ class Survivor {
     this.rig.close(opened);
   }
 
-  /** Does it, to the end unless its disk hangs, and returns what it planned. */
+  /** Runs the recovery, to completion unless the disk hangs, and returns its plan. */
   recover(end = { isDone: true }) {
     const opened = this.open();
     const recovery = planRecovery(opened, null);
@@ -82,7 +84,7 @@ const alone = { id: nodeId(1), peerAddress: "127.0.0.1:9081", diskId: DISK };
 const tombstones: readonly RemovedMember[] = [2, 3].map((id) => ({ id: nodeId(id), diskId: null }));
 
 describe("recovery", () => {
-  test("makes a founder the only voter, in a new term, with the log behind it", () => {
+  test("makes a founding member the only voter in a new term and keeps its log", () => {
     const survivor = Survivor.withEntries(5);
     const before = survivor.open();
     const records = survivor.rig.records(before).map(hexOf);
@@ -102,7 +104,7 @@ describe("recovery", () => {
     expect(recovered.entries.at(-1)?.configuration?.voters).toEqual([alone]);
   });
 
-  test("goes by the latest configuration in the log, committed or not", () => {
+  test("uses the latest configuration in the log, committed or not", () => {
     const survivor = Survivor.withEntries(2);
     const others = [4, 5].map((id) => ({
       id: nodeId(id),
@@ -126,13 +128,13 @@ describe("recovery", () => {
     expect(last?.timeMs).toBe(2 * WALL_MS);
   });
 
-  test("begins a term behind that of the last entry, which may be on the disk without it", () => {
+  test("starts a term after that of the last entry, even if the stored term is older", () => {
     const survivor = Survivor.withEntries(2);
     survivor.configure(founders, 9);
     expect(survivor.recover().term).toBe(term(10));
   });
 
-  test("puts the survivor where it is told to be", () => {
+  test("moves the survivor to the given address", () => {
     const opened = Survivor.withEntries(1).open();
     const [voter] = planRecovery(opened, "kv9.example:1").configuration.voters;
     expect(voter?.peerAddress).toBe("kv9.example:1");
@@ -147,7 +149,7 @@ describe("recovery", () => {
     expect(story.join()).toContain("removes nobody for good");
   });
 
-  test("cut off at any operation leaves the old members or the new, and the log", () => {
+  test("a crash at any operation leaves the old or the new membership, and the log", () => {
     const whole = Survivor.withEntries(4);
     const count = whole.rig.operationsOf(() => whole.recover());
     const seen = new Set<number>();
@@ -170,8 +172,8 @@ describe("recovery", () => {
   });
 });
 
-describe("what is told before", () => {
-  test("names what ends where, who goes, and what it may cost", () => {
+describe("the recovery plan", () => {
+  test("describes the end of the log, the removed nodes and the risks", () => {
     const { doubts, story } = planRecovery(Survivor.withEntries(5).open(), null);
     expect(doubts).toEqual([]);
     expect(story).toEqual([
@@ -184,11 +186,11 @@ describe("what is told before", () => {
       "warning: writes that nodes 2 and 3 acknowledged and this node never got are lost",
       "warning: never start nodes 2 and 3 again with the old data: this cluster refuses them as " +
         "removed, and among themselves they might go on as a second one",
-      "warning: nor any that was added while this node was away: its log does not know them",
+      "warning: the same applies to nodes that were added while this node was down",
     ]);
   });
 
-  test("a log that has forgotten something speaks against it, and is let be when forced", () => {
+  test("warns of lost log entries, and clears that state when forced", () => {
     const survivor = Survivor.withEntries(5);
     survivor.rig.disk.lose(SEGMENT);
     const { doubts, index } = survivor.recover();
@@ -202,7 +204,7 @@ describe("what is told before", () => {
     expect(recovered.entries.at(-1)?.configuration?.voters).toEqual([alone]);
   });
 
-  test("what it has forgotten counts until the new members are on the disk", () => {
+  test("keeps the record of lost entries until the new membership is durable", () => {
     const survivor = Survivor.withEntries(5);
     const { disk } = survivor.rig;
     disk.lose(SEGMENT);
@@ -218,13 +220,13 @@ describe("what is told before", () => {
     expect([entries.length, forgottenUpTo]).toEqual([0, logIndex(5)]);
   });
 
-  test("a log in which it was removed, or was never known, speaks against it", () => {
+  test("warns if the log shows the node as removed or unknown", () => {
     const removed = Survivor.withEntries(1);
     const others = founders.voters.slice(1);
     removed.configure({ ...foundedBy(others), removed: [{ id: nodeId(1), diskId: DISK }] });
     const { configuration, doubts } = planRecovery(removed.open(), "h:1");
     expect(doubts).toEqual([
-      "its own log says that node 1 was removed: another survivor may know more",
+      "its own log says that node 1 was removed: another survivor may be more up to date",
     ]);
     expect(configuration.removed).toEqual(tombstones);
 
@@ -233,7 +235,7 @@ describe("what is told before", () => {
     const opened = stranger.open();
     expect(() => planRecovery(opened, null)).toThrow("give it with --peer host:port");
     expect(planRecovery(opened, "h:1").doubts).toEqual([
-      "its own log does not know node 1: it holds little or nothing of the cluster",
+      "its own log does not list node 1: it holds little or nothing of the cluster",
     ]);
   });
 });

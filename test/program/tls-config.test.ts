@@ -7,8 +7,8 @@ function configOf(args: readonly string[], environment: Record<string, string> =
   return invocation.config;
 }
 
-describe("flags of certificates", () => {
-  test("of the API serve between nodes, too, unless there are others", () => {
+describe("TLS flags", () => {
+  test("peers use the API certificate unless they have their own", () => {
     const tls = ["--tls-cert", "c", "--tls-key", "k"];
     const api = { cert: "c", key: "k", ca: null };
     expect(configOf(tls)).toMatchObject({ apiCertificate: api, peerCertificate: null });
@@ -24,10 +24,10 @@ describe("flags of certificates", () => {
     [["--tls-client-ca", "a"], "--tls-client-ca needs --tls-cert and --tls-key"],
     [["--peer-tls-ca", "a"], "--peer-tls-ca needs this node's certificate"],
     [["--peer-tls-cert", "c", "--peer-tls-key", "k"], "--peer-tls-ca is missing"],
-    [["--accept-plain", "yes"], "--accept-plain has no meaning without certificates"],
+    [["--accept-plain", "yes"], "--accept-plain requires certificates"],
     [["--accept-plain", "true"], "--accept-plain true is neither yes nor no"],
   ];
-  test.each(refused)("%j are refused with how to mend it", (args, message) => {
+  test.each(refused)("rejects %j with a hint", (args, message) => {
     expect(() => configOf(args)).toThrow(message);
   });
 });

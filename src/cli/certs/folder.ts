@@ -129,7 +129,7 @@ export class CertificateFolder {
     const endMs = Math.min(this.nowMs + days * DAY_MS, authorityNotAfter.getTime());
     if (endMs <= this.nowMs) {
       throw new UsageError(
-        `${join(this.folder, "ca.crt")} has expired: begin a new folder with --out`,
+        `${join(this.folder, "ca.crt")} has expired: create a new folder with --out`,
       );
     }
     return { notBefore: new Date(this.nowMs - BACKDATED_MS), notAfter: new Date(endMs) };
@@ -146,7 +146,7 @@ export class CertificateFolder {
 function readPair(path: string): KeyAndCertificate {
   const keyPath = path.replace(/crt$/, "key");
   const missing = [path, keyPath].find((one) => !existsSync(one));
-  if (missing !== undefined) throw new UsageError(`${missing} is missing, which this needs`);
+  if (missing !== undefined) throw new UsageError(`${missing} is missing`);
   try {
     const key = readPem(keyPath);
     return { key, certificate: ownFirst(readPem(path), path, privateKeyIn(key, keyPath)) };

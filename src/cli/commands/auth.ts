@@ -42,7 +42,7 @@ export function addAuth(program: CommandUnknownOpts, run: Run): void {
     .action(() =>
       run(async (context) => {
         const result = await context.client.accounts.disable({ signal: context.signal });
-        return say(context, result, () => "disabled: everybody may do everything\n");
+        return say(context, result, () => "authentication is disabled\n");
       }),
     );
   addChanges(auth, run);
@@ -153,7 +153,8 @@ async function readPassword(terminal: Terminal, name: string): Promise<string> {
   return read.replace(/^\uFEFF|\r?\n$/g, "");
 }
 
-const NO_NEW_TOKEN = "balsa: enabled; there is an administrator already, so no token was made";
+const NO_NEW_TOKEN =
+  "balsa: authentication is enabled; an administrator already exists, so no token was created";
 
 /** Prints only the token, so that scripts can capture it. */
 const formatToken = ({ token }: MadeAccount): string => `${token}\n`;
@@ -173,7 +174,7 @@ const COLUMNS: readonly Column<Account>[] = [
 async function list(context: Context): Promise<undefined> {
   const result = await context.client.accounts.list({ signal: context.signal });
   const { enabled, items } = result;
-  const state = enabled ? "" : "Nobody needs an account: balsa auth enable changes that\n";
+  const state = enabled ? "" : "Authentication is disabled: balsa auth enable turns it on\n";
   return say(context, result, () =>
     items.length === 0 ? state : `${state}${renderTable(items, COLUMNS, context)}`,
   );

@@ -45,7 +45,7 @@ async function makeCertificates(
     throw new UsageError('name the nodes: balsa certs "1=10.0.0.1,2=10.0.0.2,3=10.0.0.3"');
   }
   if (renew !== undefined && holders.length > 0) {
-    throw new UsageError("--renew renews what is there; make new certificates without it");
+    throw new UsageError("--renew takes no nodes or clients; omit it to create new certificates");
   }
   const folder = new CertificateFolder(out, context.wallMs());
   const issued = renew === undefined ? folder.add(holders, days) : folder.renew(days);

@@ -84,7 +84,7 @@ function assertReplaceable(file: string, isForced: boolean): void {
   }
   if (!found.isFile()) {
     throw new UsageError(
-      `${file} is no regular file: name one, or write to standard output with -`,
+      `${file} is not a regular file: name one, or write to standard output with -`,
     );
   }
   if (isForced) return;

@@ -47,7 +47,7 @@ async function readInputFile(file: string): Promise<Uint8Array> {
 }
 
 function formatTxnResult({ results, revision, succeeded }: TxnAnswer): string {
-  const decided = succeeded ? "did then" : "did else, because a condition does not hold";
+  const decided = succeeded ? "ran then" : "ran else, because a condition failed";
   const lines = results?.map(toJson).map(escapeControls) ?? [
     "the results are too large, or no longer kept",
   ];
@@ -90,7 +90,7 @@ function addHistory(program: CommandUnknownOpts, run: Run): void {
 }
 
 function formatHistory(context: Context, { items, next_before: before }: HistoryPage): string {
-  if (items.length === 0) return "no change is kept\n";
+  if (items.length === 0) return "no history is retained\n";
   const rest = before === null ? "" : `--before ${before} shows older ones\n`;
   return renderTable(items, COLUMNS, context) + rest;
 }
@@ -104,7 +104,7 @@ function addCompact(program: CommandUnknownOpts, run: Run): void {
       run(async (context) => {
         const { client, signal } = context;
         const result = await client.compact(revision, { signal });
-        return say(context, result, () => `revisions before ${revision} are forgotten\n`);
+        return say(context, result, () => `compacted history before revision ${revision}\n`);
       }),
     );
   withExamples(compact, ["balsa compact 900"]);

@@ -78,7 +78,7 @@ function assertOneCluster(clients: readonly Client[]): void {
   const [one, other] = [first, mismatch].map(
     ({ clusterId, endpoints }) => `${endpoints[0]} belongs to cluster ${clusterId}`,
   );
-  throw new UsageError(`${one}, but ${other}: --endpoints takes the nodes of one`);
+  throw new UsageError(`${one}, but ${other}: --endpoints must name nodes of one cluster`);
 }
 
 /** The past transitions of a node, and the position from which to follow it. */
@@ -165,8 +165,8 @@ async function followNode(
 /** A sequence number beyond the node's own means that the node has restarted its numbering. */
 const describeGap = ({ first_seq, from }: Extract<Followed, { kind: "gap" }>): string =>
   from < first_seq
-    ? `keeps nothing from ${from} to ${first_seq - 1} any more`
-    : `has begun anew: it knows nothing of ${from} any more`;
+    ? `no longer has transitions ${from} to ${first_seq - 1}`
+    : `has restarted and no longer has transition ${from}`;
 
 type MachineRow = InspectAnswer["machines"][number] & { readonly node: number };
 

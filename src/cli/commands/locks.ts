@@ -102,7 +102,7 @@ async function followLeaders(context: Context, name: string) {
   const { onConnected, onLost } = outageTeller(context, "this command");
   const formatLeader = (leader: Leader | null) =>
     leader === null
-      ? "nobody leads"
+      ? "no leader"
       : `${leader.token}  ${escapeControls(shownKey(leader))}  ${shownValue(leader.value)}`;
   for await (const leader of client.leaders(name, { onLost, signal })) {
     onConnected();

@@ -92,7 +92,9 @@ function addChanges(members: CommandUnknownOpts, run: Run): void {
         const options = { ...(force === true && { force }), signal };
         const result = await client.members.remove(id, options);
         const isPending = result.committed === false;
-        const rest = isPending ? "; it holds once enough of those who are left answer" : "";
+        const rest = isPending
+          ? "; it takes effect once a quorum of the remaining nodes responds"
+          : "";
         return say(context, result, () => `node ${id} is removed${rest}\n`);
       }),
     );
@@ -125,8 +127,8 @@ const printMember = (context: Context, member: MemberAnswer): Promise<undefined>
 
 function describeState({ state, stays_learner }: MemberAnswer): string {
   if (state === "voter") return "voter";
-  if (stays_learner) return state === "joining" ? "learner, not met yet" : "learner";
-  return state === "joining" ? "not met yet" : "learner, to be promoted";
+  if (stays_learner) return state === "joining" ? "learner, not connected yet" : "learner";
+  return state === "joining" ? "not connected yet" : "learner, to be promoted";
 }
 
 function renderMembers(result: MembersAnswer, context: Context): string {
@@ -145,8 +147,8 @@ function renderMembers(result: MembersAnswer, context: Context): string {
     { heading: "PEER ADDRESS", cell: ({ peer_address }) => peer_address },
     { heading: "API ADDRESS", cell: ({ address }) => address ?? "-" },
   ];
-  const since = index === 0 ? "As founded" : `As of entry ${index}`;
+  const since = index === 0 ? "Initial membership" : `As of entry ${index}`;
   const head = `${since}${committed ? "" : ", which is not committed yet"}\n\n`;
-  const gone = removed.length === 0 ? "" : `\nRemoved for good: ${removed.join(", ")}\n`;
+  const gone = removed.length === 0 ? "" : `\nRemoved permanently: ${removed.join(", ")}\n`;
   return head + renderTable(members, columns, context) + gone;
 }
