@@ -65,19 +65,19 @@ export async function runCommandLine(
   rawArgs: readonly string[],
   given: Surroundings,
 ): Promise<number> {
-  const surroundings = { ...given, terminal: withControlsEscaped(given.terminal) };
+  const dependencies = { ...given, terminal: withControlsEscaped(given.terminal) };
   const args = withHelpLast(rawArgs);
-  const { node, terminal } = surroundings;
+  const { node, terminal } = dependencies;
   // Also checks the raw arguments, because parsing may fail before it reaches `--json`.
   const isJson = () => program.opts().json === true || args.includes("--json");
-  const program = baseProgram(surroundings, isJson);
+  const program = baseProgram(dependencies, isJson);
   let exitCode: number = EXIT.ok;
   const run = async (work: Work): Promise<void> => {
     const options = program.opts();
-    const found = hasEndpoints(options, surroundings)
+    const found = hasEndpoints(options, dependencies)
       ? undefined
-      : await surroundings.findNodes?.();
-    exitCode = (await work(createContext(options, surroundings, found))) ?? EXIT.ok;
+      : await dependencies.findNodes?.();
+    exitCode = (await work(createContext(options, dependencies, found))) ?? EXIT.ok;
   };
   addClientCommands(program, run);
   addNodeCommands(program, node, {
@@ -93,9 +93,9 @@ export async function runCommandLine(
   const completion = program.commands.find((command) => command.name() === "completion");
   completion?.description("print a script that completes commands in a shell");
   try {
-    assertArgumentsWhole(rawArgs, surroundings.commandLine);
+    assertArgumentsWhole(rawArgs, dependencies.commandLine);
     if (args[0] === "complete" && args[1] === "--") {
-      const { client } = createContext({}, surroundings, await surroundings.findNodes?.());
+      const { client } = createContext({}, dependencies, await dependencies.findNodes?.());
       const offered = await completeFrom(client, args.slice(2));
       if (offered !== null) return (await terminal.write(offered)) ?? EXIT.ok;
     }
@@ -106,9 +106,9 @@ export async function runCommandLine(
   } catch (error) {
     const failed = tellFailure(error, isJson(), terminal);
     const isRefused = isClientError(error, "unauthenticated") && !isJson();
-    if (isRefused && hasEndpoints(program.opts(), surroundings)) warnIgnoredSettings(surroundings);
+    if (isRefused && hasEndpoints(program.opts(), dependencies)) warnIgnoredSettings(dependencies);
     const endpoint = isClientError(error, "no_answer") && !isJson() ? error.facts.endpoint : null;
-    if (endpoint?.startsWith("http:") && (await surroundings.speaksTls?.(endpoint))) {
+    if (endpoint?.startsWith("http:") && (await dependencies.speaksTls?.(endpoint))) {
       terminal.tell(`balsa: ${endpoint} uses TLS: pass its CA certificate with --ca or BALSA_CA`);
     }
     return failed;
@@ -238,15 +238,15 @@ function warnIgnoredSettings({ ignoredSettings, terminal }: Surroundings): void 
 
 function createContext(
   options: Globals,
-  surroundings: Surroundings,
+  dependencies: Surroundings,
   found = ENDPOINTS_DEFAULT,
 ): Context {
   const { endpoints, json, timeout } = options;
-  const { environment, network, pause, signal, terminal, wallMs } = surroundings;
-  const { holdUntilStopped, runCommand } = surroundings;
+  const { environment, network, pause, signal, terminal, wallMs } = dependencies;
+  const { holdUntilStopped, runCommand } = dependencies;
   const configured = endpoints ?? parseEndpoints(environment.BALSA_ENDPOINTS || found);
   // An ignored setting may have named a different cluster than the default.
-  if (!hasEndpoints(options, surroundings) && !json) warnIgnoredSettings(surroundings);
+  if (!hasEndpoints(options, dependencies) && !json) warnIgnoredSettings(dependencies);
   const clientOf = (...some: readonly string[]) =>
     withUsageErrors(() =>
       createClient({

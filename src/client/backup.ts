@@ -12,7 +12,7 @@ import { type OpenedStream, openStream, streamShape } from "./requests";
  * Opens a backup on the first node that responds. The call and the stream fail with `ClientError`.
  */
 export async function openBackup(calls: Calls, options: CallOptions): Promise<Backup> {
-  const startedAtMs = calls.surroundings.nowMs();
+  const startedAtMs = calls.runtime.nowMs();
   const send = (attempt: Attempt) =>
     openStream(attempt, {
       path: `/v1/backup?timeout=${attempt.timeout}`,
@@ -61,14 +61,14 @@ class Download {
 
   /** Reads the next chunk. Fails on the idle timeout or the call's deadline. */
   private async read(reader: Reader) {
-    const { surroundings } = this.calls;
-    const remainingMs = Math.max(0, this.endsAtMs - surroundings.nowMs());
+    const { runtime } = this.calls;
+    const remainingMs = Math.max(0, this.endsAtMs - runtime.nowMs());
     const reason =
       remainingMs > SILENCE_MS_MAX ? `nothing for ${SILENCE_MS_MAX} ms` : "the time is up";
     let cancelTimer = () => {};
     const timeout = new Promise<never>((_, reject) => {
       const end = () => reject(this.downloadError(reason));
-      cancelTimer = surroundings.after(Math.min(remainingMs, SILENCE_MS_MAX), end);
+      cancelTimer = runtime.after(Math.min(remainingMs, SILENCE_MS_MAX), end);
     });
     try {
       return await Promise.race([reader.read(), timeout]);

@@ -28,7 +28,7 @@ import {
 import { flawInOptions } from "./option-checks";
 import type { ClientOptions } from "./options";
 import { ask } from "./requests";
-import { pause, realSurroundings, type Surroundings } from "./surroundings";
+import { type ClientRuntime, pause, realSurroundings } from "./surroundings";
 
 export interface CallLimits {
   /** The default timeout of a call. */
@@ -73,11 +73,11 @@ export function callsOf(options: ClientOptions): Calls {
     ...options.surroundings,
   };
   const { token } = options;
-  const surroundings = token ? { ...base, fetch: fetchAs(token, base.fetch) } : base;
+  const runtime = token ? { ...base, fetch: fetchAs(token, base.fetch) } : base;
   const endpoints = new Endpoints(options.endpoints, certificates === null ? "http" : "https");
   const limits = { timeoutMs, tryTimeoutMs, unreachableTimeoutMs };
   const findOptionError = (call: string, given: unknown) => flawInOptions(call, given, options);
-  return new Calls(endpoints, surroundings, limits, findOptionError);
+  return new Calls(endpoints, runtime, limits, findOptionError);
 }
 
 export class Calls {
@@ -85,13 +85,13 @@ export class Calls {
 
   constructor(
     readonly endpoints: Endpoints,
-    readonly surroundings: Surroundings,
+    readonly runtime: ClientRuntime,
     private readonly limits: CallLimits,
     private readonly findOptionError: (call: string, options: unknown) => string | null,
     readonly cluster = new KnownCluster(),
   ) {
     for (const limitMs of Object.values(limits)) assertTimeout(limitMs);
-    const { proxyOf = () => null } = surroundings;
+    const { proxyOf = () => null } = runtime;
     this.proxies = new Map(endpoints.all.map((endpoint) => [endpoint, proxyOf(endpoint)]));
   }
 
@@ -106,7 +106,7 @@ export class Calls {
 
   /** Parses JSON from a node. Throws a `SyntaxError` if it is malformed. */
   readJson(json: string): unknown {
-    return (this.surroundings.readJson ?? JSON.parse)(json);
+    return (this.runtime.readJson ?? JSON.parse)(json);
   }
 
   /** Returns the HTTP proxy that is used for `endpoint`, or null. */
@@ -116,10 +116,10 @@ export class Calls {
 
   /** Returns a copy with its own endpoint rotation, whose failovers do not affect other calls. */
   apart(): Calls {
-    const { cluster, endpoints, limits, surroundings } = this;
+    const { cluster, endpoints, limits, runtime } = this;
     return new Calls(
       new Endpoints(endpoints.inTurn),
-      surroundings,
+      runtime,
       limits,
       this.findOptionError,
       cluster,
@@ -129,7 +129,7 @@ export class Calls {
   /** Runs a call. Throws a `ClientError`, or a `RangeError` for an invalid timeout. */
   async run<Data>(call: Call<Data>, options: CallOptions): Promise<Answer<Data>> {
     const timeoutMs = assertTimeout(options.timeoutMs ?? this.limits.timeoutMs);
-    const startedAtMs = this.surroundings.nowMs();
+    const startedAtMs = this.runtime.nowMs();
     const isRead = call.repetition === "read";
     const deadline = {
       startedAtMs,
@@ -142,7 +142,7 @@ export class Calls {
       if (call.probe !== undefined) await this.moveToHealthyNode(call.probe, retries, deadline);
       const { current } = this.endpoints;
       const tried = retries.tryAt(current, this.proxyOf(current));
-      const sentAtMs = this.surroundings.nowMs();
+      const sentAtMs = this.runtime.nowMs();
       const result = await this.attempt(call, tried, deadline);
       if (!isClientError(result)) return result;
       if (NO_NODE_CODES.has(result.code)) this.cluster.noteAbsent(current);
@@ -166,14 +166,14 @@ export class Calls {
     retries: Course,
     deadline: Deadline,
   ): Promise<void> {
-    const { endpoints, surroundings } = this;
+    const { endpoints, runtime } = this;
     if (endpoints.all.length === 1) return;
     const send = ask({ path, isUntimed: true });
     const probe = { repetition: "read", shape: isObject, send } as const;
     let responsive: string | null = null;
     for (const endpoint of endpoints.inTurn) {
       // The call itself must keep enough time for one try.
-      if (deadline.endsAtMs - surroundings.nowMs() < 2 * TRY_MS_MIN) break;
+      if (deadline.endsAtMs - runtime.nowMs() < 2 * TRY_MS_MIN) break;
       const tried = retries.tryAt(endpoint, this.proxyOf(endpoint));
       const result = await this.attempt(probe, tried, deadline);
       if (!isClientError(result)) return endpoints.moveTo(endpoint);
@@ -192,7 +192,7 @@ export class Calls {
   /** Detects a caller whose deadline is shorter than one attempt, so that it still fails over. */
   private wasAbortedAsSlow({ code }: ClientError, sentAtMs: number, { signal }: Deadline): boolean {
     if (code !== "aborted") return false;
-    const isSlow = this.surroundings.nowMs() - sentAtMs >= TRY_MS_MIN;
+    const isSlow = this.runtime.nowMs() - sentAtMs >= TRY_MS_MIN;
     return isSlow || signal?.reason?.name === "TimeoutError";
   }
 
@@ -201,11 +201,11 @@ export class Calls {
     tried: Tried,
     deadline: Deadline,
   ): Promise<Answer<Data> | ClientError> {
-    const { cluster, surroundings } = this;
+    const { cluster, runtime } = this;
     const { endpoint } = tried;
     const { endsAtMs, signal } = deadline;
     if (signal?.aborted) return aborted(tried, false);
-    const remainingMs = Math.max(1, endsAtMs - surroundings.nowMs());
+    const remainingMs = Math.max(1, endsAtMs - runtime.nowMs());
     const attemptMs = call.isLong ? remainingMs : this.attemptTimeoutMs(remainingMs);
     const attemptTimeout = new AbortController();
     const cancelTimer = this.after(attemptMs, deadline, () => attemptTimeout.abort());
@@ -213,10 +213,10 @@ export class Calls {
       signal === undefined ? [attemptTimeout.signal] : [signal, attemptTimeout.signal];
     const exchange = new Exchange({
       cluster,
-      fetch: surroundings.fetch,
+      fetch: runtime.fetch,
       isOnce: call.repetition === "once",
       isRead: call.repetition === "read",
-      pageOrigin: surroundings.pageOrigin ?? null,
+      pageOrigin: runtime.pageOrigin ?? null,
       readJson: (json) => this.readJson(json),
       signal: AbortSignal.any(signals),
     });
@@ -268,18 +268,18 @@ export class Calls {
     failure: ClientError,
     deadline: Deadline,
   ): Promise<boolean> {
-    const { endpoints, limits, surroundings } = this;
+    const { endpoints, limits, runtime } = this;
     const rounds = retries.failures / endpoints.all.length;
     const retryAfterMs = failure.code === "overloaded" ? failure.facts.retryAfterMs : 0;
     const capMs = Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** Math.floor(rounds - 1));
     const isDue = Number.isInteger(rounds) || retryAfterMs > 0;
-    const delayMs = isDue ? retryAfterMs + capMs * surroundings.random() : 0;
+    const delayMs = isDue ? retryAfterMs + capMs * runtime.random() : 0;
     const endsAtMs = retries.isNobodyThere
       ? Math.min(deadline.endsAtMs, deadline.startedAtMs + limits.unreachableTimeoutMs)
       : deadline.endsAtMs;
-    if (surroundings.nowMs() + delayMs + TRY_MS_MIN > endsAtMs) return false;
+    if (runtime.nowMs() + delayMs + TRY_MS_MIN > endsAtMs) return false;
     const after = (waitMs: number, end: () => void) => this.after(waitMs, deadline, end);
-    if (delayMs > 0) await pause({ ...surroundings, after }, delayMs, deadline.signal);
+    if (delayMs > 0) await pause({ ...runtime, after }, delayMs, deadline.signal);
     return true;
   }
 
@@ -289,16 +289,16 @@ export class Calls {
    * responses and extends the deadline by the time suspended.
    */
   private after(delayMs: number, deadline: Deadline, callback: () => void): () => void {
-    const { surroundings } = this;
-    const dueAtMs = surroundings.nowMs() + delayMs;
-    let cancelTimer = surroundings.after(delayMs, () => {
-      const suspendedMs = surroundings.nowMs() - dueAtMs;
+    const { runtime } = this;
+    const dueAtMs = runtime.nowMs() + delayMs;
+    let cancelTimer = runtime.after(delayMs, () => {
+      const suspendedMs = runtime.nowMs() - dueAtMs;
       if (suspendedMs < STOPPED_MS_MIN) {
         callback();
         return;
       }
       deadline.endsAtMs = Math.min(deadline.endsAtMs + suspendedMs, deadline.endsAtMsMax);
-      cancelTimer = surroundings.after(READ_MS, callback);
+      cancelTimer = runtime.after(READ_MS, callback);
     });
     return () => cancelTimer();
   }

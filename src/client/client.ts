@@ -534,7 +534,7 @@ export class Client {
     options: WriteOptions,
   ): Promise<Data> {
     const { ifRevision } = options;
-    const idempotencyKey = options.idempotencyKey ?? this.calls.surroundings.drawIdempotencyKey();
+    const idempotencyKey = options.idempotencyKey ?? this.calls.runtime.drawIdempotencyKey();
     const headers = {
       ...request.headers,
       "idempotency-key": idempotencyKey,
@@ -581,10 +581,10 @@ export class Client {
     options: LeaseOptions,
     { outlastsOutages }: { readonly outlastsOutages: boolean },
   ): Promise<Lease> {
-    const { surroundings } = this.calls;
-    const renewedAtMs = surroundings.nowMs();
+    const { runtime } = this.calls;
+    const renewedAtMs = runtime.nowMs();
     const granted = await this.leases.grant(options.ttlMs ?? LEASE_TTL_MS_DEFAULT, options);
-    return new Lease(surroundings, this.leases, granted, { outlastsOutages, renewedAtMs });
+    return new Lease(runtime, this.leases, granted, { outlastsOutages, renewedAtMs });
   }
 
   /**
@@ -592,14 +592,14 @@ export class Client {
    * anyway, the client queues again with a new one.
    */
   private async waitForLock(path: string, options: LockOptions): Promise<HeldLock> {
-    const { surroundings } = this.calls;
+    const { runtime } = this.calls;
     const { signal, waitMs = Number.POSITIVE_INFINITY } = options;
     let calls: Calls | null = null;
-    const endsAtMs = surroundings.nowMs() + waitMs;
+    const endsAtMs = runtime.nowMs() + waitMs;
     let lease: Lease | null = null;
     for (let hasWaited = false; ; ) {
       try {
-        const remainingMs = () => Math.max(0, endsAtMs - surroundings.nowMs());
+        const remainingMs = () => Math.max(0, endsAtMs - runtime.nowMs());
         // With `waitMs: 0` the normal timeout applies. Otherwise the remaining wait sets it.
         const timeoutMs = () => (waitMs === 0 ? options.timeoutMs : timeoutOfWait(remainingMs()));
         const bounded = hasWaited ? { ...options, timeoutMs: timeoutMs() } : options;
@@ -612,7 +612,7 @@ export class Client {
         return { ...acquired, lease: await lease.afterWait(options) };
       } catch (error) {
         const isLost = isClientError(error, "lease_not_found");
-        const hasTime = !signal?.aborted && surroundings.nowMs() < endsAtMs;
+        const hasTime = !signal?.aborted && runtime.nowMs() < endsAtMs;
         const shouldRetry = hasTime && (isLost || (hasWaited && mayPass(error)));
         if (lease !== null && (isLost || !shouldRetry)) {
           await lease.abandon();
@@ -620,7 +620,7 @@ export class Client {
         }
         if (!shouldRetry) throw error;
       }
-      await pause(surroundings, surroundings.random() * REOPEN_MS_MAX, signal);
+      await pause(runtime, runtime.random() * REOPEN_MS_MAX, signal);
     }
   }
 }

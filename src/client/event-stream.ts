@@ -66,8 +66,8 @@ export async function openEvents(
   options: CallOptions,
   buildRequest: (attempt: Attempt) => EventsRequest,
 ): Promise<EventStream | ClientError> {
-  const { surroundings } = calls;
-  const idleTimer = new IdleTimer((end) => surroundings.after(SILENCE_MS_MAX, end));
+  const { runtime } = calls;
+  const idleTimer = new IdleTimer((end) => runtime.after(SILENCE_MS_MAX, end));
   const signals = options.signal === undefined ? [] : [options.signal];
   const send = (attempt: Attempt) => {
     const { headers, path } = buildRequest(attempt);
@@ -118,7 +118,7 @@ export async function* hearOn<Item>(
     readonly buildRequest: (attempt: Attempt) => EventsRequest;
   },
 ): AsyncGenerator<Item, void, undefined> {
-  const { endpoints, surroundings } = calls;
+  const { endpoints, runtime } = calls;
   const { signal } = options;
   for (let hasConnected = false; !signal?.aborted; ) {
     const opened = await openEvents(calls, options, buildRequest);
@@ -133,7 +133,7 @@ export async function* hearOn<Item>(
       endpoints.leave(opened.endpoint);
       onLost(reason);
     }
-    await pause(surroundings, surroundings.random() * REOPEN_MS_MAX, signal);
+    await pause(runtime, runtime.random() * REOPEN_MS_MAX, signal);
   }
 }
 

@@ -38,7 +38,7 @@ export async function* follow(
   calls: Calls,
   options: FollowOptions,
 ): AsyncGenerator<Followed, void, undefined> {
-  const { endpoints, surroundings } = calls;
+  const { endpoints, runtime } = calls;
   const cursors = new Cursors(options.from ?? null);
   while (!options.signal?.aborted) {
     const opened = await openEvents(calls, options, ({ endpoint }) =>
@@ -53,7 +53,7 @@ export async function* follow(
       endpoints.leave(opened.endpoint);
       yield { kind: "lost", endpoint: opened.endpoint, reason };
     }
-    await pause(surroundings, surroundings.random() * REOPEN_MS_MAX, options.signal);
+    await pause(runtime, runtime.random() * REOPEN_MS_MAX, options.signal);
   }
 }
 

@@ -64,7 +64,7 @@ export type {
   WhyAnswer,
 } from "./responses";
 export type { StandardSchema } from "./schema";
-export type { Fetch, Surroundings } from "./surroundings";
+export type { ClientRuntime, Fetch, Surroundings } from "./surroundings";
 export type { Compared, Condition, Operation, Txn } from "./txn";
 export { JsonText, type JsonValue, type NewValue, type Storable, type StoredValue } from "./values";
 export type { WatchOptions } from "./watch";

@@ -6,7 +6,7 @@ import { causeOfDenial, fault, isDenial, readingFrom } from "./faults";
 import type { Leases } from "./leases";
 import { REOPEN_MS_MAX, TIMEOUT_MS_MAX } from "./limits";
 import type { LeaseAnswer } from "./responses";
-import { pause, type Surroundings } from "./surroundings";
+import { type ClientRuntime, pause } from "./surroundings";
 
 /** Fractions of the TTL after which the client renews the lease, and considers it lost. */
 const RENEWED_AFTER = 1 / 3;
@@ -44,7 +44,7 @@ export class Lease {
 
   /** @internal */
   constructor(
-    private readonly surroundings: Surroundings,
+    private readonly runtime: ClientRuntime,
     private readonly leases: Leases,
     { lease, ttl_ms }: LeaseAnswer,
     { outlastsOutages, renewedAtMs }: LeaseInit,
@@ -85,20 +85,15 @@ export class Lease {
    * @internal
    */
   async afterWait({ signal }: CallOptions): Promise<Lease> {
-    const { id: lease, leases, surroundings, ttlMs: ttl_ms } = this;
+    const { id: lease, leases, runtime, ttlMs: ttl_ms } = this;
     if (this.msUntilFraction(1 / 2) < 1) {
-      const sentAtMs = surroundings.nowMs();
+      const sentAtMs = runtime.nowMs();
       await leases.renew(lease, signal === undefined ? {} : { signal });
       this.renewedAtMs = sentAtMs;
     }
     this.lost.abort(leaseLostError("its wait is over"));
     const { renewedAtMs } = this;
-    return new Lease(
-      surroundings,
-      leases,
-      { lease, ttl_ms },
-      { renewedAtMs, outlastsOutages: false },
-    );
+    return new Lease(runtime, leases, { lease, ttl_ms }, { renewedAtMs, outlastsOutages: false });
   }
 
   /** Revokes the lease and deletes its keys. If the call fails, the lease expires after its TTL. */
@@ -116,7 +111,7 @@ export class Lease {
     const settled = new AbortController();
     const stopWaiting = () => settled.abort();
     this.revoke({ timeoutMs: ABANDON_TIMEOUT_MS }).then(stopWaiting, stopWaiting);
-    await pause(this.surroundings, ABANDON_WAIT_MS, settled.signal);
+    await pause(this.runtime, ABANDON_WAIT_MS, settled.signal);
   }
 
   /**
@@ -158,28 +153,28 @@ export class Lease {
   }
 
   private msUntilFraction(fraction: number): number {
-    return Math.max(0, this.renewedAtMs + this.ttlMs * fraction - this.surroundings.nowMs());
+    return Math.max(0, this.renewedAtMs + this.ttlMs * fraction - this.runtime.nowMs());
   }
 
   /** Returns the time until the next renewal. */
   private renewalDelayMs(): number {
     const slotMs = (this.ttlMs * RENEWED_AFTER) / RENEWAL_SLOTS;
     const dueAtMs = this.renewedAtMs + this.ttlMs * RENEWED_AFTER;
-    return Math.floor(dueAtMs / slotMs) * slotMs - this.surroundings.nowMs();
+    return Math.floor(dueAtMs / slotMs) * slotMs - this.runtime.nowMs();
   }
 
   private async keepAlive(): Promise<void> {
-    const { signal, surroundings } = this;
+    const { signal, runtime } = this;
     const { clusterId } = this.leases;
     for (;;) {
-      await pause(surroundings, Math.min(PAUSE_MS_MAX, Math.max(0, this.renewalDelayMs())), signal);
+      await pause(runtime, Math.min(PAUSE_MS_MAX, Math.max(0, this.renewalDelayMs())), signal);
       if (signal.aborted) return;
       // A restored cluster may have the lease, but lacks the writes made after the backup.
       if (clusterId !== null && clusterId !== this.leases.clusterId) {
         this.lost.abort(leaseLostError("the cluster was replaced, as by a restore"));
         return;
       }
-      const sentAtMs = surroundings.nowMs();
+      const sentAtMs = runtime.nowMs();
       const timeoutMs = this.capTimeoutMs(TIMEOUT_MS_MAX);
       if (timeoutMs < 1) {
         this.lost.abort(leaseLostError("it could not be renewed in time"));
@@ -196,7 +191,7 @@ export class Lease {
           this.lost.abort(error);
         }
         if (isClientError(error) && isDenial(error)) this.noteDenied(error);
-        await pause(surroundings, this.capTimeoutMs(REOPEN_MS_MAX), signal);
+        await pause(runtime, this.capTimeoutMs(REOPEN_MS_MAX), signal);
       }
     }
   }

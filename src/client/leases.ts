@@ -64,7 +64,7 @@ export class Leases {
   async grant(ttlMs: number, options: CallOptions = {}): Promise<LeaseAnswer> {
     this.calls.checkOptions("leases.grant", options);
     if (Number.isNaN(Number(ttlMs))) throw refused("ttlMs must be a number of milliseconds");
-    const idempotencyKey = this.calls.surroundings.drawIdempotencyKey();
+    const idempotencyKey = this.calls.runtime.drawIdempotencyKey();
     const headers = { "idempotency-key": idempotencyKey };
     const json = { ttl: formatDuration(ttlMs) };
     return this.run(isLeaseAnswer, { method: "POST", path: PATH, headers, json }, options);
@@ -132,7 +132,7 @@ export class Leases {
   ): Promise<Result> {
     const settled = new AbortController();
     const stop = AbortSignal.any([signal, settled.signal]);
-    const timeout = pause(this.calls.surroundings, timeoutMs, stop).then(() => {
+    const timeout = pause(this.calls.runtime, timeoutMs, stop).then(() => {
       const detail = "no node has renewed the lease in time";
       throw fault("outcome_unknown", readingFrom(""), {
         detail,
@@ -144,9 +144,9 @@ export class Leases {
   }
 
   private beginBatch(): Batch {
-    const { surroundings } = this.calls;
+    const { runtime } = this.calls;
     const renewed = new Promise<void>((resolve) => {
-      surroundings.after(RENEWALS_GATHERED_MS, resolve);
+      runtime.after(RENEWALS_GATHERED_MS, resolve);
     }).then(async () => {
       if (this.batch === batch) this.batch = null;
       const { leases, timeoutMs } = batch;

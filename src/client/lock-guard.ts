@@ -29,10 +29,10 @@ interface Guarded extends Acquired {
 
 /** Aborts the lease's signal when the key is deleted or access is denied. Stops with the lease. */
 export async function guardLock(calls: Calls, held: Guarded): Promise<void> {
-  const { surroundings } = calls;
+  const { runtime } = calls;
   const { key, lease } = held;
   const { signal } = lease;
-  await pause(surroundings, FIRST_CHECK_MS, signal);
+  await pause(runtime, FIRST_CHECK_MS, signal);
   while (!signal.aborted) {
     try {
       const { revision, succeeded } = await checkKey(calls, held);
@@ -41,7 +41,7 @@ export async function guardLock(calls: Calls, held: Guarded): Promise<void> {
     } catch (error) {
       // In an outage the renewals decide how long the lock can be relied on.
       if (isClientError(error) && isDenial(error)) lease.noteDenied(error);
-      await pause(surroundings, RETRY_MS, signal);
+      await pause(runtime, RETRY_MS, signal);
     }
   }
 }
@@ -55,18 +55,18 @@ async function checkKey(calls: Calls, { key, lease, token }: Guarded) {
 
 /** Returns when the key should be checked again. */
 async function untilChanged(calls: Calls, { key, lease }: Guarded, from: number): Promise<void> {
-  const { surroundings } = calls;
-  const count = watchCounts.get(surroundings.after) ?? { watches: 0 };
-  watchCounts.set(surroundings.after, count);
-  if (count.watches >= (surroundings.pageOrigin ? WATCHES_MAX_IN_BROWSER : WATCHES_MAX)) {
-    return pause(surroundings, Math.min(lease.ttlMs / 3, POLL_MS_MAX), lease.signal);
+  const { runtime } = calls;
+  const count = watchCounts.get(runtime.after) ?? { watches: 0 };
+  watchCounts.set(runtime.after, count);
+  if (count.watches >= (runtime.pageOrigin ? WATCHES_MAX_IN_BROWSER : WATCHES_MAX)) {
+    return pause(runtime, Math.min(lease.ttlMs / 3, POLL_MS_MAX), lease.signal);
   }
   count.watches++;
   try {
     for await (const _ of watch(calls, { key, from, signal: lease.signal })) return;
   } catch {
     // The next check reports a denial, and finds a revision that is not compacted.
-    await pause(surroundings, surroundings.random() * RETRY_MS, lease.signal);
+    await pause(runtime, runtime.random() * RETRY_MS, lease.signal);
   } finally {
     count.watches--;
   }

@@ -66,12 +66,12 @@ export async function acquire(
   // With an idempotency key, the node keeps the queue position when the request fails.
   const headers = {
     "content-type": "application/json",
-    "idempotency-key": calls.surroundings.drawIdempotencyKey(),
+    "idempotency-key": calls.runtime.drawIdempotencyKey(),
   };
   const body = txnBody({ lease: lease.id, value });
-  const endsAtMs = calls.surroundings.nowMs() + waitMs;
+  const endsAtMs = calls.runtime.nowMs() + waitMs;
   const send = (attempt: Attempt) => {
-    const remainingMs = Math.max(0, Math.ceil(endsAtMs - calls.surroundings.nowMs()));
+    const remainingMs = Math.max(0, Math.ceil(endsAtMs - calls.runtime.nowMs()));
     const query = { wait: `${Math.min(remainingMs, LOCK_WAIT_MS_MAX)}ms` };
     return ask({ method: "POST", path, query, headers, body })(attempt);
   };

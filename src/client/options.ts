@@ -2,7 +2,7 @@
 import type { CallOptions } from "./call";
 import type { Certificates } from "./certificates";
 import type { StandardSchema } from "./schema";
-import type { Surroundings } from "./surroundings";
+import type { ClientRuntime } from "./surroundings";
 
 export interface ClientOptions extends Certificates {
   /**
@@ -23,7 +23,7 @@ export interface ClientOptions extends Certificates {
    */
   readonly unreachableTimeoutMs?: number | undefined;
   /** Overrides the runtime's `fetch`, timers and randomness, for example in tests. */
-  readonly surroundings?: Partial<Surroundings> | undefined;
+  readonly surroundings?: Partial<ClientRuntime> | undefined;
 }
 
 /** The option of every call that returns values. */

@@ -119,7 +119,7 @@ export class Registration {
 
   private async send({ id: lease }: Lease, options: CallOptions): Promise<void> {
     const { calls } = this.parts;
-    const idempotencyKey = calls.surroundings.drawIdempotencyKey();
+    const idempotencyKey = calls.runtime.drawIdempotencyKey();
     const headers = { "content-type": "application/json", "idempotency-key": idempotencyKey };
     const body = `{"then":[{"lease":"${lease}",${this.operation.slice(1)}]}`;
     const send = ask({ method: "POST", path: "/v1/txn", headers, body });
@@ -132,7 +132,7 @@ export class Registration {
     for (let isSet = true; ; ) {
       const delayMs = this.refused.signal.aborted ? REFUSED_RETRY_MS : REOPEN_MS_MAX;
       if (isSet) await whenAborted(this.lease?.signal);
-      else await pause(this.parts.calls.surroundings, delayMs, signal);
+      else await pause(this.parts.calls.runtime, delayMs, signal);
       if (signal.aborted) return;
       // Every failure is retried, because an operator can restore the account's rights.
       try {

@@ -45,7 +45,7 @@ export async function* watchState(
       const isRecoverable = hasStarted && (isTransient(error) || cluster.isReplaced(clusterId));
       if (!isCompacted && !isRecoverable) throw error;
       onLost(error.message);
-      await pause(calls.surroundings, calls.surroundings.random() * REOPEN_MS_MAX, signal);
+      await pause(calls.runtime, calls.runtime.random() * REOPEN_MS_MAX, signal);
     }
   }
 }

@@ -22,7 +22,7 @@ export interface Timers {
   readonly discarded?: AbortSignal;
 }
 
-export interface Surroundings extends Timers {
+export interface ClientRuntime extends Timers {
   readonly fetch: Fetch;
   /** Returns the HTTP proxy that `fetch` uses for an endpoint. Used only in error messages. */
   readonly proxyOf?: (endpoint: string) => string | null;
@@ -36,13 +36,16 @@ export interface Surroundings extends Timers {
   drawIdempotencyKey(): string;
 }
 
+/** @deprecated Use `ClientRuntime`. */
+export type Surroundings = ClientRuntime;
+
 const { location } = globalThis as { readonly location?: { readonly origin: string } };
 
 /** An option of Bun's `fetch`, which others ignore. */
 const NO_PROXY = { proxy: false } as const;
 
 /** The default implementation for Bun, Node and browsers. */
-export const realSurroundings: Surroundings = {
+export const realSurroundings: ClientRuntime = {
   fetch: (url, init) => fetch(url, isLoopback(url) ? { ...init, ...NO_PROXY } : init),
   // Bun's `fetch` uses the proxy environment variables. By default, Node's does not.
   proxyOf: (endpoint) =>

@@ -7,40 +7,40 @@ const A = "http://127.0.0.1:8081";
 
 test("prompts for a password on a terminal, or reads it from standard input", async () => {
   for (const told of [{ typed: "geheim ü" }, { input: "geheim ü\r\n" }]) {
-    const typist = new Typist();
-    const { code, err, out } = await typist.type(["auth", "add", "ann", "--password"], told);
+    const cli = new Typist();
+    const { code, err, out } = await cli.type(["auth", "add", "ann", "--password"], told);
     expect([code, err, out]).toEqual([0, "", "ann is added\n"]);
-    const proof = typist.node.projection.access.named("ann")?.proof;
+    const proof = cli.node.projection.access.named("ann")?.proof;
     const hash = proof?.kind === "password" ? proof.hash : "";
     expect(await Bun.password.verify("geheim ü", hash)).toBe(true);
   }
 });
 
 test("passwd changes a password", async () => {
-  const typist = new Typist();
-  await typist.type(["auth", "add", "ann", "--password"], { input: "old" });
-  const { code, out } = await typist.type(["auth", "passwd", "ann"], { input: "new\n" });
+  const cli = new Typist();
+  await cli.type(["auth", "add", "ann", "--password"], { input: "old" });
+  const { code, out } = await cli.type(["auth", "passwd", "ann"], { input: "new\n" });
   expect([code, out]).toEqual([0, "changed the password of ann\n"]);
-  expect(
-    await Bun.password.verify("new", typist.node.projection.access.named("ann").proof.hash),
-  ).toBe(true);
+  expect(await Bun.password.verify("new", cli.node.projection.access.named("ann").proof.hash)).toBe(
+    true,
+  );
 });
 
 test("rejects a password that is not valid UTF-8", async () => {
-  const typist = new Typist();
+  const cli = new Typist();
   const told = { input: new Uint8Array([0x63, 0x61, 0x66, 0xe9]) };
-  const { code, err } = await typist.type(["auth", "add", "ann", "--password"], told);
+  const { code, err } = await cli.type(["auth", "add", "ann", "--password"], told);
   expect([code, err]).toEqual([2, "balsa: the password is not well-formed UTF-8"]);
-  expect(typist.node.projection.access.named("ann")).toBeUndefined();
+  expect(cli.node.projection.access.named("ann")).toBeUndefined();
 });
 
 test("reports an invalid token without blaming a node", async () => {
-  const typist = new Typist();
+  const cli = new Typist();
   const told = { environment: { BALSA_TOKEN: "a\ufffd" } };
-  const { code, err } = await typist.type(["set", "a", "1"], told);
+  const { code, err } = await cli.type(["set", "a", "1"], told);
   expect(code).toBe(2);
   expect(err).toStartWith("balsa: the token has several lines or characters");
-  expect(typist.network.asked).toEqual([]);
+  expect(cli.network.asked).toEqual([]);
 });
 
 test("--expires accepts minutes, hours and days", () => {
@@ -50,17 +50,17 @@ test("--expires accepts minutes, hours and days", () => {
 });
 
 test("warns of ignored settings when authentication fails", async () => {
-  const typist = new Typist();
-  typist.network.tell(A, () => answerOf(401, problem(401, "unauthenticated")));
+  const cli = new Typist();
+  cli.network.tell(A, () => answerOf(401, problem(401, "unauthenticated")));
   const ignoredSettings = [".env has a $"];
-  const { err } = await typist.type(["get", "k", "--endpoints", A], { ignoredSettings });
+  const { err } = await cli.type(["get", "k", "--endpoints", A], { ignoredSettings });
   expect(err).toBe("balsa: it is unauthenticated, in BALSA_TOKEN\nbalsa: warning: .env has a $");
 });
 
 test("auth enable prints nothing to standard output if it creates no token", async () => {
-  const typist = new Typist();
-  await typist.type(["auth", "add", "root", "--cluster", "administer"]);
-  const { code, err, out } = await typist.type(["auth", "enable"]);
+  const cli = new Typist();
+  await cli.type(["auth", "add", "root", "--cluster", "administer"]);
+  const { code, err, out } = await cli.type(["auth", "enable"]);
   expect([code, out]).toEqual([0, ""]);
   expect(err).toContain("no token was created");
 });

@@ -27,17 +27,17 @@ describe("backup", () => {
   const partialOnes = () => readdirSync(folder).filter((name) => name.includes("partial"));
 
   test("writes a complete file, and overwrites one only with --force", async () => {
-    const typist = new Typist();
-    replacePieces(typist.node, pieces);
+    const cli = new Typist();
+    replacePieces(cli.node, pieces);
     const file = join(folder, "a.backup");
     const told = `${file}: ${sized(whole.length)} at revision 0\n`;
-    expect((await typist.type(["backup", file])).out).toBe(told);
+    expect((await cli.type(["backup", file])).out).toBe(told);
     expect(new Uint8Array(readFileSync(file))).toEqual(whole);
     writeFileSync(file, "mine");
     chmodSync(file, 0o644);
-    expect((await typist.type(["backup", file])).code).toBe(2);
+    expect((await cli.type(["backup", file])).code).toBe(2);
     expect(readFileSync(file, "utf8")).toBe("mine");
-    expect((await typist.json(["backup", file, "--force"])).out).toEqual({
+    expect((await cli.json(["backup", file, "--force"])).out).toEqual({
       file,
       bytes: whole.length,
       revision: 0,
@@ -52,9 +52,9 @@ describe("backup", () => {
     Bun.spawnSync(["mkfifo", pipe]);
     for (const place of [pipe, folder]) {
       for (const force of [[], ["--force"]]) {
-        const typist = new Typist();
-        replacePieces(typist.node, pieces);
-        const { code, err } = await typist.type(["backup", place, ...force]);
+        const cli = new Typist();
+        replacePieces(cli.node, pieces);
+        const { code, err } = await cli.type(["backup", place, ...force]);
         expect(code).toBe(2);
         expect(err).toContain(`${place} is not a regular file`);
       }
@@ -68,9 +68,9 @@ describe("backup", () => {
     const file = join(folder, "twice.backup");
     const typists = [new Typist(), new Typist()];
     const ends = await Promise.all(
-      typists.map((typist) => {
-        replacePieces(typist.node, pieces);
-        return typist.type(["backup", file, "--force"]);
+      typists.map((cli) => {
+        replacePieces(cli.node, pieces);
+        return cli.type(["backup", file, "--force"]);
       }),
     );
     expect(ends.map(({ code }) => code)).toEqual([0, 0]);
@@ -79,9 +79,9 @@ describe("backup", () => {
   });
 
   test("writes to standard output", async () => {
-    const typist = new Typist();
-    replacePieces(typist.node, pieces);
-    expect(new Uint8Array((await typist.type(["backup", "-"])).bytes)).toEqual(whole);
+    const cli = new Typist();
+    replacePieces(cli.node, pieces);
+    expect(new Uint8Array((await cli.type(["backup", "-"])).bytes)).toEqual(whole);
   });
 
   test("an invalid backup never replaces an existing file", async () => {
@@ -100,9 +100,9 @@ describe("backup", () => {
     };
     for (const [name, answer] of Object.entries(answers)) {
       writeFileSync(file, "good");
-      const typist = new Typist();
-      for (const at of [1, 2, 3]) typist.network.tell(`http://127.0.0.1:808${at}`, answer);
-      const { code, out } = await typist.type(["backup", file, "--force"]);
+      const cli = new Typist();
+      for (const at of [1, 2, 3]) cli.network.tell(`http://127.0.0.1:808${at}`, answer);
+      const { code, out } = await cli.type(["backup", file, "--force"]);
       expect({ name, code, out, kept: readFileSync(file, "utf8") }).toEqual({
         name,
         code: 1,
@@ -110,23 +110,23 @@ describe("backup", () => {
         kept: "good",
       });
       expect(partialOnes()).toEqual([]);
-      expect((await typist.type(["backup", "-"])).code).toBe(1);
+      expect((await cli.type(["backup", "-"])).code).toBe(1);
     }
   });
 
   test("an interrupted backup leaves no file behind", async () => {
-    const typist = new Typist();
+    const cli = new Typist();
     function* breaking() {
       yield new Uint8Array(10);
       throw new Error("the node is gone");
     }
-    replacePieces(typist.node, breaking());
+    replacePieces(cli.node, breaking());
     const file = join(folder, "b.backup");
-    expect((await typist.type(["backup", file])).code).toBe(1);
+    expect((await cli.type(["backup", file])).code).toBe(1);
     expect(existsSync(file)).toBe(false);
     expect(partialOnes()).toEqual([]);
-    typist.node.failWith(noLeader("2 voters needed, 1 reachable"));
-    expect((await typist.type(["backup", file, "--timeout", "1s"])).code).toBe(1);
+    cli.node.failWith(noLeader("2 voters needed, 1 reachable"));
+    expect((await cli.type(["backup", file, "--timeout", "1s"])).code).toBe(1);
     expect(partialOnes()).toEqual([]);
   });
 });

@@ -4,10 +4,10 @@ import { CA, hasOpenssl, KEY_TYPES, NO_KEY_IDS, OpensslFolder } from "../openssl
 import { Typist } from "./command-line";
 
 function certs(folder: OpensslFolder, ...args: string[]) {
-  const typist = new Typist();
+  const cli = new Typist();
   // The certificates from openssl are dated by the real clock.
-  Object.defineProperty(typist.network, "now", { value: Date.now() });
-  return typist.type(["certs", ...args, "--out", folder.path]);
+  Object.defineProperty(cli.network, "now", { value: Date.now() });
+  return cli.type(["certs", ...args, "--out", folder.path]);
 }
 
 describe.skipIf(!hasOpenssl)("balsa certs beside another tool's files", () => {

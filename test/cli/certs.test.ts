@@ -14,11 +14,11 @@ afterEach(() => {
 function station() {
   const folder = mkdtempSync(join(tmpdir(), "balsa-certs-"));
   folders.push(folder);
-  const typist = new Typist();
+  const cli = new Typist();
   const out = join(folder, "certs");
   return {
     out,
-    certs: (...args: readonly string[]) => typist.type(["certs", ...args, "--out", out]),
+    certs: (...args: readonly string[]) => cli.type(["certs", ...args, "--out", out]),
     read: (name: string) => readFileSync(join(out, name), "utf8"),
     certificate: (name: string) => new X509Certificate(readFileSync(join(out, `${name}.crt`))),
   };

@@ -5,13 +5,13 @@ import { Typist } from "./command-line";
 
 /** Reports a fixed status, so that the table has every kind of cell and does not change. */
 function typistWithStatus() {
-  const typist = new Typist();
+  const cli = new Typist();
   const common = { voter: true, snapshotIndex: null, installing: null };
   const own = { id: 1, apiAddress: "127.0.0.1:8081", peerAddress: "127.0.0.1:9081", healthy: true };
   const other = { id: 2, apiAddress: null, peerAddress: "127.0.0.1:9082", healthy: false };
   const known = { role: "Follower", term: 3, commitIndex: 9, appliedIndex: 8, lastLogIndex: 10 };
   const unknown = Object.fromEntries(Object.keys(known).map((name) => [name, null]));
-  typist.node.alter("clusterStatus", {
+  cli.node.alter("clusterStatus", {
     term: 3,
     leaderId: 2,
     quorum: { voters: 2, needed: 2, reachable: 1 },
@@ -20,7 +20,7 @@ function typistWithStatus() {
       { ...common, ...other, ...unknown, lastContactMs: null },
     ],
   });
-  return typist;
+  return cli;
 }
 
 describe("status", () => {
@@ -46,39 +46,37 @@ describe("status", () => {
   });
 
   test("lists the nodes that still need an upgrade, and mentions rollback", async () => {
-    const typist = new Typist({ nodes: 3, isOld: true });
-    expect((await typist.type(["status"])).out).toEndWith(
+    const cli = new Typist({ nodes: 3, isOld: true });
+    expect((await cli.type(["status"])).out).toEndWith(
       "begin once these nodes are upgraded: 2.\nUntil then you can go back to the older version.\n",
     );
-    expect((await typist.json(["status"])).out).toMatchObject({
+    expect((await cli.json(["status"])).out).toMatchObject({
       level: 0,
       level_held_back_by: [2],
     });
   });
 
   test("reports a missing leader first", async () => {
-    const typist = new Typist({ nodes: 3 });
-    typist.node.isolate();
-    expect((await typist.type(["status"])).out).toStartWith(
-      `No leader in term ${typist.node.term}; `,
-    );
-    expect((await typist.json(["status"])).out.leader).toBeNull();
+    const cli = new Typist({ nodes: 3 });
+    cli.node.isolate();
+    expect((await cli.type(["status"])).out).toStartWith(`No leader in term ${cli.node.term}; `);
+    expect((await cli.json(["status"])).out.leader).toBeNull();
   });
 
   test("--watch keeps polling through errors until it is interrupted", async () => {
-    const typist = typistWithStatus();
+    const cli = typistWithStatus();
     const aborter = new AbortController();
     const pausesMs: number[] = [];
     const endpoints = [1, 2, 3].map((at) => `http://127.0.0.1:808${at}`);
     const onPause = (delayMs: number) => {
       pausesMs.push(delayMs);
       for (const endpoint of endpoints) {
-        typist.network.tell(endpoint, pausesMs.length === 1 ? "refused" : "up");
+        cli.network.tell(endpoint, pausesMs.length === 1 ? "refused" : "up");
       }
       if (pausesMs.length === 3) aborter.abort();
     };
     const told = { columns: 80, signal: aborter.signal, onPause };
-    const { code, out } = await typist.type(["status", "--watch", "250ms"], told);
+    const { code, out } = await cli.type(["status", "--watch", "250ms"], told);
     expect(code).toBe(0);
     expect(pausesMs).toEqual([250, 250, 250]);
     const screens = out.split("\u001b[H").map((screen) => Bun.stripANSI(screen));
@@ -90,14 +88,14 @@ describe("status", () => {
   });
 
   test("--watch writes no cursor codes to a pipe, and one JSON document per line", async () => {
-    const typist = typistWithStatus();
+    const cli = typistWithStatus();
     const watch = async (...args: string[]) => {
       const aborter = new AbortController();
       let pauses = 0;
       const onPause = () => {
         if (++pauses === 2) aborter.abort();
       };
-      return typist.type(["status", "--watch", ...args], { signal: aborter.signal, onPause });
+      return cli.type(["status", "--watch", ...args], { signal: aborter.signal, onPause });
     };
     expect((await watch()).out).toBe(`${table}\n${table}\n`);
     const lines = (await watch("--json")).out.trimEnd().split("\n");
@@ -107,14 +105,14 @@ describe("status", () => {
 
 describe("log", () => {
   const grown = async () => {
-    const typist = new Typist({ isOld: true });
-    for (let at = 1; at < 30; at++) await typist.type(["set", `k${at}`, `${at}`]);
-    return typist;
+    const cli = new Typist({ isOld: true });
+    for (let at = 1; at < 30; at++) await cli.type(["set", `k${at}`, `${at}`]);
+    return cli;
   };
 
   test("prints the last entries, or those from an index", async () => {
-    const typist = await grown();
-    const { out } = await typist.type(["log", "--limit", "2"]);
+    const cli = await grown();
+    const { out } = await cli.type(["log", "--limit", "2"]);
     expect(out).toBe(
       [
         "INDEX  TERM  COMMAND  VALUE",
@@ -123,19 +121,19 @@ describe("log", () => {
         "",
       ].join("\n"),
     );
-    const { items } = (await typist.json(["log"])).out;
+    const { items } = (await cli.json(["log"])).out;
     expect(items.length).toBe(20);
     expect(items[0].index).toBe(11);
-    expect((await typist.type(["log", "--from", "1", "--limit", "1"])).out).toEndWith("CONFIG\n");
+    expect((await cli.type(["log", "--from", "1", "--limit", "1"])).out).toEndWith("CONFIG\n");
   });
 
   test("marks writes that had no effect or whose effect is unknown", async () => {
-    const typist = new Typist({ isOld: true });
-    await typist.type(["set", "a", "1"]);
-    await typist.type(["set", "a", "2", "--if-revision", "999"]);
-    await typist.type(["delete", "b"]);
+    const cli = new Typist({ isOld: true });
+    await cli.type(["set", "a", "1"]);
+    await cli.type(["set", "a", "2", "--if-revision", "999"]);
+    await cli.type(["delete", "b"]);
     const commands = async () => {
-      const { out } = await typist.type(["log"]);
+      const { out } = await cli.type(["log"]);
       return out
         .split("\n")
         .slice(2, -1)
@@ -146,18 +144,18 @@ describe("log", () => {
       'SET a (condition failed)  "2"',
       "DELETE b (no such key)",
     ]);
-    await typist.type(["snapshot"]);
-    typist.network.restartBackend();
+    await cli.type(["snapshot"]);
+    cli.network.restartBackend();
     expect((await commands()).at(0)).toStartWith("SET a (effect unknown) ");
   });
 
   test("skips compacted entries by default, and fails if they are requested", async () => {
-    const typist = new Typist();
-    await typist.node.truncateLog();
-    await typist.type(["set", "last", "1"]);
-    const { items } = (await typist.json(["log"])).out;
+    const cli = new Typist();
+    await cli.node.truncateLog();
+    await cli.type(["set", "last", "1"]);
+    const { items } = (await cli.json(["log"])).out;
     expect([items[0].index > 1, items.at(-1).command]).toEqual([true, "SET last"]);
-    expect(await typist.json(["log", "--from", "1"])).toMatchObject({
+    expect(await cli.json(["log", "--from", "1"])).toMatchObject({
       code: 1,
       err: { code: compacted("").code },
     });
@@ -166,10 +164,10 @@ describe("log", () => {
 
 describe("members", () => {
   test("prints a table, with or without the list subcommand", async () => {
-    const typist = new Typist({ nodes: 3 });
-    typist.node.cluster.node(3).kill();
-    typist.network.restartBackend();
-    const { out } = await typist.type(["members"], { columns: 80 });
+    const cli = new Typist({ nodes: 3 });
+    cli.node.cluster.node(3).kill();
+    cli.network.restartBackend();
+    const { out } = await cli.type(["members"], { columns: 80 });
     expect(out).toBe(
       [
         "As of entry 1",
@@ -181,16 +179,16 @@ describe("members", () => {
         "",
       ].join("\n"),
     );
-    expect((await typist.type(["members", "list"], { columns: 80 })).out).toBe(out);
+    expect((await cli.type(["members", "list"], { columns: 80 })).out).toBe(out);
   });
 
   test("adds, promotes, moves and removes a member", async () => {
-    const typist = new Typist({ nodes: 3 });
-    const { node } = typist;
+    const cli = new Typist({ nodes: 3 });
+    const { node } = cli;
     node.cluster.addNode().boot();
     const told = async (...args: string[]) => {
       node.run(3000);
-      return (await typist.type(["members", ...args])).out;
+      return (await cli.type(["members", ...args])).out;
     };
     expect(await told("add", "4", "node-4:9080", "--learner", "--wait")).toBe(
       "node 4 at node-4:9080: learner\n",
@@ -203,23 +201,23 @@ describe("members", () => {
     expect(await told("remove", "5")).toBe("node 5 is removed\n");
     expect(await told("remove", "4", "--force")).toBe("node 4 is removed\n");
     expect(await told("list")).toEndWith("\nRemoved permanently: 4\n");
-    expect((await typist.type(["members", "promote", "9"])).code).toBe(3);
+    expect((await cli.type(["members", "promote", "9"])).code).toBe(3);
     node.cluster.node(3).kill();
     node.run(3000);
-    expect((await typist.json(["members", "remove", "1"])).err.code).toBe("membership_conflict");
+    expect((await cli.json(["members", "remove", "1"])).err.code).toBe("membership_conflict");
     expect(await told("remove", "1", "--force")).toBe(
       "node 1 is removed; it takes effect once a quorum of the remaining nodes responds\n",
     );
   });
 
   test("warns if a moved node is unreachable at its new address", async () => {
-    const typist = new Typist({ nodes: 5 });
-    const { cluster } = typist.node;
+    const cli = new Typist({ nodes: 5 });
+    const { cluster } = cli.node;
     cluster.network.place(1, "127.0.0.1:9991");
     cluster.node(3).kill();
-    typist.node.run(3000);
+    cli.node.run(3000);
     const move = async (id: string) => {
-      const { code, err } = await typist.type(["members", "move", id, `127.0.0.1:999${id}`]);
+      const { code, err } = await cli.type(["members", "move", id, `127.0.0.1:999${id}`]);
       return [code, err];
     };
     expect(await move("1")).toEqual([0, ""]);
@@ -233,11 +231,11 @@ describe("members", () => {
 });
 
 test("transfer and snapshot print their results", async () => {
-  const typist = new Typist({ nodes: 3 });
-  expect((await typist.type(["transfer"])).out).toMatch(/^node [13] leads\n$/);
-  expect((await typist.type(["transfer", "3"])).out).toBe("node 3 leads\n");
-  expect((await typist.json(["transfer", "2"])).out).toEqual({ leader_id: 2 });
-  expect((await typist.type(["snapshot"])).out).toMatch(
+  const cli = new Typist({ nodes: 3 });
+  expect((await cli.type(["transfer"])).out).toMatch(/^node [13] leads\n$/);
+  expect((await cli.type(["transfer", "3"])).out).toBe("node 3 leads\n");
+  expect((await cli.json(["transfer", "2"])).out).toEqual({ leader_id: 2 });
+  expect((await cli.type(["snapshot"])).out).toMatch(
     /^node 1 has a snapshot of \d+ bytes at entry \d+ of term \d+\n$/,
   );
 });

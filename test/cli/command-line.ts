@@ -26,7 +26,7 @@ export interface Told {
   /** Simulates the check of whether an endpoint uses TLS. */
   readonly speaksTls?: boolean;
   /** Called with each chunk of output. */
-  readonly onWrite?: (said: string) => void;
+  readonly onWrite?: (chunk: string) => void;
   /** Called at each pause. The command continues when it resolves. */
   readonly onPause?: (delayMs: number) => void;
 }
@@ -48,9 +48,9 @@ export class Typist {
     return this.network.backend.node;
   }
 
-  async type(args: readonly string[], told: Told = {}): Promise<Said> {
-    const { columns, environment = {}, hasColour = false, onPause } = told;
-    const signal = told.signal ?? new AbortController().signal;
+  async type(args: readonly string[], runOptions: Told = {}): Promise<Said> {
+    const { columns, environment = {}, hasColour = false, onPause } = runOptions;
+    const signal = runOptions.signal ?? new AbortController().signal;
     const pieces: Uint8Array[] = [];
     const errors: string[] = [];
     const code = await this.network.settle(
@@ -60,13 +60,13 @@ export class Typist {
           hasColour,
           columns: columns ?? 80,
           rows: 24,
-          write: async (said) => {
-            pieces.push(Buffer.from(said));
-            told.onWrite?.(String(said));
+          write: async (chunk) => {
+            pieces.push(Buffer.from(chunk));
+            runOptions.onWrite?.(String(chunk));
           },
           tell: (line) => errors.push(line),
-          readInput: async () => new Uint8Array(Buffer.from(told.input ?? "")),
-          askUnseen: async () => told.typed ?? null,
+          readInput: async () => new Uint8Array(Buffer.from(runOptions.input ?? "")),
+          askUnseen: async () => runOptions.typed ?? null,
         },
         environment,
         version: "1.2.3",
@@ -86,9 +86,9 @@ export class Typist {
           return 9;
         },
         signal,
-        commandLine: () => told.commandLine ?? null,
-        ignoredSettings: () => told.ignoredSettings ?? [],
-        speaksTls: async () => told.speaksTls ?? false,
+        commandLine: () => runOptions.commandLine ?? null,
+        ignoredSettings: () => runOptions.ignoredSettings ?? [],
+        speaksTls: async () => runOptions.speaksTls ?? false,
         wallMs: () => this.network.now,
         pause: async (delayMs) => onPause?.(delayMs),
         network: this.network.surroundings,
@@ -99,8 +99,8 @@ export class Typist {
   }
 
   /** Runs a command with `--json` and parses its output. */
-  async json(args: readonly string[], told: Told = {}) {
-    const { code, err, out } = await this.type([...args, "--json"], told);
+  async json(args: readonly string[], runOptions: Told = {}) {
+    const { code, err, out } = await this.type([...args, "--json"], runOptions);
     return { code, out: out === "" ? null : JSON.parse(out), err: err && JSON.parse(err) };
   }
 }

@@ -6,36 +6,36 @@ const ENDPOINTS = [1, 2, 3].map((id) => `http://127.0.0.1:808${id}`);
 
 describe("completion", () => {
   test("offers keys, but none that a shell would expand", async () => {
-    const typist = new Typist();
+    const cli = new Typist();
     for (const key of ["config/a", "config/b", "config/$(touch x)", "config/`x`", "other"]) {
-      await typist.type(["set", key, "v"]);
+      await cli.type(["set", key, "v"]);
     }
-    const offered = await typist.type(["complete", "--", "get", "config/"]);
+    const offered = await cli.type(["complete", "--", "get", "config/"]);
     expect(offered).toMatchObject({ code: 0, out: "config/a\nconfig/b\n:4\n" });
-    expect((await typist.type(["complete", "--", "delete", "o"])).out).toBe("other\n:4\n");
+    expect((await cli.type(["complete", "--", "delete", "o"])).out).toBe("other\n:4\n");
   });
 
   test("offers node ids, or nothing if no node responds", async () => {
-    const typist = new Typist({ nodes: 3 });
-    const ids = (await typist.type(["complete", "--", "dev", "kill", ""])).out;
+    const cli = new Typist({ nodes: 3 });
+    const ids = (await cli.type(["complete", "--", "dev", "kill", ""])).out;
     expect(ids).toBe("1\n2\n3\n:4\n");
-    for (const endpoint of ENDPOINTS) typist.network.tell(endpoint, "refused");
-    expect((await typist.type(["complete", "--", "get", ""])).out).toBe(":4\n");
+    for (const endpoint of ENDPOINTS) cli.network.tell(endpoint, "refused");
+    expect((await cli.type(["complete", "--", "get", ""])).out).toBe(":4\n");
   });
 
   test("offers commands and their options, and files to those that take one", async () => {
-    const typist = new Typist();
+    const cli = new Typist();
     const log = spyOn(console, "log").mockImplementation(() => {});
     try {
       for (const words of [["hist"], ["get", "--rev"]]) {
-        await typist.type(["complete", "--", ...words]);
+        await cli.type(["complete", "--", ...words]);
       }
       const offered = log.mock.calls.map(([line]) => `${line}`.replace(/\t.*/, ""));
       expect(offered).toEqual(["history", ":4", "--revision", ":4"]);
     } finally {
       log.mockRestore();
     }
-    expect((await typist.type(["complete", "--", "txn", ""])).out).toBe(":0\n");
+    expect((await cli.type(["complete", "--", "txn", ""])).out).toBe(":0\n");
   });
 
   test("prints a script that can be loaded twice", async () => {

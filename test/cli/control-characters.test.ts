@@ -7,10 +7,10 @@ const HOSTILE = "a\u001b[2J\u001b[31m\u001b]0;title\u0007\u009b1m\u007f\r\u202e\
 const RAW = /[^\n\P{Cc}]|\p{Bidi_Control}/u;
 
 test("no command prints control characters of keys, values or arguments raw", async () => {
-  const typist = new Typist();
-  const lease = (await typist.type(["lease", "grant", "1m"])).out.trim();
-  await typist.type(["set", HOSTILE, HOSTILE, "--lease", lease]);
-  await typist.type(["set", "utf8", HOSTILE, "--as", "bytes"]);
+  const cli = new Typist();
+  const lease = (await cli.type(["lease", "grant", "1m"])).out.trim();
+  await cli.type(["set", HOSTILE, HOSTILE, "--lease", lease]);
+  await cli.type(["set", "utf8", HOSTILE, "--as", "bytes"]);
   const input = JSON.stringify({ then: [{ get: HOSTILE }] });
   const lines = [
     ...[["get", HOSTILE], ["get", "utf8"], ["get", `${HOSTILE}?`], ["history", HOSTILE], ["txn"]],
@@ -20,24 +20,24 @@ test("no command prints control characters of keys, values or arguments raw", as
   for (const args of lines.flatMap((line) => [line, [...line, "--json"]])) {
     const stop = new AbortController();
     const told = { columns: 400, input, signal: stop.signal, onWrite: () => stop.abort() };
-    const { err, out } = await typist.type(args, told);
+    const { err, out } = await cli.type(args, told);
     expect(out + err).not.toBe("");
     expect(out + err).not.toMatch(RAW);
   }
-  const { out } = await typist.type(["get", HOSTILE, "--json"], { columns: 80 });
+  const { out } = await cli.type(["get", HOSTILE, "--json"], { columns: 80 });
   expect(JSON.parse(out).value).toBe(HOSTILE);
-  expect((await typist.type(["get", HOSTILE])).out).toBe(HOSTILE);
+  expect((await cli.type(["get", HOSTILE])).out).toBe(HOSTILE);
 });
 
 test("get keeps lines and tabs on a terminal, and escapes binary values", async () => {
-  const typist = new Typist();
+  const cli = new Typist();
   const binary = new Uint8Array([0x41, 0x1b, 0x9b, 0xff]);
-  await typist.type(["set", "text", "é\tb\nc"]);
-  await typist.type(["set", "binary", "-", "--as", "bytes"], { input: binary });
-  expect((await typist.type(["get", "text"], { columns: 80 })).out).toBe("é\tb\nc\n");
-  expect((await typist.type(["get", "binary"], { columns: 80 })).out).toBe("A\\x1b\\x9b\\xff\n");
-  expect([...(await typist.type(["get", "binary"])).bytes]).toEqual([...binary]);
-  expect(await typist.type(["backup", "-"], { columns: 80 })).toMatchObject({ code: 2, out: "" });
+  await cli.type(["set", "text", "é\tb\nc"]);
+  await cli.type(["set", "binary", "-", "--as", "bytes"], { input: binary });
+  expect((await cli.type(["get", "text"], { columns: 80 })).out).toBe("é\tb\nc\n");
+  expect((await cli.type(["get", "binary"], { columns: 80 })).out).toBe("A\\x1b\\x9b\\xff\n");
+  expect([...(await cli.type(["get", "binary"])).bytes]).toEqual([...binary]);
+  expect(await cli.type(["backup", "-"], { columns: 80 })).toMatchObject({ code: 2, out: "" });
 });
 
 test("a node's log line stays one line of text", () => {

@@ -5,32 +5,32 @@ import { streaming } from "../client/scripted-stream";
 import { Typist } from "./command-line";
 
 test("a lease is granted, used, listed and revoked", async () => {
-  const typist = new Typist();
-  const { out } = await typist.type(["lease", "grant", "30s"]);
+  const cli = new Typist();
+  const { out } = await cli.type(["lease", "grant", "30s"]);
   const lease = out.trim();
-  expect((await typist.type(["set", "services/a", "here", "--lease", lease])).code).toBe(0);
-  expect((await typist.type(["lease"])).out).toBe(
+  expect((await cli.type(["set", "services/a", "here", "--lease", lease])).code).toBe(0);
+  expect((await cli.type(["lease"])).out).toBe(
     `LEASE  TTL  LEFT  KEYS\n${lease.padStart(5)}  30s   30s  services/a\n`,
   );
-  expect(await typist.json(["lease"])).toMatchObject({ out: { items: [{ lease, key_count: 1 }] } });
+  expect(await cli.json(["lease"])).toMatchObject({ out: { items: [{ lease, key_count: 1 }] } });
   for (const words of [
     ["lease", "keep"],
     ["set", "k", "v", "--lease"],
   ]) {
-    expect((await typist.type(["complete", "--", ...words, ""])).out).toBe(`${lease}\n:4\n`);
+    expect((await cli.type(["complete", "--", ...words, ""])).out).toBe(`${lease}\n:4\n`);
   }
-  expect((await typist.type(["lease", "revoke", lease])).out).toBe("ended with 1 keys\n");
-  expect((await typist.type(["lease"])).out).toBe("there is no lease\n");
-  expect((await typist.type(["lease", "keep", lease])).code).toBe(3);
+  expect((await cli.type(["lease", "revoke", lease])).out).toBe("revoked; deleted 1 keys\n");
+  expect((await cli.type(["lease"])).out).toBe("there is no lease\n");
+  expect((await cli.type(["lease", "keep", lease])).code).toBe(3);
 });
 
 test("lock and elect pass the fencing token to a command and return its exit code", async () => {
-  const typist = new Typist();
+  const cli = new Typist();
   for (const kind of ["lock", "elect"]) {
-    const { code } = await typist.type([kind, "job", "--", "./backup.sh", "--all"]);
+    const { code } = await cli.type([kind, "job", "--", "./backup.sh", "--all"]);
     expect(code).toBe(9);
   }
-  const [first, second] = typist.commands;
+  const [first, second] = cli.commands;
   expect(first?.command).toEqual(["./backup.sh", "--all"]);
   expect(first?.variables.BALSA_LOCK_KEY).toStartWith("job/");
   // Otherwise a nested `balsa` would warn about unknown settings.
@@ -38,38 +38,38 @@ test("lock and elect pass the fencing token to a command and return its exit cod
   expect(given.filter((name) => !VARIABLES.has(name))).toEqual([]);
   const tokenOf = (run) => Number(run?.variables.BALSA_LOCK_TOKEN);
   expect(tokenOf(second)).toBeGreaterThan(tokenOf(first));
-  expect(typist.node.items.size).toBe(0);
+  expect(cli.node.items.size).toBe(0);
 });
 
 test("lock exits with --conflict-code if the lock is held", async () => {
-  const typist = new Typist();
-  const { lease } = JSON.parse((await typist.type(["lease", "grant", "30s", "--json"])).out);
-  await typist.type(["set", `job/${lease}`, "somebody", "--lease", lease]);
+  const cli = new Typist();
+  const { lease } = JSON.parse((await cli.type(["lease", "grant", "30s", "--json"])).out);
+  await cli.type(["set", `job/${lease}`, "somebody", "--lease", lease]);
   const args = ["lock", "job", "--wait", "0ms", "--conflict-code", "5", "--", "true"];
-  const { code, err } = await typist.type(args);
+  const { code, err } = await cli.type(args);
   expect([code, err]).toEqual([5, expect.stringContaining("another one holds it")]);
-  expect(typist.commands).toEqual([]);
+  expect(cli.commands).toEqual([]);
 });
 
 test("lease keep retries while no node responds", async () => {
-  const typist = new Typist();
-  const lease = (await typist.type(["lease", "grant", "30s"])).out.trim();
+  const cli = new Typist();
+  const lease = (await cli.type(["lease", "grant", "30s"])).out.trim();
   for (const port of [8081, 8082, 8083]) {
     const frozen = Array(40).fill("frozen");
-    typist.network.tell(`http://127.0.0.1:${port}`, ...frozen, "up");
+    cli.network.tell(`http://127.0.0.1:${port}`, ...frozen, "up");
   }
   const enough = new AbortController();
-  const { code, err } = await typist.type(["lease", "keep", lease], {
+  const { code, err } = await cli.type(["lease", "keep", lease], {
     signal: enough.signal,
     onPause: () => enough.abort(),
   });
   expect([code, err]).toEqual([0, ""]);
-  expect(typist.network.asked.length).toBeGreaterThan(40);
+  expect(cli.network.asked.length).toBeGreaterThan(40);
 });
 
 test("elect without a command reports an outage and the leader after it", async () => {
-  const typist = new Typist();
-  const { network } = typist;
+  const cli = new Typist();
+  const { network } = cli;
   const leader = { key: "job/1", token: 7, value: "ada" };
   const told = `event: leader\ndata: ${JSON.stringify({ name: "job", leader })}\n\n`;
   network.tell("http://127.0.0.1:8081", streaming(1, [told]), streaming(1, [told], "is silent"));
@@ -77,7 +77,7 @@ test("elect without a command reports an outage and the leader after it", async 
   const enough = new AbortController();
   let lines = 0;
   const onWrite = () => ++lines === 2 && enough.abort();
-  const { err, out } = await typist.type(["elect", "job"], { signal: enough.signal, onWrite });
+  const { err, out } = await cli.type(["elect", "job"], { signal: enough.signal, onWrite });
   expect(out).toBe('7  job/1  "ada"\n'.repeat(2));
   expect(err.split("\n")).toEqual([
     "balsa: the stream ended; this command resumes when a node responds",

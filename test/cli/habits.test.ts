@@ -4,8 +4,8 @@ import { keysAndPrefixes } from "../../src/cli/prefix-option";
 import { Typist } from "./command-line";
 
 async function withKeys(...keys) {
-  const typist = new Typist();
-  const run = (line, told) => typist.type(line.split(" "), told);
+  const cli = new Typist();
+  const run = (line, told) => cli.type(line.split(" "), told);
   for (const key of keys) expect((await run(`put -- ${key} v`)).code).toBe(0);
   return run;
 }

@@ -6,15 +6,15 @@ import { join } from "node:path";
 import { Typist } from "./command-line";
 
 async function filled() {
-  const typist = new Typist();
+  const cli = new Typist();
   for (const args of [
     ["set", "k", "one"],
     ["delete", "k"],
     ["set", "k", "two"],
   ]) {
-    expect((await typist.type(args)).code).toBe(0);
+    expect((await cli.type(args)).code).toBe(0);
   }
-  return typist;
+  return cli;
 }
 
 describe("txn", () => {
@@ -22,77 +22,77 @@ describe("txn", () => {
     '{"if":[{"key":"k","exists":false}],"then":[{"set":"k","value":1}],"else":[{"get":"k"}]}';
 
   test("reads standard input and prints the result", async () => {
-    const typist = new Typist();
-    const first = await typist.type(["txn"], { input: body });
+    const cli = new Typist();
+    const first = await cli.type(["txn"], { input: body });
     expect(first).toMatchObject({
       code: 0,
       out: 'ran then; revision 1\n{"key":"k","version":1}\n',
     });
-    const second = await typist.type(["txn", "-"], { input: body });
+    const second = await cli.type(["txn", "-"], { input: body });
     expect(second.code).toBe(0);
     expect(second.out).toStartWith("ran else, because a condition failed; revision 1\n{");
   });
   test("reads a file and sends its JSON unchanged", async () => {
-    const typist = new Typist();
+    const cli = new Typist();
     const folder = mkdtempSync(join(tmpdir(), "balsa-txn-"));
     try {
       const file = join(folder, "txn.json");
       writeFileSync(file, '{"then":[{"set":"k","value":{"a":1.0}}]}');
-      const told = await typist.json(["txn", file, "--idempotency-key", "once"]);
+      const told = await cli.json(["txn", file, "--idempotency-key", "once"]);
       expect(told).toMatchObject({ code: 0, out: { succeeded: true, revision: 1 } });
-      expect(typist.node.items.get("k")?.value).toEqual({ kind: "json", json: '{"a":1.0}' });
-      expect(typist.network.keysSent).toEqual(["once"]);
-      const missing = await typist.type(["txn", join(folder, "none.json")]);
+      expect(cli.node.items.get("k")?.value).toEqual({ kind: "json", json: '{"a":1.0}' });
+      expect(cli.network.keysSent).toEqual(["once"]);
+      const missing = await cli.type(["txn", join(folder, "none.json")]);
       expect(missing).toMatchObject({ code: 2, err: expect.stringContaining("cannot be read") });
     } finally {
       rmSync(folder, { recursive: true });
     }
   });
   test("rejects invalid JSON and reports the node's errors", async () => {
-    const typist = new Typist();
-    const broken = await typist.type(["txn"], { input: "{" });
+    const cli = new Typist();
+    const broken = await cli.type(["txn"], { input: "{" });
     expect(broken).toMatchObject({
       code: 2,
       err: expect.stringContaining("the transaction is not JSON"),
     });
-    const { code, err } = await typist.type(["txn"], { input: '{"then":[{"touch":"k"}]}' });
+    const { code, err } = await cli.type(["txn"], { input: '{"then":[{"touch":"k"}]}' });
     expect([code, err]).toEqual([2, expect.stringContaining("then 0: an operation has one of")]);
   });
 });
 
 test("a binary key is marked in lists and omitted from completion", async () => {
-  const typist = new Typist();
+  const cli = new Typist();
   const input =
     '{"then":[{"set":"text","value":1},{"set":"a/8=","key_encoding":"base64","value":2}]}';
-  expect((await typist.type(["txn"], { input })).code).toBe(0);
-  expect((await typist.type(["list", "--keys-only"])).out).toBe("base64:a/8=\ntext\n");
-  expect((await typist.type(["list"])).out).toContain("\nbase64:a/8=  ");
-  expect((await typist.type(["complete", "--", "history", ""])).out).toBe("text\n:4\n");
+  expect((await cli.type(["txn"], { input })).code).toBe(0);
+  expect((await cli.type(["list", "--keys-only"])).out).toBe("base64:a/8=\ntext\n");
+  expect((await cli.type(["list"])).out).toContain("\nbase64:a/8=  ");
+  expect((await cli.type(["complete", "--", "history", ""])).out).toBe("text\n:4\n");
 });
 
 describe("history and compaction", () => {
   test("history shows the changes of a key, newest first", async () => {
-    const typist = await filled();
-    expect((await typist.type(["history", "k"])).out).toBe(
+    const cli = await filled();
+    expect((await cli.type(["history", "k"])).out).toBe(
       "REVISION  VERSION  VALUE\n" +
         '       3        1  "two"\n' +
         "       2        -  (deleted)\n" +
         '       1        1  "one"\n',
     );
-    const page = await typist.json(["history", "k", "--limit", "1", "--before", "3"]);
+    const page = await cli.json(["history", "k", "--limit", "1", "--before", "3"]);
     expect(page.out).toMatchObject({ items: [{ type: "delete" }], next_before: 2 });
-    const first = await typist.type(["history", "k", "--limit", "1"]);
+    const first = await cli.type(["history", "k", "--limit", "1"]);
     expect(first.out).toEndWith('"two"\n--before 3 shows older ones\n');
-    expect((await typist.type(["history", "none"])).out).toBe("no history is retained\n");
+    expect((await cli.type(["history", "none"])).out).toBe("no history is retained\n");
   });
   test("get and list read a revision until it is compacted", async () => {
-    const typist = await filled();
-    expect((await typist.type(["get", "k", "--revision", "1"])).out).toBe("one");
-    expect((await typist.type(["get", "k", "--revision", "2"])).code).toBe(3);
-    expect((await typist.json(["list", "--revision", "2"])).out).toEqual({ items: [] });
-    const compacted = await typist.type(["compact", "3"]);
+    const cli = await filled();
+    expect((await cli.type(["get", "k", "--revision", "1"])).out).toBe("one");
+    expect((await cli.type(["get", "k", "--revision", "2"])).code).toBe(3);
+    expect((await cli.json(["list", "--revision", "2"])).out).toEqual({ items: [] });
+    const compacted = await cli.type(["compact", "3"]);
     expect(compacted).toMatchObject({ code: 0, out: "compacted history before revision 3\n" });
-    const gone = await typist.json(["get", "k", "--revision", "1"]);
+    const gone = await cli.json(["get", "k", "--revision", "1"]);
     expect(gone).toMatchObject({ code: 1, err: { code: "compacted", compacted_revision: 3 } });
   });
 });

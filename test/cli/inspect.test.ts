@@ -49,11 +49,11 @@ describe("inspect", () => {
   const leads = { to: "leader.serving", reason: "won term 7 with 2 of 3 votes" };
 
   test("prints the past transitions of all nodes in time order, with reasons", async () => {
-    const typist = new Typist();
-    typist.network.tell(A, nodeWith(1, [transition(1, 5, 1_000), transition(1, 6, 3_000, leads)]));
-    typist.network.tell(B, nodeWith(2, [transition(2, 9, 2_000, { machine: "link/1", to: null })]));
-    typist.network.tell(C, "refused");
-    const { code, err, out } = await typist.type(["inspect", "--once"]);
+    const cli = new Typist();
+    cli.network.tell(A, nodeWith(1, [transition(1, 5, 1_000), transition(1, 6, 3_000, leads)]));
+    cli.network.tell(B, nodeWith(2, [transition(2, 9, 2_000, { machine: "link/1", to: null })]));
+    cli.network.tell(C, "refused");
+    const { code, err, out } = await cli.type(["inspect", "--once"]);
     expect(code).toBe(0);
     expect(out).toBe(
       [
@@ -67,12 +67,12 @@ describe("inspect", () => {
   });
 
   test("rejects endpoints from two different clusters", async () => {
-    const typist = new Typist();
-    typist.network.tell(A, inCluster("one", nodeWith(1, [transition(1, 5, 1_000)])));
-    typist.network.tell(B, inCluster("other", nodeWith(2, [transition(2, 9, 2_000)])));
-    typist.network.tell(C, "refused");
+    const cli = new Typist();
+    cli.network.tell(A, inCluster("one", nodeWith(1, [transition(1, 5, 1_000)])));
+    cli.network.tell(B, inCluster("other", nodeWith(2, [transition(2, 9, 2_000)])));
+    cli.network.tell(C, "refused");
     for (const option of ["--once", "--states"]) {
-      expect(await typist.type(["inspect", option])).toMatchObject({
+      expect(await cli.type(["inspect", option])).toMatchObject({
         code: 2,
         out: "",
         err: expect.stringContaining(
@@ -83,10 +83,10 @@ describe("inspect", () => {
   });
 
   test("wraps reasons on a terminal, with the same text in colour", async () => {
-    const typist = new Typist();
-    typist.network.tell(A, nodeWith(1, [transition(1, 5, 1_000)]));
-    for (const endpoint of [B, C]) typist.network.tell(endpoint, "refused");
-    const { out } = await typist.type(["inspect", "--once"], { columns: 69, hasColour: true });
+    const cli = new Typist();
+    cli.network.tell(A, nodeWith(1, [transition(1, 5, 1_000)]));
+    for (const endpoint of [B, C]) cli.network.tell(endpoint, "refused");
+    const { out } = await cli.type(["inspect", "--once"], { columns: 69, hasColour: true });
     const lines = Bun.stripANSI(out).split("\n");
     expect(lines).toEqual([
       `${timeOf(1_000)}  1  raft          preCandidate in term 7: heard no`,
@@ -97,35 +97,35 @@ describe("inspect", () => {
   });
 
   test("limits past transitions by --tail and by machine", async () => {
-    const typist = new Typist();
+    const cli = new Typist();
     for (const endpoint of [A, B, C]) {
       // A flapping link must not crowd out the requested machine.
       const past = Array.from({ length: 3_000 }, (_, at) =>
         transition(1, at + 1, at, at % 100 === 0 ? {} : { machine: "link/2" }),
       );
-      typist.network.tell(endpoint, nodeWith(1, past));
+      cli.network.tell(endpoint, nodeWith(1, past));
     }
-    const { out } = await typist.type(["inspect", "raft", "--once", "--tail", "4", "--json"]);
+    const { out } = await cli.type(["inspect", "raft", "--once", "--tail", "4", "--json"]);
     const seqs = out
       .trimEnd()
       .split("\n")
       .map((line) => JSON.parse(line).seq);
     expect(seqs).toEqual([2601, 2701, 2801, 2901].flatMap((seq) => [seq, seq, seq]));
-    const all = await typist.type(["inspect", "--once", "--tail", "2", "--json"]);
+    const all = await cli.type(["inspect", "--once", "--tail", "2", "--json"]);
     expect(all.out.match(/"seq":\d+/g)?.toSorted()).toEqual(
       [2999, 3000].flatMap((seq) => Array(3).fill(`"seq":${seq}`)),
     );
     // Without a filter, the tail is found without reading earlier transitions.
-    expect(typist.network.asked.at(-1)).toContain("transitions?from=2999&");
+    expect(cli.network.asked.at(-1)).toContain("transitions?from=2999&");
   });
 
   test("follows new transitions across reconnections until Ctrl-C", async () => {
-    const typist = new Typist();
+    const cli = new Typist();
     const aborter = new AbortController();
     const first = streaming(1, [told(transition(1, 6, 2_000))], "breaks");
     const second = streaming(1, [told(transition(1, 7, 3_000, leads))], "is silent");
-    typist.network.tell(A, nodeWith(1, [transition(1, 5, 1_000)], first, second));
-    const { code, err, out } = await typist.type(["inspect", "--endpoints", A], {
+    cli.network.tell(A, nodeWith(1, [transition(1, 5, 1_000)], first, second));
+    const { code, err, out } = await cli.type(["inspect", "--endpoints", A], {
       signal: aborter.signal,
       onWrite: (said) => {
         if (said.includes("leader.serving")) aborter.abort();
@@ -141,12 +141,12 @@ describe("inspect", () => {
   test("reports gaps caused by retention or by a restart", async () => {
     const gap = (from: number, first_seq: number) =>
       `event: gap\ndata: ${JSON.stringify({ from, first_seq })}\n\n`;
-    const typist = new Typist();
+    const cli = new Typist();
     const aborter = new AbortController();
     const story = [gap(8, 20), gap(100, 1), told(transition(1, 1, 9_000))];
     const past = [transition(1, 5, 1_000)];
-    typist.network.tell(A, nodeWith(1, past, streaming(1, story, "is silent")));
-    const { err } = await typist.type(["inspect", "--endpoints", A], {
+    cli.network.tell(A, nodeWith(1, past, streaming(1, story, "is silent")));
+    const { err } = await cli.type(["inspect", "--endpoints", A], {
       signal: aborter.signal,
       onWrite: (said) => {
         if (said.startsWith(timeOf(9_000))) aborter.abort();
@@ -159,23 +159,23 @@ describe("inspect", () => {
   });
 
   test("--once fails if no node responds", async () => {
-    const typist = new Typist();
-    for (const endpoint of [A, B, C]) typist.network.tell(endpoint, "refused");
-    expect((await typist.type(["inspect", "--once"])).code).toBe(1);
-    expect((await typist.type(["inspect", "--states"])).code).toBe(1);
+    const cli = new Typist();
+    for (const endpoint of [A, B, C]) cli.network.tell(endpoint, "refused");
+    expect((await cli.type(["inspect", "--once"])).code).toBe(1);
+    expect((await cli.type(["inspect", "--states"])).code).toBe(1);
   });
 
   test("--states prints the machine states of every node that responds", async () => {
-    const typist = new Typist();
-    typist.network.tell(B, "refused");
-    const { code, err, out } = await typist.type(["inspect", "--states"], { columns: 80 });
+    const cli = new Typist();
+    cli.network.tell(B, "refused");
+    const { code, err, out } = await cli.type(["inspect", "--states"], { columns: 80 });
     expect(code).toBe(0);
     expect(err).toContain(B);
     const [heading, ...rows] = out.trimEnd().split("\n");
     expect(heading).toMatch(/^NODE {2}MACHINE +STATE +FOR {2}KNOWS$/);
     expect(rows.filter((row) => row.includes("  recovery  ")).length).toBe(2);
     expect(Math.max(...rows.map((row) => Bun.stringWidth(row)))).toBeLessThanOrEqual(80);
-    const { nodes } = JSON.parse((await typist.type(["inspect", "--states", "--json"])).out);
+    const { nodes } = JSON.parse((await cli.type(["inspect", "--states", "--json"])).out);
     expect(nodes.length).toBe(2);
     expect(nodes[0].machines[0].machine).toBeString();
   });
@@ -183,10 +183,10 @@ describe("inspect", () => {
 
 describe("why", () => {
   test("prints the summary, the findings and the last election", async () => {
-    const typist = new Typist();
-    const { code, out } = await typist.type(["why"], { columns: 80 });
+    const cli = new Typist();
+    const { code, out } = await cli.type(["why"], { columns: 80 });
     expect(code).toBe(0);
-    const { facts, summary } = (await typist.json(["why"])).out;
+    const { facts, summary } = (await cli.json(["why"])).out;
     expect(out.replaceAll(/\n? +/g, " ")).toStartWith(`Node 1: ${summary}`);
     for (const { about, says } of facts) {
       expect(out).toContain(about);

@@ -6,18 +6,18 @@ const bytes = Uint8Array.from({ length: 256 }, (_, at) => at);
 
 describe("get and set", () => {
   test("a failed condition exits with --conflict-code", async () => {
-    const typist = new Typist();
+    const cli = new Typist();
     const take = ["lock", "mine", "--if-revision", "0"];
-    expect((await typist.type(["set", ...take, "--conflict-code", "5"])).code).toBe(0);
-    expect(await typist.type(["set", ...take, "--conflict-code", "5"])).toMatchObject({
+    expect((await cli.type(["set", ...take, "--conflict-code", "5"])).code).toBe(0);
+    expect(await cli.type(["set", ...take, "--conflict-code", "5"])).toMatchObject({
       code: 5,
       out: "",
       err: "balsa: the condition does not hold: the key is at revision 1",
     });
-    expect((await typist.type(["set", ...take])).code).toBe(1);
+    expect((await cli.type(["set", ...take])).code).toBe(1);
     const drop = ["delete", "lock", "--if-revision", "9", "--conflict-code"];
-    expect((await typist.type([...drop, "255"])).code).toBe(255);
-    expect((await typist.type([...drop, "256"])).code).toBe(2);
+    expect((await cli.type([...drop, "255"])).code).toBe(255);
+    expect((await cli.type([...drop, "256"])).code).toBe(2);
   });
 
   test("a value that is too large is invalid input", async () => {
@@ -27,23 +27,23 @@ describe("get and set", () => {
   });
 
   test("round-trips a value, and adds a newline only on a terminal", async () => {
-    const typist = new Typist();
-    expect(await typist.type(["set", "name", "balsa"])).toMatchObject({
+    const cli = new Typist();
+    expect(await cli.type(["set", "name", "balsa"])).toMatchObject({
       code: 0,
       out: "set at revision 1\n",
       err: "",
     });
-    expect((await typist.type(["get", "name"])).out).toBe("balsa");
-    expect((await typist.type(["get", "name"], { columns: 80 })).out).toBe("balsa\n");
+    expect((await cli.type(["get", "name"])).out).toBe("balsa");
+    expect((await cli.type(["get", "name"], { columns: 80 })).out).toBe("balsa\n");
   });
 
   test("round-trips bytes through a pipe unchanged", async () => {
-    const typist = new Typist();
+    const cli = new Typist();
     const input = new Uint8Array(bytes);
-    expect((await typist.type(["set", "b", "-", "--as", "bytes"], { input })).code).toBe(0);
-    expect(new Uint8Array((await typist.type(["get", "b"])).bytes)).toEqual(bytes);
-    expect((await typist.type(["get", "b"], { columns: 80 })).out).toMatch(/^\\x00[ -~]+\\xff\n$/);
-    expect((await typist.json(["get", "b"])).out).toEqual({
+    expect((await cli.type(["set", "b", "-", "--as", "bytes"], { input })).code).toBe(0);
+    expect(new Uint8Array((await cli.type(["get", "b"])).bytes)).toEqual(bytes);
+    expect((await cli.type(["get", "b"], { columns: 80 })).out).toMatch(/^\\x00[ -~]+\\xff\n$/);
+    expect((await cli.json(["get", "b"])).out).toEqual({
       key: "b",
       value: Buffer.from(bytes).toString("base64"),
       encoding: "base64",
@@ -54,93 +54,93 @@ describe("get and set", () => {
   });
 
   test("stores text from standard input exactly, and rejects invalid UTF-8", async () => {
-    const typist = new Typist();
-    await typist.type(["set", "t", "-"], { input: "\ufefftwo\nlines\n" });
-    expect((await typist.type(["get", "t"])).out).toBe("\ufefftwo\nlines\n");
-    const refused = await typist.type(["set", "t", "-"], { input: new Uint8Array(bytes) });
+    const cli = new Typist();
+    await cli.type(["set", "t", "-"], { input: "\ufefftwo\nlines\n" });
+    expect((await cli.type(["get", "t"])).out).toBe("\ufefftwo\nlines\n");
+    const refused = await cli.type(["set", "t", "-"], { input: new Uint8Array(bytes) });
     expect(refused.code).toBe(2);
     expect(refused.err).toBe("balsa: the value is not well-formed UTF-8: store it with --as bytes");
   });
 
   test("stores JSON and prints it in compact form", async () => {
-    const typist = new Typist();
-    await typist.type(["set", "j", ' {"a": [1, null]}', "--as", "json"]);
-    expect(typist.node.items.get("j")?.value).toEqual({ kind: "json", json: '{"a":[1,null]}' });
-    expect((await typist.type(["get", "j"])).out).toBe('{"a":[1,null]}');
-    expect((await typist.type(["set", "j", "{", "--as", "json"])).code).toBe(2);
+    const cli = new Typist();
+    await cli.type(["set", "j", ' {"a": [1, null]}', "--as", "json"]);
+    expect(cli.node.items.get("j")?.value).toEqual({ kind: "json", json: '{"a":[1,null]}' });
+    expect((await cli.type(["get", "j"])).out).toBe('{"a":[1,null]}');
+    expect((await cli.type(["set", "j", "{", "--as", "json"])).code).toBe(2);
   });
 
   test("prints stored JSON without JavaScript's conversions", async () => {
-    const typist = new Typist();
+    const cli = new Typist();
     const json = '{"2":{"b":1.0},"1":[-0,"\\u00e9",1e2]}';
-    expect((await typist.type(["set", "k", json, "--as", "json"])).code).toBe(0);
-    expect((await typist.type(["get", "k"])).out).toBe(json);
+    expect((await cli.type(["set", "k", json, "--as", "json"])).code).toBe(0);
+    expect((await cli.type(["get", "k"])).out).toBe(json);
     const txn = { input: '{"then":[{"get":"k"},{"list":""}]}' };
     for (const command of ["get k --json", "list", "list --json", "history k", "log", "txn"]) {
-      expect((await typist.type(command.split(" "), txn)).out).toContain(json);
+      expect((await cli.type(command.split(" "), txn)).out).toContain(json);
     }
   });
 
   test("rejects JSON that would change, and strips a byte order mark", async () => {
-    const typist = new Typist();
+    const cli = new Typist();
     const changed: readonly (readonly [json: string, said: string])[] = [
       ["12345678901234567890", "cannot read the number 12345678901234567890 exactly"],
       ["1e400", "cannot read the number 1e400 exactly"],
       ['{"a":1,"a":2}', "two members of the same name"],
     ];
     for (const [json, said] of changed) {
-      const { code, err } = await typist.type(["set", "j", json, "--as", "json"]);
+      const { code, err } = await cli.type(["set", "j", json, "--as", "json"]);
       expect(code).toBe(2);
       expect(err).toContain(said);
     }
-    await typist.type(["set", "j", "-", "--as", "json"], { input: '\ufeff{"a":1}' });
-    expect((await typist.type(["get", "j"])).out).toBe('{"a":1}');
+    await cli.type(["set", "j", "-", "--as", "json"], { input: '\ufeff{"a":1}' });
+    expect((await cli.type(["get", "j"])).out).toBe('{"a":1}');
   });
 
   test("a missing key exits with 3 and prints nothing to standard output", async () => {
-    const typist = new Typist();
+    const cli = new Typist();
     const missing = { code: 3, out: "", err: 'balsa: there is no key "no\\nne"' };
-    expect(await typist.type(["get", "no\nne"])).toMatchObject(missing);
-    expect(await typist.type(["delete", "no\nne"])).toMatchObject(missing);
-    expect(await typist.json(["get", "none"])).toMatchObject({
+    expect(await cli.type(["get", "no\nne"])).toMatchObject(missing);
+    expect(await cli.type(["delete", "no\nne"])).toMatchObject(missing);
+    expect(await cli.json(["get", "none"])).toMatchObject({
       code: 3,
       out: null,
       err: { code: "key_not_found" },
     });
-    expect(await typist.json(["delete", "none"])).toMatchObject({
+    expect(await cli.json(["delete", "none"])).toMatchObject({
       code: 3,
       out: { deleted: false },
     });
   });
 
   test("a stale read prints its maximum age to standard error", async () => {
-    const typist = new Typist();
-    await typist.type(["set", "name", "balsa"]);
-    typist.node.alter("range", { stalenessMs: 7 });
-    expect(await typist.type(["get", "name", "--stale"])).toMatchObject({
+    const cli = new Typist();
+    await cli.type(["set", "name", "balsa"]);
+    cli.node.alter("range", { stalenessMs: 7 });
+    expect(await cli.type(["get", "name", "--stale"])).toMatchObject({
       out: "balsa",
       err: "at most 7 ms old",
     });
-    typist.node.alter("range", { stalenessMs: null });
-    expect(await typist.type(["get", "none", "--stale"])).toMatchObject({
+    cli.node.alter("range", { stalenessMs: null });
+    expect(await cli.type(["get", "none", "--stale"])).toMatchObject({
       code: 3,
       err: 'of unknown age\nbalsa: there is no key "none"',
     });
   });
 
   test("sends conditions and idempotency keys to the node", async () => {
-    const typist = new Typist();
+    const cli = new Typist();
     const first = ["set", "lock", "mine", "--if-revision", "0", "--idempotency-key", "k"];
-    expect((await typist.json(first)).out).toMatchObject({ key: "lock", revision: 1 });
-    expect((await typist.json(first)).out).toMatchObject({ key: "lock", revision: 1 });
-    const late = await typist.json(["set", "lock", "yours", "--if-revision", "0"]);
+    expect((await cli.json(first)).out).toMatchObject({ key: "lock", revision: 1 });
+    expect((await cli.json(first)).out).toMatchObject({ key: "lock", revision: 1 });
+    const late = await cli.json(["set", "lock", "yours", "--if-revision", "0"]);
     expect(late).toMatchObject({
       code: 1,
       out: null,
       err: { code: "precondition_failed", outcome: "not_applied", currentRevision: 1 },
     });
-    expect((await typist.type(["delete", "lock", "--if-revision", "2"])).code).toBe(1);
-    expect(await typist.type(["delete", "lock", "--if-revision", "1"])).toMatchObject({
+    expect((await cli.type(["delete", "lock", "--if-revision", "2"])).code).toBe(1);
+    expect(await cli.type(["delete", "lock", "--if-revision", "1"])).toMatchObject({
       code: 0,
       out: "deleted at revision 2\n",
     });
@@ -149,16 +149,16 @@ describe("get and set", () => {
 
 describe("list", () => {
   const stocked = async () => {
-    const typist = new Typist();
-    await typist.type(["set", "a/1", "one"]);
-    await typist.type(["set", "a/2", "7", "--as", "json"]);
-    await typist.type(["set", "b\u001b[31m\t", "-", "--as", "bytes"], { input: "xyz" });
-    return typist;
+    const cli = new Typist();
+    await cli.type(["set", "a/1", "one"]);
+    await cli.type(["set", "a/2", "7", "--as", "json"]);
+    await cli.type(["set", "b\u001b[31m\t", "-", "--as", "bytes"], { input: "xyz" });
+    return cli;
   };
 
   test("prints a table with control characters escaped", async () => {
-    const typist = await stocked();
-    const { out } = await typist.type(["list"]);
+    const cli = await stocked();
+    const { out } = await cli.type(["list"]);
     expect(out).toBe(
       [
         "KEY            REVISION  VERSION  VALUE",
@@ -168,25 +168,25 @@ describe("list", () => {
         "",
       ].join("\n"),
     );
-    expect((await typist.type(["list", "c"])).out).toBe("");
+    expect((await cli.type(["list", "c"])).out).toBe("");
   });
 
   test("--keys-only prints one key per line", async () => {
-    const typist = await stocked();
-    expect((await typist.type(["list", "a/", "--keys-only"])).out).toBe("a/1\na/2\n");
-    expect((await typist.type(["list", "--keys-only", "--limit", "1"])).out).toBe("a/1\n");
-    expect(typist.network.asked.at(-1)).toEndWith("&limit=1");
+    const cli = await stocked();
+    expect((await cli.type(["list", "a/", "--keys-only"])).out).toBe("a/1\na/2\n");
+    expect((await cli.type(["list", "--keys-only", "--limit", "1"])).out).toBe("a/1\n");
+    expect(cli.network.asked.at(-1)).toEndWith("&limit=1");
   });
 
   test("--json prints one document for any number of pages", async () => {
-    const typist = await stocked();
-    const { items } = (await typist.json(["list"])).out;
+    const cli = await stocked();
+    const { items } = (await cli.json(["list"])).out;
     expect(items.map(({ key, value }: { key: string; value: unknown }) => [key, value])).toEqual([
       ["a/1", "one"],
       ["a/2", 7],
       ["b\u001b[31m\t", "eHl6"],
     ]);
-    expect((await typist.json(["list", "none"])).out).toEqual({ items: [] });
+    expect((await cli.json(["list", "none"])).out).toEqual({ items: [] });
     const one = new Typist();
     await one.type(["set", "k", "v"]);
     await one.node.put(Array.from({ length: 1_000 }, (_, at) => [`k${at}`, "v"]));
@@ -195,13 +195,13 @@ describe("list", () => {
   });
 
   test("truncates rows to the terminal width, counting wide characters", async () => {
-    const typist = new Typist();
-    await typist.type(["set", "漢字漢字", "x".repeat(200)]);
-    const { out } = await typist.type(["list"], { columns: 40 });
+    const cli = new Typist();
+    await cli.type(["set", "漢字漢字", "x".repeat(200)]);
+    const { out } = await cli.type(["list"], { columns: 40 });
     const [heading, row] = out.split("\n");
     expect(heading).toBe("KEY       REVISION  VERSION  VALUE");
     expect(row).toBe('漢字漢字         1        1  "xxxxxxxxx…');
     expect(Bun.stringWidth(row ?? "")).toBe(40);
-    expect((await typist.type(["list"])).out).toContain(`"${"x".repeat(200)}"`);
+    expect((await cli.type(["list"])).out).toContain(`"${"x".repeat(200)}"`);
   });
 });

@@ -8,10 +8,10 @@ const [A, B, C] = [1, 2, 3].map((at) => `http://127.0.0.1:808${at}`) as [string,
 
 describe("endpoints", () => {
   const askedBy = async (args: readonly string[], environment: Record<string, string> = {}) => {
-    const typist = new Typist();
-    for (const endpoint of [A, B, C]) typist.network.tell(endpoint, "refused");
-    await typist.type(["get", "name", ...args], { environment });
-    return typist.network.asked[0]?.split(" ")[0] ?? null;
+    const cli = new Typist();
+    for (const endpoint of [A, B, C]) cli.network.tell(endpoint, "refused");
+    await cli.type(["get", "name", ...args], { environment });
+    return cli.network.asked[0]?.split(" ")[0] ?? null;
   };
 
   test("come from the defaults, the environment or the command line", async () => {
@@ -35,27 +35,27 @@ describe("endpoints", () => {
   });
 
   test("can be given before the command", async () => {
-    const typist = new Typist();
-    await typist.type(["--endpoints", "host:7", "--json", "get", "name"]);
-    expect(typist.network.asked[0]).toStartWith("http://host:7 ");
+    const cli = new Typist();
+    await cli.type(["--endpoints", "host:7", "--json", "get", "name"]);
+    expect(cli.network.asked[0]).toStartWith("http://host:7 ");
   });
 
   test("fail over when one does not respond", async () => {
-    const typist = new Typist();
-    typist.network.tell(A, "refused");
-    typist.network.tell(B, "frozen");
-    expect((await typist.type(["set", "name", "x"])).code).toBe(0);
-    expect(typist.network.asked.map((line) => line.split(" ")[0])).toEqual([A, B, C]);
+    const cli = new Typist();
+    cli.network.tell(A, "refused");
+    cli.network.tell(B, "frozen");
+    expect((await cli.type(["set", "name", "x"])).code).toBe(0);
+    expect(cli.network.asked.map((line) => line.split(" ")[0])).toEqual([A, B, C]);
   });
 });
 
 describe("exit codes", () => {
   /** Makes every endpoint return this response. */
   const answered = async (args: readonly string[], status: number, code: string, more = {}) => {
-    const typist = new Typist();
+    const cli = new Typist();
     const answer = () => answerOf(status, problem(status, code, more));
-    for (const endpoint of [A, B, C]) typist.network.tell(endpoint, answer);
-    return typist.type([...args, "--timeout", "1s"]);
+    for (const endpoint of [A, B, C]) cli.network.tell(endpoint, answer);
+    return cli.type([...args, "--timeout", "1s"]);
   };
 
   test("1 for a failure, with a message", async () => {
@@ -68,15 +68,15 @@ describe("exit codes", () => {
   });
 
   test("4 for an unknown write outcome, with retry instructions", async () => {
-    const typist = new Typist();
-    for (const endpoint of [A, B, C]) typist.network.tell(endpoint, "answer lost");
-    const lost = await typist.type(["set", "a", "b", "--timeout", "1s"]);
+    const cli = new Typist();
+    for (const endpoint of [A, B, C]) cli.network.tell(endpoint, "answer lost");
+    const lost = await cli.type(["set", "a", "b", "--timeout", "1s"]);
     expect(lost.code).toBe(4);
     expect(lost.err).toEndWith(
       "whether it was applied is unknown: the same command with --idempotency-key key-1 finds " +
         "out, and does it at most once",
     );
-    const change = await typist.type(["members", "remove", "3", "--timeout", "1s"]);
+    const change = await cli.type(["members", "remove", "3", "--timeout", "1s"]);
     expect(change.code).toBe(4);
     expect(change.err).toEndWith("; the outcome is unknown");
   });
@@ -102,11 +102,11 @@ describe("exit codes", () => {
       [["completion", "tcsh"], "balsa: shell tcsh: it is none of zsh, bash, fish"],
     ];
     for (const [args, said] of wrong) {
-      const typist = new Typist();
-      const { code, err, out } = await typist.type(args);
+      const cli = new Typist();
+      const { code, err, out } = await cli.type(args);
       expect({ args, code, out }).toEqual({ args, code: 2, out: "" });
       expect(err).toContain(said);
-      expect(typist.network.asked).toEqual([]);
+      expect(cli.network.asked).toEqual([]);
     }
     const environment = { BALSA_ENDPOINTS: "a b" };
     expect(await new Typist().type(["status"], { environment })).toMatchObject({
@@ -124,14 +124,14 @@ describe("exit codes", () => {
   test("1 when no node is reachable, after a second or --timeout", async () => {
     const badGateway = () => new Response("<title>502 Bad Gateway</title>", { status: 502 });
     for (const behaviour of ["refused", badGateway] as const) {
-      const typist = new Typist();
-      for (const endpoint of [A, B, C]) typist.network.tell(endpoint, behaviour);
-      expect((await typist.type(["get", "name"])).code).toBe(1);
-      expect(typist.network.now).toBeLessThan(1_000);
-      expect(typist.network.asked.length).toBeGreaterThan(3);
-      const startedAtMs = typist.network.now;
-      await typist.type(["get", "name", "--timeout", "5s"]);
-      expect(typist.network.now - startedAtMs).toBeGreaterThan(4_000);
+      const cli = new Typist();
+      for (const endpoint of [A, B, C]) cli.network.tell(endpoint, behaviour);
+      expect((await cli.type(["get", "name"])).code).toBe(1);
+      expect(cli.network.now).toBeLessThan(1_000);
+      expect(cli.network.asked.length).toBeGreaterThan(3);
+      const startedAtMs = cli.network.now;
+      await cli.type(["get", "name", "--timeout", "5s"]);
+      expect(cli.network.now - startedAtMs).toBeGreaterThan(4_000);
     }
   });
 
@@ -148,7 +148,7 @@ describe("exit codes", () => {
 
 describe("JSON", () => {
   test("every command prints valid JSON for results and errors", async () => {
-    const typist = new Typist({ nodes: 3 });
+    const cli = new Typist({ nodes: 3 });
     const commands = [
       ["set", "name", "balsa"],
       ["get", "name"],
@@ -161,13 +161,13 @@ describe("JSON", () => {
       ["delete", "name"],
     ];
     for (const command of commands) {
-      const { code, out } = await typist.json(command);
+      const { code, out } = await cli.json(command);
       expect({ command, code }).toEqual({ command, code: 0 });
       expect(out).toBeObject();
     }
-    for (const endpoint of [A, B, C]) typist.network.tell(endpoint, "refused");
+    for (const endpoint of [A, B, C]) cli.network.tell(endpoint, "refused");
     for (const command of commands) {
-      const failed = await typist.json([...command, "--timeout", "100ms"]);
+      const failed = await cli.json([...command, "--timeout", "100ms"]);
       expect(failed).toMatchObject({ code: 1, err: { code: "unreachable", retryable: true } });
     }
   });
@@ -175,10 +175,10 @@ describe("JSON", () => {
 
 describe("errors in JSON", () => {
   test("use both the API's and the client's field names", async () => {
-    const typist = new Typist();
+    const cli = new Typist();
     const lock = ["set", "lock", "mine", "--if-revision", "0"];
-    await typist.type(lock);
-    expect((await typist.json(lock)).err).toMatchObject({
+    await cli.type(lock);
+    expect((await cli.json(lock)).err).toMatchObject({
       code: "precondition_failed",
       outcome: "not_applied",
       current_revision: 1,
@@ -219,27 +219,27 @@ describe("arguments that are not UTF-8", () => {
       ["backup", latin1],
     ];
     for (const line of lines) {
-      const typist = new Typist();
+      const cli = new Typist();
       const args = line.map((arg) => arg.toString());
       const commandLine = typed("bun", "src/balsa.ts", ...line);
-      const { code, err } = await typist.type(args, { commandLine });
+      const { code, err } = await cli.type(args, { commandLine });
       expect({ args, code }).toEqual({ args, code: 2 });
       expect(err).toStartWith(
         'balsa: "caf\uFFFD" is not UTF-8: convert it to UTF-8, or store bytes',
       );
-      expect(typist.network.asked).toEqual([]);
+      expect(cli.network.asked).toEqual([]);
     }
   });
 
   test("are distinguished from a literal U+FFFD", async () => {
-    const typist = new Typist();
+    const cli = new Typist();
     const args = ["set", "key", "a\uFFFD"];
-    expect(await typist.type(args, { commandLine: typed("bun", "", ...args) })).toMatchObject({
+    expect(await cli.type(args, { commandLine: typed("bun", "", ...args) })).toMatchObject({
       code: 0,
     });
-    expect((await typist.type(["get", "key"])).out).toBe("a\uFFFD");
+    expect((await cli.type(["get", "key"])).out).toBe("a\uFFFD");
     // Without the raw arguments, invalid UTF-8 is the more likely cause.
-    expect(await typist.type(args)).toMatchObject({
+    expect(await cli.type(args)).toMatchObject({
       code: 2,
       err: expect.stringContaining("has U+FFFD in the place of bytes that were not UTF-8"),
     });
@@ -262,31 +262,31 @@ describe("arguments that are not UTF-8", () => {
 
 describe("help", () => {
   test("exists for the program and each command, with examples", async () => {
-    const typist = new Typist();
-    const { code, out } = await typist.type(["--help"]);
+    const cli = new Typist();
+    const { code, out } = await cli.type(["--help"]);
     expect(code).toBe(0);
     const names = [...out.matchAll(/^ {2}([a-z]+) .* {2}/gm)].map(([, name]) => name ?? "");
     expect(names).toContain("get");
     expect(names.length).toBeGreaterThan(12);
     for (const name of ["get", "set", "delete", "list", "status", "log", "members", "backup"]) {
-      const help = await typist.type([name, "--help"]);
+      const help = await cli.type([name, "--help"]);
       expect(help.code).toBe(0);
       expect(help.out).toContain(`Examples:\n  balsa ${name}`);
       expect(help.out).toContain("--endpoints");
     }
-    expect((await typist.type(["--version"])).out).toBe("1.2.3\n");
+    expect((await cli.type(["--version"])).out).toBe("1.2.3\n");
   });
 });
 
 describe("node commands", () => {
   test("forward their arguments unchanged and return the node program's exit code", async () => {
-    const typist = new Typist();
+    const cli = new Typist();
     const flags = ["--id", "1", "--cluster=1=a:1", "--unknown", "x", "--help"];
-    expect((await typist.type(["serve", ...flags])).code).toBe(7);
-    await typist.type(["recover", "--data", "data/1", "--yes"]);
-    await typist.type(["restore", "--id", "1", "b.backup", "--data", "d"]);
-    await typist.type(["help", "serve"]);
-    expect(typist.started).toEqual([
+    expect((await cli.type(["serve", ...flags])).code).toBe(7);
+    await cli.type(["recover", "--data", "data/1", "--yes"]);
+    await cli.type(["restore", "--id", "1", "b.backup", "--data", "d"]);
+    await cli.type(["help", "serve"]);
+    expect(cli.started).toEqual([
       flags,
       ["recover", "--data", "data/1", "--yes"],
       ["--restore", "b.backup", "--id", "1", "--data", "d"],

@@ -9,10 +9,10 @@ const folder = mkdtempSync(join(tmpdir(), "balsa-cli-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 
 test("distinguishes a TLS endpoint from one that resets connections", async () => {
-  const typist = new Typist();
-  typist.network.tell("http://a:1", "request lost");
+  const cli = new Typist();
+  cli.network.tell("http://a:1", "request lost");
   const ask = async (speaksTls: boolean) =>
-    (await typist.type(["--endpoints", "a:1", "get", "k"], { speaksTls })).err.split("\n");
+    (await cli.type(["--endpoints", "a:1", "get", "k"], { speaksTls })).err.split("\n");
   const lost = "balsa: no answer from http://a:1: the connection broke";
   expect(await ask(false)).toEqual([lost]);
   const hint = "balsa: http://a:1 uses TLS: pass its CA certificate with --ca or BALSA_CA";
@@ -20,14 +20,14 @@ test("distinguishes a TLS endpoint from one that resets connections", async () =
 });
 
 test("suggests --cert and --key when a node requires a client certificate", async () => {
-  const typist = new Typist();
+  const cli = new Typist();
   const detail = "this client is not admitted: it shows no certificate";
   const type = "urn:balsa:problem:unauthenticated";
   const problem = { type, code: "unauthenticated", detail, outcome: null, retryable: false };
   const headers = { "content-type": "application/problem+json" };
   const refuse = () => Response.json(problem, { status: 401, headers });
-  typist.network.tell("http://a:1", refuse);
-  const { code, err } = await typist.type(["--endpoints", "a:1", "get", "k"]);
+  cli.network.tell("http://a:1", refuse);
+  const { code, err } = await cli.type(["--endpoints", "a:1", "get", "k"]);
   expect([code, err]).toEqual([1, `balsa: ${detail}; --cert and --key name yours`]);
 });
 

@@ -12,14 +12,14 @@ const events = [
 
 /** Runs a streaming command and interrupts it when the expected output appears. */
 async function follow(args) {
-  const typist = new Typist();
+  const cli = new Typist();
   const enough = new AbortController();
-  typist.network.tell("http://127.0.0.1:8081", "refused", streaming(1, [], "ends"), "refused");
+  cli.network.tell("http://127.0.0.1:8081", "refused", streaming(1, [], "ends"), "refused");
   const stream = streaming(2, [told({ revision: 7, events })], "is silent");
-  typist.network.tell("http://127.0.0.1:8082", stream);
+  cli.network.tell("http://127.0.0.1:8082", stream);
   const onWrite = () => enough.abort();
-  const said = await typist.type(args, { signal: enough.signal, onWrite });
-  return { ...said, asked: typist.network.asked.at(-1) };
+  const said = await cli.type(args, { signal: enough.signal, onWrite });
+  return { ...said, asked: cli.network.asked.at(-1) };
 }
 
 test("watch prints one line per change until Ctrl-C", async () => {
@@ -43,15 +43,15 @@ test("watch --json prints one line per revision in the API's format", async () =
 });
 
 test("watch reports the start and end of an outage once", async () => {
-  const typist = new Typist();
-  const { network } = typist;
+  const cli = new Typist();
+  const { network } = cli;
   const enough = new AbortController();
   const stream = streaming(2, [told({ revision: 7, events })], "is silent");
   network.tell("http://127.0.0.1:8081", streaming(1, [], "ends"), "refused");
   network.tell("http://127.0.0.1:8082", ...Array(20).fill("refused"), stream);
   network.tell("http://127.0.0.1:8083", "refused");
   const onWrite = () => enough.abort();
-  const { err } = await typist.type(["watch", "name"], { signal: enough.signal, onWrite });
+  const { err } = await cli.type(["watch", "name"], { signal: enough.signal, onWrite });
   expect(err.split("\n")).toEqual([
     "balsa: the stream ended; the watch resumes when a node responds",
     "balsa: the watch has resumed, and no change is missing",
@@ -66,14 +66,14 @@ test("watch requires a key or a prefix", async () => {
 });
 
 test("watch --initial prints the current keys first", async () => {
-  const typist = new Typist();
-  await typist.type(["set", "jobs/1", "new"]);
+  const cli = new Typist();
+  await cli.type(["set", "jobs/1", "new"]);
   const enough = new AbortController();
   const told = { signal: enough.signal, onWrite: () => enough.abort() };
-  const { code, out } = await typist.type(["watch", "--prefix", "jobs/", "--initial"], told);
+  const { code, out } = await cli.type(["watch", "--prefix", "jobs/", "--initial"], told);
   expect([code, out]).toEqual([0, '1  jobs/1  "new"\n']);
   const args = ["watch", "a", "--initial", "--from", "1"];
-  expect(await typist.type(args)).toMatchObject({
+  expect(await cli.type(args)).toMatchObject({
     code: 2,
     err: expect.stringContaining("--from"),
   });

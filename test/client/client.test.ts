@@ -284,8 +284,8 @@ describe("client options", () => {
     expect(() => endpointsOf()).toThrow("at least one endpoint");
     // JavaScript callers may pass an environment variable directly.
     const given = (endpoints: never) => () => createClient({ endpoints });
-    expect(given("a:1,b:2" as never)).toThrow("endpoints must be a list");
-    expect(given(undefined as never)).toThrow("endpoints must be a list");
+    expect(given("a:1,b:2" as never)).toThrow("endpoints must be an array");
+    expect(given(undefined as never)).toThrow("endpoints must be an array");
     expect(given([undefined] as never)).toThrow("undefined is not an endpoint");
   });
   test("accepts timeouts from 1 ms to 5 minutes", async () => {

@@ -55,7 +55,7 @@ export function addLease(program: CommandUnknownOpts, run: Run): void {
       run(async (context) => {
         const { client, signal } = context;
         const result = await client.leases.revoke(id, { signal });
-        return say(context, result, () => `ended with ${result.deleted} keys\n`);
+        return say(context, result, () => `revoked; deleted ${result.deleted} keys\n`);
       }),
     );
 }
