@@ -42,7 +42,7 @@ function applying(limits: Partial<NodeLimits> = {}, entriesPerRead = 100, broken
 }
 
 describe("the applier", () => {
-  test("goes on behind the state of a snapshot, and tells how far that has come", () => {
+  test("resumes after a snapshot's state and reports its progress", () => {
     const { applier, clock, projection, told } = applying({ applySliceEntries: 2 });
     const newer = new KvProjection();
     for (let index = 1; index <= 7; index++) newer.apply(entryAt(logIndex(index), 0));
@@ -58,7 +58,7 @@ describe("the applier", () => {
     expect(told.slice(4)).toEqual(["advanced to 7", "8: set", "advanced to 8"]);
   });
 
-  test("folds each committed entry once, in order, and tells how far it has come", () => {
+  test("applies each committed entry once, in order, and reports its progress", () => {
     const { applier, projection, told } = applying({}, 2);
     applier.applyThrough(logIndex(3));
     expect(told).toEqual(["1: nothing", "2: set", "3: set", "advanced to 3"]);
@@ -69,7 +69,7 @@ describe("the applier", () => {
     expect(applier.appliedIndex).toBe(logIndex(4));
   });
 
-  test("lets other work have a turn after applySliceEntries", () => {
+  test("yields to the event loop after applySliceEntries", () => {
     const { applier, clock } = applying({ applySliceEntries: 10 });
     applier.applyThrough(logIndex(25));
     expect(applier.appliedIndex).toBe(logIndex(10));
@@ -78,7 +78,7 @@ describe("the applier", () => {
     expect(applier.appliedIndex).toBe(logIndex(25));
   });
 
-  test("stands still before a committed entry that cannot be read, and says so as a fault", () => {
+  test("stops at an undecodable committed entry and reports a fatal error", () => {
     const { applier, told } = applying({}, 100, 3);
     applier.applyThrough(logIndex(4));
     applier.applyThrough(logIndex(5));
@@ -87,7 +87,7 @@ describe("the applier", () => {
     expect(applier.appliedIndex).toBe(logIndex(2));
   });
 
-  test("begins no slice once it is stopped: the log may be closed by then", () => {
+  test("starts no slice after it is stopped", () => {
     const { applier, clock, told } = applying({ applySliceEntries: 2 });
     applier.applyThrough(logIndex(5));
     applier.stop();

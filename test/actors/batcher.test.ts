@@ -38,7 +38,7 @@ describe("a batch", () => {
     expect(clock.pending).toBe(0);
   });
 
-  test("leaves without them after the delay, and then expects only those that came", () => {
+  test("is sent after the delay, and then expects only the callers that returned", () => {
     const { batcher, clock, timeouts } = batching();
     batcher.isDue(40, false);
     expect(batcher.isDue(20, false)).toBe(false);

@@ -25,7 +25,7 @@ function paidOnce() {
 }
 
 describe("an idempotency key", () => {
-  test("is remembered though the leader's wall clock is set an hour ahead", () => {
+  test("is retained when the leader's wall clock jumps an hour ahead", () => {
     const { pay, sim, useKeys } = paidOnce();
     const first = pay();
     sim.leader().wallOffsetMs = HOUR_MS;
@@ -33,7 +33,7 @@ describe("an idempotency key", () => {
     expect(pay()).toBe(first);
   });
 
-  test("is remembered though the next leader's wall clock is a day ahead", () => {
+  test("is retained when the next leader's wall clock is a day ahead", () => {
     const { pay, sim, useKeys } = paidOnce();
     const first = pay();
     const old = sim.leader();
@@ -44,7 +44,7 @@ describe("an idempotency key", () => {
     expect(pay()).toBe(first);
   });
 
-  test("is remembered after an hour in which nobody could use it", () => {
+  test("is retained after an hour-long outage", () => {
     const { pay, sim, useKeys } = paidOnce();
     const first = pay();
     for (const node of sim.nodes) sim.kill(node);
@@ -54,7 +54,7 @@ describe("an idempotency key", () => {
     expect(pay()).toBe(first);
   });
 
-  test("is forgotten in time though the leader's wall clock was a day ahead for a moment", () => {
+  test("expires on time after the leader's wall clock was briefly a day ahead", () => {
     const { pay, sim, useKeys } = paidOnce();
     const leader = sim.leader();
     leader.wallOffsetMs = DAY_MS;
@@ -66,7 +66,7 @@ describe("an idempotency key", () => {
   });
 });
 
-describe("the time of entries", () => {
+describe("cluster time", () => {
   function timeOf(lastTimeMs: number) {
     const clock = { now: 1000.5, wall: 5_000_000 };
     const time = new ClusterTime(
@@ -83,12 +83,12 @@ describe("the time of entries", () => {
     return { clock, time };
   }
 
-  test("begins with the wall clock in an empty log, and behind the last entry in any other", () => {
+  test("starts at the wall clock for an empty log, and otherwise at the last entry", () => {
     expect(timeOf(0).time.advance()).toBe(5_000_000);
     expect(timeOf(77).time.advance()).toBe(77);
   });
 
-  test("goes on from what the last leader told, which may be less than was told before", () => {
+  test("resumes from the last leader's time, even if an earlier leader's was higher", () => {
     const { clock, time } = timeOf(1000);
     time.onTold(9000);
     time.onTold(3000);
@@ -102,7 +102,7 @@ describe("the time of entries", () => {
     expect(time.advance()).toBe(4000);
   });
 
-  test("loses no part of a millisecond", () => {
+  test("accumulates fractions of a millisecond", () => {
     const { clock, time } = timeOf(1000);
     for (let step = 0; step < 40; step++) {
       clock.now += 0.25;
@@ -111,7 +111,7 @@ describe("the time of entries", () => {
     expect(time.advance()).toBe(1010);
   });
 
-  test("counts no more than a step while the process stood still", () => {
+  test("advances by at most one step during a process pause", () => {
     const { clock, time } = timeOf(1000);
     clock.now += 3_600_000;
     expect(time.advance()).toBe(1100);

@@ -50,15 +50,15 @@ function viewing(members: readonly NodeId[] = [ONE, TWO, THREE]) {
   return { world, view, links, answerFrom };
 }
 
-describe("what a node knows of the others", () => {
-  test("is nothing at first, but of itself", () => {
+describe("the cluster view", () => {
+  test("initially contains only this node", () => {
     const { view } = viewing();
     expect([ONE, TWO].map((id) => view.isHealthy(id))).toEqual([true, false]);
     expect([ONE, TWO].map((id) => view.apiAddressOf(id))).toEqual(["one:8080", null]);
     expect(view.quorum()).toEqual({ voters: 3, needed: 2, reachable: 1 });
   });
 
-  test("is that they are healthy for two election timeouts after they were heard", () => {
+  test("reports a peer as healthy for two election timeouts after its last message", () => {
     const { view, world } = viewing();
     view.heardMs.set(TWO, world.clock.nowMs());
     world.clock.advance(2 * ELECTION_TIMEOUT_MS);
@@ -67,7 +67,7 @@ describe("what a node knows of the others", () => {
     expect(view.quorum().reachable).toBe(1);
   });
 
-  test("is that one is not reachable that is heard and cannot be told anything", () => {
+  test("reports a peer as unreachable if only its inbound link works", () => {
     const { links, view, world } = viewing();
     const unsaid = { reason: null, apiAddress: null, refusal: null };
     const link = { peer: TWO, address: "two:9080", isHeard: true, ...unsaid } as const;
@@ -85,15 +85,15 @@ describe("what a node knows of the others", () => {
     expect(isReachable()).toBe(false);
   });
 
-  test("is the API address of their latest greeting", () => {
+  test("uses the API address from a peer's latest handshake", () => {
     const { view } = viewing();
     view.onPeerMet(helloOf(2, { apiAddress: "two:8080" }));
     expect([view.apiAddressOf(TWO), view.isHealthy(TWO)]).toEqual(["two:8080", true]);
   });
 });
 
-describe("a status", () => {
-  test("holds what came back in time, and null for what was never heard", async () => {
+describe("the cluster status", () => {
+  test("contains timely reports, and null for peers that never replied", async () => {
     const { answerFrom, view, world } = viewing();
     const asked = statusOf(view);
     world.clock.advance(100);
@@ -111,7 +111,7 @@ describe("a status", () => {
     ]);
   });
 
-  test("keeps the last that was heard of one that is silent now", async () => {
+  test("keeps the last report of an unresponsive peer", async () => {
     const { answerFrom, view, world } = viewing();
     const first = statusOf(view);
     answerFrom(TWO, 7);
@@ -122,7 +122,7 @@ describe("a status", () => {
     expect(nodes.map(({ commitIndex }) => commitIndex)).toEqual([9, 7, 6].map(logIndex));
   });
 
-  test("comes at once when the node stops meanwhile", async () => {
+  test("completes immediately when the node stops", async () => {
     const { view, world } = viewing();
     const asked = statusOf(view);
     world.requests.stop();
@@ -133,7 +133,7 @@ describe("a status", () => {
     ]);
   });
 
-  test("lists itself, though its log does not name it yet", async () => {
+  test("lists this node before its log contains it", async () => {
     const { view, world } = viewing([TWO, THREE]);
     const status = statusOf(view);
     world.clock.advance(world.limits.reportTimeoutMs);

@@ -54,7 +54,7 @@ async function nodeOne() {
 
 const refusal = { code: "old_incarnation", detail: "another process greeted us" } as const;
 
-test("a node ends if a peer accepts it and another peer knows a second process as it", async () => {
+test("a node stops if one peer accepts it and another knows a duplicate process", async () => {
   const acceptedFirst = await nodeOne();
   acceptedFirst.handlers.onMet(helloOf(2));
   expect(acceptedFirst.failures).toEqual([]);

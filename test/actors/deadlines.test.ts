@@ -26,7 +26,7 @@ describe("deadlines", () => {
     expect(expired).toEqual(["sooner at 10", "later at 30", "latest at 1000"]);
   });
 
-  test("one that is due already expires at the next turn, not in the middle of this one", () => {
+  test("an overdue deadline expires in the next turn, not synchronously", () => {
     const { add, clock, expired } = waiting();
     clock.advance(100);
     add("overdue", 50);
@@ -35,7 +35,7 @@ describe("deadlines", () => {
     expect(expired).toEqual(["overdue at 100"]);
   });
 
-  test("a cancelled one never expires", () => {
+  test("a cancelled deadline never expires", () => {
     const { add, clock, deadlines, expired } = waiting();
     deadlines.cancel(add("alone", 10));
     const together = add("together", 20);
@@ -45,7 +45,7 @@ describe("deadlines", () => {
     expect(expired).toEqual(["other at 20"]);
   });
 
-  test("one cancelled by another of the same tick does not expire", () => {
+  test("a deadline cancelled by another in the same tick does not expire", () => {
     const { add, clock, deadlines, expired } = waiting();
     const victims: Deadline[] = [];
     deadlines.add(20, () => {
@@ -57,7 +57,7 @@ describe("deadlines", () => {
     expect(expired).toEqual(["bystander at 20"]);
   });
 
-  test("one added by another that expires has its own time", () => {
+  test("a deadline added from an expiry callback expires at its own time", () => {
     const { add, clock, deadlines, expired } = waiting();
     deadlines.add(20, () => add("child", clock.nowMs() + 15));
     add("far", 500);
@@ -71,7 +71,7 @@ describe("deadlines", () => {
     expect(clock.pending).toBe(1);
   });
 
-  test("stopped ones never expire and leave no timer, those added later included", () => {
+  test("stop cancels the timer and all current and later deadlines", () => {
     const { add, clock, deadlines, expired } = waiting();
     add("before", 10);
     deadlines.stop();
@@ -81,7 +81,7 @@ describe("deadlines", () => {
     expect(expired).toEqual([]);
   });
 
-  test("one that stops them all is the last", () => {
+  test("no further deadline expires after a callback calls stop", () => {
     const { add, clock, deadlines, expired } = waiting();
     deadlines.add(10, () => deadlines.stop());
     add("same tick", 10);

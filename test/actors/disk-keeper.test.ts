@@ -4,7 +4,7 @@ import { DiskKeeper, type DiskKeeperOptions } from "../../src/actors/health/disk
 import { defaultLimits } from "../../src/actors/limits";
 import { StillClock } from "../still-clock";
 
-test("a disk is told of when it is full, when its reserve is used up, and when it is free", () => {
+test("logs when the disk is full, when its reserve is exhausted, and when space is freed", () => {
   const told: string[] = [];
   const disk = { hasRoom: true, isFull: false };
   const host = { context: { id: 1 }, step: () => {} };

@@ -52,7 +52,7 @@ describe("the outcomes of entries", () => {
     ]);
   });
 
-  test("a write whose condition does not hold is told from one whose condition holds", () => {
+  test("a failed precondition has a different outcome than a successful write", () => {
     const writes = [
       { condition: { kind: "keyIsAbsent" } },
       { condition: { kind: "keyIsAbsent" } },
@@ -67,7 +67,7 @@ describe("the outcomes of entries", () => {
     ]);
   });
 
-  test("a repeated request is no second effect, whatever the first one did", () => {
+  test("a retried request has the outcome repeated, whatever its first result", () => {
     const refused = { idempotencyKey: "2", condition: { kind: "keyIsAbsent" } } as const;
     const first = { idempotencyKey: "1" };
     const writes = [first, first, refused, refused, { idempotencyKey: "1", key: "b" }];
@@ -80,7 +80,7 @@ describe("the outcomes of entries", () => {
     ]);
   });
 
-  test("are unknown up to what a snapshot stands for", () => {
+  test("are unknown for entries covered by a snapshot", () => {
     const outcomes = new EntryOutcomes();
     expect(outcomes.at(logIndex(1))).toBe("effective");
     outcomes.note(logIndex(4), absentAt(4));
@@ -89,7 +89,7 @@ describe("the outcomes of entries", () => {
     expect(told).toEqual([null, null, "effective"]);
   });
 
-  test("only the last ones without effect are remembered, and all that came between", () => {
+  test("are retained back to the oldest remembered entry without effect", () => {
     const outcomes = new EntryOutcomes();
     for (let count = 1; count <= OUTCOMES_KEPT + 1; count++) {
       outcomes.note(logIndex(2 * count), absentAt(2 * count));

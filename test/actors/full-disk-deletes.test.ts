@@ -29,46 +29,49 @@ const txn = (success, { compares = [], failure = [] } = {}) => ({
 });
 const grant = (lease, ttlMs) => ({ op: "grant", idempotencyKey: null, lease, ttlMs });
 
-test.each(["leader", "follower"])("whatever frees space works through the %s", async (role) => {
-  const storeLimits = { ...tinyStore, reserveBytes: 16 * 1024 };
-  const sim = simulate({ seed: role, nodes: 3, storeLimits });
-  sim.run(3000);
-  const node = role === "leader" ? sim.leader() : sim.others(sim.leader())[0];
-  const propose = (command) => awaited(sim, proposed(node, command));
-  await propose(grant(1, 600_000));
-  await propose(grant(2, 20_000));
-  const keys = ["a", "b", "c", "d", "p/1", "p/2"].map((key) => put(key));
-  const { revision } = await propose(txn([...keys, put("revoked", 1), put("expired", 2)]));
-  for (const { disk } of sim.nodes) disk.capacityBytes = disk.usedBytes;
-  let refusal = {};
-  for (let count = 0; count < 1000 && refusal.code === undefined; count++) {
-    refusal = await propose(setCommand("filler", "x".repeat(100)));
-  }
-  expect(refusal.code).toBe("out_of_space");
+test.each(["commands that free space succeed on a full disk through the %s", "follower"])(
+  "whatever frees space works through the %s",
+  async (role) => {
+    const storeLimits = { ...tinyStore, reserveBytes: 16 * 1024 };
+    const sim = simulate({ seed: role, nodes: 3, storeLimits });
+    sim.run(3000);
+    const node = role === "leader" ? sim.leader() : sim.others(sim.leader())[0];
+    const propose = (command) => awaited(sim, proposed(node, command));
+    await propose(grant(1, 600_000));
+    await propose(grant(2, 20_000));
+    const keys = ["a", "b", "c", "d", "p/1", "p/2"].map((key) => put(key));
+    const { revision } = await propose(txn([...keys, put("revoked", 1), put("expired", 2)]));
+    for (const { disk } of sim.nodes) disk.capacityBytes = disk.usedBytes;
+    let refusal = {};
+    for (let count = 0; count < 1000 && refusal.code === undefined; count++) {
+      refusal = await propose(setCommand("filler", "x".repeat(100)));
+    }
+    expect(refusal.code).toBe("out_of_space");
 
-  for (const command of [
-    txn([remove(one("a")), put("new")]),
-    txn([remove(one("a"))], { failure: [put("new")] }),
-    txn([txn([], { failure: [put("new")] })]),
-    grant(3, 1000),
-  ]) {
-    expect(await propose(command)).toMatchObject({ code: "out_of_space" });
-  }
-  for (const [command, result] of [
-    [deleteCommand("a", { condition: revisionIs(revision) }), { deleted: true }],
-    [txn([remove(one("b"))], { compares: [exists("b")], failure: [read("b")] }), { changes: 1 }],
-    [txn([read("c"), txn([remove(one("c")), txn([remove(one("d"))])])]), { changes: 2 }],
-    [txn([remove(spanOfPrefix(keyOfText("p/")))]), { changes: 2 }],
-    [{ op: "renew", idempotencyKey: null, leases: [1] }, { ttlsMs: [600_000] }],
-    [{ op: "revoke", idempotencyKey: null, leases: [1], isExpiry: false }, { changes: 1 }],
-    [{ op: "compact", idempotencyKey: null, revision }, { kind: "compacted" }],
-  ]) {
-    expect(await propose(command)).toMatchObject(result);
-  }
-  expect(node.running.projection.get("expired")).toBeDefined();
-  sim.run(21_000);
-  expect(node.running.projection.get("expired")).toBeUndefined();
-});
+    for (const command of [
+      txn([remove(one("a")), put("new")]),
+      txn([remove(one("a"))], { failure: [put("new")] }),
+      txn([txn([], { failure: [put("new")] })]),
+      grant(3, 1000),
+    ]) {
+      expect(await propose(command)).toMatchObject({ code: "out_of_space" });
+    }
+    for (const [command, result] of [
+      [deleteCommand("a", { condition: revisionIs(revision) }), { deleted: true }],
+      [txn([remove(one("b"))], { compares: [exists("b")], failure: [read("b")] }), { changes: 1 }],
+      [txn([read("c"), txn([remove(one("c")), txn([remove(one("d"))])])]), { changes: 2 }],
+      [txn([remove(spanOfPrefix(keyOfText("p/")))]), { changes: 2 }],
+      [{ op: "renew", idempotencyKey: null, leases: [1] }, { ttlsMs: [600_000] }],
+      [{ op: "revoke", idempotencyKey: null, leases: [1], isExpiry: false }, { changes: 1 }],
+      [{ op: "compact", idempotencyKey: null, revision }, { kind: "compacted" }],
+    ]) {
+      expect(await propose(command)).toMatchObject(result);
+    }
+    expect(node.running.projection.get("expired")).toBeDefined();
+    sim.run(21_000);
+    expect(node.running.projection.get("expired")).toBeUndefined();
+  },
+);
 
 test("a completely full leader buffers a limited number of bytes", () => {
   const log = { isFull: true, hasRoom: false, lastIndex: 2, durableIndex: 1 };

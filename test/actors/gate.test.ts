@@ -57,7 +57,7 @@ function gateWith(voters: Configuration, level = 0) {
 const greeting = (differences: Partial<Hello> = {}) =>
   helloOf(2, { diskId: diskOf(2), ...differences });
 
-test("a greeting says who we are and where our log ends at that moment", () => {
+test("a hello carries the node's identity and current log position", () => {
   const { gate, node } = gateWith(votersUpTo(3));
   const configuredAddress = "node-1:9080";
   const own = {
@@ -74,20 +74,20 @@ test("a greeting says who we are and where our log ends at that moment", () => {
   expect<object>(gate.hello()).toMatchObject({ lastLogIndex: 3, lastLogTerm: 4 });
 });
 
-describe("a greeting is judged", () => {
+describe("hello validation", () => {
   const { gate } = gateWith(votersUpTo(3));
   const judged = (differences: Partial<Hello>) => gate.judge(greeting(differences));
 
-  test("a member on its disk may speak", () => expect(judged({})).toBeNull());
+  test("accepts a member on its bound disk", () => expect(judged({})).toBeNull());
 
-  test("another protocol is refused before anything else is looked at", () => {
+  test("checks the protocol version first", () => {
     expect(judged({ protocolVersion: 2, clusterId: clusterId("other") })).toEqual({
       code: "protocol_version",
       detail: "node 2 uses protocol 2, node 1 uses 1",
     });
   });
 
-  test("so are another cluster and our own id", () => {
+  test("refuses another cluster and this node's own id", () => {
     expect(judged({ clusterId: clusterId("other") })).toEqual({
       code: "foreign_cluster",
       detail:
@@ -104,11 +104,11 @@ describe("a greeting is judged", () => {
     });
   });
 
-  test("one that our log does not know may have come while we were away", () => {
+  test("accepts an unknown node, which may have joined recently", () => {
     expect(gateWith(votersUpTo(3)).gate.judge(helloOf(4))).toBeNull();
   });
 
-  test("and one that was removed, for good, once that is committed", () => {
+  test("refuses a removed node once its removal is committed", () => {
     const removed = [{ id: nodeId(4), diskId: diskOf(4) }];
     const { gate } = gateWith({ ...votersUpTo(3), removed });
     expect(gate.judge(helloOf(4))).toEqual({
@@ -117,7 +117,7 @@ describe("a greeting is judged", () => {
     });
   });
 
-  test("an earlier version is told above all that it was removed, and stops for good", () => {
+  test("reports the removal to an outdated version before any other refusal", () => {
     const { gate } = gateWith({ ...votersUpTo(3), removed: [{ id: nodeId(4), diskId: null }] }, 1);
     expect(gate.judge(helloOf(4, { levelMax: 0 }))?.code).toBe("removed");
     expect(gate.judge(greeting({ levelMax: 0 }))).toEqual({
@@ -126,7 +126,7 @@ describe("a greeting is judged", () => {
     });
   });
 
-  test("and a member on another disk than it is known by", () => {
+  test("refuses a member on a different disk", () => {
     expect(judged({ diskId: replaced })).toEqual({
       code: "wiped",
       detail:
@@ -136,8 +136,8 @@ describe("a greeting is judged", () => {
   });
 });
 
-describe("a disk is judged by what is committed", () => {
-  test("a member that nothing binds may come with any, and with another the next time", () => {
+describe("disk validation", () => {
+  test("accepts any disk for an unbound member", () => {
     const { gate } = gateWith(unbound);
     // Starts are counted on each disk: a new one begins anew, and that is not for us to judge.
     expect(gate.judge(greeting({ incarnation: incarnation(7) }))).toBeNull();
@@ -146,7 +146,7 @@ describe("a disk is judged by what is committed", () => {
     expect(gate.judge(greeting({ incarnation: incarnation(6) }))).toBeNull();
   });
 
-  test("a binding refuses another disk from its commit on, and no sooner", () => {
+  test("refuses another disk only after the binding is committed", () => {
     const { gate, node } = gateWith(unbound);
     const entries = [entryAt([3, 4], votersUpTo(3))];
     node.receive(2, appendEntries({ term: 4, prev: [2, 3], entries }));

@@ -45,14 +45,14 @@ function toldOfMoves() {
   return { dialled, membership, open };
 }
 
-test("a node dials members where it is told until it knows a leader, then by the log", () => {
+test("a node uses operator-supplied addresses until it knows a leader, then those in the log", () => {
   const { dialled, membership } = toldOfMoves();
   expect(dialled()).toEqual(["new:2", "new:3"]);
   membership.onRoleChanged({ leaderId: nodeId(2) });
   expect(dialled()).toEqual(["node-2:9080", "node-3:9080"]);
 });
 
-test("a member that was found where the node was told stays there", () => {
+test("an operator-supplied address is kept if the member was reached there", () => {
   const { dialled, membership, open } = toldOfMoves();
   open.add(3);
   membership.onRoleChanged({ leaderId: nodeId(2) });
@@ -60,7 +60,7 @@ test("a member that was found where the node was told stays there", () => {
   expect(dialled()).toEqual(["node-2:9080", "new:3"]);
 });
 
-test("a member that says itself where it is counts more than what the node was told", () => {
+test("an advertised address overrides an operator-supplied one", () => {
   const { dialled, membership } = toldOfMoves();
   membership.onPeerMet(helloOf(2, { peerAddress: "newer:2" }));
   expect(dialled()).toEqual(["newer:2", "new:3"]);

@@ -39,7 +39,7 @@ function clusterWith(history: HistorySettings) {
   return { cluster, set, projection };
 }
 
-test("history takes no more memory than it may", () => {
+test("history stays within its memory limit", () => {
   const { cluster, projection, set } = clusterWith({ historyBytes: 10_000, historyAgeMs: 0 });
   for (let at = 0; at < 50; at++) set("x".repeat(1_000));
   cluster.run(5_000);
@@ -47,7 +47,7 @@ test("history takes no more memory than it may", () => {
   expect(projection().get(keyOfText("k"), projection().compactedRevision)).toBeDefined();
 });
 
-test("history is kept for as long as it should be, and not much longer", () => {
+test("history is retained for the configured age and compacted soon after", () => {
   const history = { historyBytes: 1_000_000, historyAgeMs: MINUTE_MS };
   const { cluster, projection, set } = clusterWith(history);
   for (const text of ["first", "second", "third"]) set(text);

@@ -138,7 +138,7 @@ const raft = (message: RaftMessage, hasRoom = true): PeerMessage => ({
 });
 const passed = ["heard 2", "chart"];
 
-describe("a peer whose disk is not the trusted one any more", () => {
+describe("a peer whose disk contradicts its binding", () => {
   /** It greeted us on this link before we learnt, from node 3, by which disk 2 is known. */
   const learnt = () => {
     const listener = listening();
@@ -149,11 +149,11 @@ describe("a peer whose disk is not the trusted one any more", () => {
   const commit = appendEntries({ term: 3, prev: [3, 3], commit: 3 });
   const message = raft(requestVoteReply(3, false));
 
-  test("is heard while the binding may still vanish", () => {
+  test("is accepted while the binding is uncommitted", () => {
     expect(learnt().hear(message, replaced)).toEqual(passed);
   });
 
-  test("is disconnected with its next message, of whatever kind, and nobody hears of it", () => {
+  test("is disconnected on its next message, which is not delivered", () => {
     const listener = learnt();
     listener.node.receive(3, commit);
     const question = {
@@ -176,15 +176,15 @@ describe("a peer whose disk is not the trusted one any more", () => {
     expect(listener.sent).toEqual([]);
   });
 
-  test("on its own disk it stays", () => {
+  test("does not affect a peer on its bound disk", () => {
     const listener = learnt();
     listener.node.receive(3, commit);
     expect(listener.hear(message)).toEqual(passed);
   });
 });
 
-describe("what arrives", () => {
-  test("a full log is brought no entries: what is left is a heartbeat", () => {
+describe("the inbox", () => {
+  test("strips the entries from AppendEntries while the disk is full", () => {
     const listener = listening();
     listener.state.isFull = true;
     const message = appendEntries({ term: 3, prev: [2, 3], entries: entries(3, 1) });
@@ -196,7 +196,7 @@ describe("what arrives", () => {
     expect(listener.messages).toEqual([message]);
   });
 
-  test("what a peer says of its disk is passed on where it is news", () => {
+  test("reports changes in a peer's disk state", () => {
     const listener = listening();
     const full = raft(requestVoteReply(3, false), false);
     expect(listener.hear(full)).toEqual(["heard 2", "disk.filled", "chart"]);
@@ -206,13 +206,13 @@ describe("what arrives", () => {
     ]);
   });
 
-  test("what its earlier life said of its disk is not heeded", () => {
+  test("ignores the disk state of a peer's earlier incarnation", () => {
     const listener = listening();
     listener.node.meet(2, { life: 9 });
     expect(listener.hear(raft(requestVoteReply(3, false), false))).toEqual(passed);
   });
 
-  test("a question for our report is answered, an answer goes to who asked", () => {
+  test("responds to report requests and routes responses to their callers", () => {
     const listener = listening();
     const question = {
       kind: "request",
@@ -227,7 +227,7 @@ describe("what arrives", () => {
   });
 });
 
-test("the leader's time holds as it was told last, and none where it tells none", () => {
+test("adopts the leader's latest time, or 0 if the message has none", () => {
   const listener = listening();
   const tell = (timeMs: number | undefined, of = 3) => {
     const message = appendEntries({ term: of, prev: [2, 3], round: 1 });
@@ -237,7 +237,7 @@ test("the leader's time holds as it was told last, and none where it tells none"
   expect([tell(5000), tell(4000), tell(9000, 2), tell(undefined)]).toEqual([5000, 4000, 4000, 0]);
 });
 
-describe("how fresh the leader says its followers are", () => {
+describe("the leader's confirmation age", () => {
   const heartbeat = (facts: { round: number; ageMs: number; commit?: number; of?: number }) => {
     const { ageMs, commit = 0, of = 3, round } = facts;
     const message = appendEntries({ term: of, prev: [2, 3], commit, round });
@@ -246,7 +246,7 @@ describe("how fresh the leader says its followers are", () => {
   const staleness = ({ rounds, state }: ReturnType<typeof listening>) =>
     rounds.stalenessMs(logIndex(state.appliedIndex));
 
-  test("is believed of a round's first message only: a repeated one comes late", () => {
+  test("is used only from the first message of a round", () => {
     const listener = listening();
     listener.hear(heartbeat({ round: 2, ageMs: 30 }));
     expect(staleness(listener)).toBe(30);
@@ -258,7 +258,7 @@ describe("how fresh the leader says its followers are", () => {
     expect(staleness(listener)).toBe(20);
   });
 
-  test("is not believed of the leader's earlier life, whose word comes late", () => {
+  test("is ignored from the leader's earlier incarnation", () => {
     const listener = listening();
     listener.hear(heartbeat({ round: 1, ageMs: 30 }));
     listener.node.meet(2, { life: 9 });
@@ -267,7 +267,7 @@ describe("how fresh the leader says its followers are", () => {
     expect(staleness(listener)).toBe(130);
   });
 
-  test("is not believed of a leader of an earlier term", () => {
+  test("is ignored from the leader of an earlier term", () => {
     const listener = listening();
     listener.node.receive(3, appendEntries({ term: 4, prev: [2, 3] }));
     listener.hear(heartbeat({ round: 9, ageMs: 10 }));
@@ -276,7 +276,7 @@ describe("how fresh the leader says its followers are", () => {
     expect(staleness(listener)).toBe(10);
   });
 
-  test("waits until what was committed then is applied here", () => {
+  test("takes effect once its commit index is applied locally", () => {
     const listener = listening();
     listener.state.appliedIndex = 1;
     listener.hear(heartbeat({ round: 1, ageMs: 10, commit: 2 }));

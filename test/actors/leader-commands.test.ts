@@ -63,8 +63,8 @@ function leading({ history = defaultHistory, isNew = false, limits = {} } = {}) 
 
 const raised = { op: "raiseLevel", idempotencyKey: null, level: LEVEL_MAX };
 
-describe("new commands come into use", () => {
-  test("once every member can apply them, and has not been lost since", () => {
+describe("the command level is raised", () => {
+  test("once every member is connected and supports it", () => {
     const { proposals, levels } = leading();
     expect(levels.heldBackBy()).toEqual([2, 3]);
     levels.onPeerMet({ nodeId: 2, levelMax: LEVEL_MAX });
@@ -80,7 +80,7 @@ describe("new commands come into use", () => {
     expect(proposals()).toEqual([raised]);
   });
 
-  test("in a new cluster without members that nobody has heard, unless one lacks them", () => {
+  test("in a new cluster without waiting for absent members, unless a connected one is outdated", () => {
     const { log, proposals, levels } = leading({ isNew: true });
     levels.onPeerMet({ nodeId: 2, levelMax: 0 });
     expect(levels.heldBackBy()).toEqual([2]);
@@ -92,7 +92,7 @@ describe("new commands come into use", () => {
     expect(levels.heldBackBy()).toEqual([3]);
   });
 
-  test("for good: members that are away hold nothing back then", () => {
+  test("permanently, even if members disconnect later", () => {
     const { decide, proposals, levels } = leading();
     for (const peer of [2, 3]) levels.onPeerMet({ nodeId: peer, levelMax: LEVEL_MAX });
     proposals();
@@ -118,7 +118,7 @@ describe("new commands come into use", () => {
     expect([proposals(), lines]).toEqual([[], [expect.stringContaining("level 5")]]);
   });
 
-  test("by the leader alone", () => {
+  test("only by the leader", () => {
     const { clock, compactor, role, proposals, levels } = leading();
     for (const peer of [2, 3]) levels.onPeerMet({ nodeId: peer, levelMax: LEVEL_MAX });
     role.isServing = false;
@@ -131,8 +131,8 @@ describe("new commands come into use", () => {
   });
 });
 
-describe("the operator is told", () => {
-  test("once, when older versions can no longer open the data", () => {
+describe("the downgrade warning", () => {
+  test("is logged once when older versions can no longer open the data", () => {
     const { clock, lines, log, start } = leading();
     clock.advance(SECOND_MS + 1);
     expect(lines).toEqual([]);
@@ -145,7 +145,7 @@ describe("the operator is told", () => {
     expect(lines).toHaveLength(1);
   });
 
-  test("nothing of a new cluster, which no older version ever opened", () => {
+  test("is not logged for a new cluster", () => {
     const { clock, lines, log } = leading({ isNew: true });
     log.command(raised);
     log.set("a", "1");
@@ -168,7 +168,7 @@ describe("history", () => {
     while (projection.historyBytes <= 10_000) log.set("a", "x".repeat(200));
   };
 
-  test("is compacted until a tenth of the room is free, and not before it is full", () => {
+  test("is compacted to 90% of its limit once it exceeds the limit", () => {
     const leader = keeping({ historyBytes: 10_000, historyAgeMs: 0 });
     leader.log.set("a", "x".repeat(9000));
     expect(leader.proposals()).toEqual([]);
@@ -179,14 +179,14 @@ describe("history", () => {
     expect(leader.proposals()).toEqual([]);
   });
 
-  test("is compacted by so many changes at most", () => {
+  test("is compacted by at most eventsCompactedMax changes at a time", () => {
     const leader = keeping({ historyBytes: 10_000, historyAgeMs: 0 }, { eventsCompactedMax: 2 });
     fill(leader);
     const [{ revision }] = leader.proposals();
     expect(revision).toBeLessThan(leader.projection.compactedRevision + 5);
   });
 
-  test("is compacted again where that was too much for one entry, at once", () => {
+  test("is compacted again immediately if one entry was not enough", () => {
     const { clock, log, projection, proposals, proposed, levels } = keeping(defaultHistory);
     for (const peer of [2, 3]) levels.onPeerMet({ nodeId: peer, levelMax: LEVEL_MAX });
     for (let count = 0; count < 10_100; count++) log.set("a", "x");
@@ -200,13 +200,13 @@ describe("history", () => {
     expect(proposed).toMatchObject([{ command }]);
   });
 
-  test("is none while some member runs a version without it", () => {
+  test("is not compacted while a member runs a version without history", () => {
     const { clock, proposals } = leading({ history: { historyBytes: 1, historyAgeMs: 1 } });
     clock.advance(5 * MINUTE_MS);
     expect(proposals()).toEqual([]);
   });
 
-  test("is compacted behind what is older than it may be", () => {
+  test("is compacted when it exceeds the maximum age", () => {
     const history = { historyBytes: 10_000, historyAgeMs: 2 * MINUTE_MS };
     const { clock, log, proposals, proposed } = keeping(history);
     log.set("a", "2");

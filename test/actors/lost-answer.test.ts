@@ -10,7 +10,7 @@ import { ledWithMuteDisks } from "./mute-disks";
 
 const TIMEOUT_MS = 5000;
 
-test("a write whose answer is lost with its link is unknown at once, not at its deadline", () => {
+test("a write fails with an unknown outcome as soon as the link for its response closes", () => {
   // The write reaches the leader, but no quorum: nothing can be answered yet.
   const { cluster, follower, leader } = ledWithMuteDisks("lost answer");
 
@@ -46,14 +46,14 @@ function forwardedInVain(options: { readonly idempotencyKey?: string } = {}) {
   return { sim, written };
 }
 
-test("a forwarded write is unknown as soon as another leads than the node that was asked", () => {
+test("a forwarded write fails with an unknown outcome as soon as the leader changes", () => {
   const { sim, written } = forwardedInVain();
   expect(written.isAnswered).toBe(false);
   sim.run(150);
   expect(written.error).toMatchObject({ code: "outcome_unknown", facts: { outcome: "unknown" } });
 });
 
-test("a forwarded write with an idempotency key is sent to the next leader, which answers", () => {
+test("a forwarded write with an idempotency key is retried on the next leader", () => {
   const { sim, written } = forwardedInVain({ idempotencyKey: "once" });
   sim.run(300);
   expect(written.isAnswered).toBe(true);

@@ -51,12 +51,12 @@ function start(react: (effect: Effect, send: (type: "go" | "more") => void) => v
   return { clock, host, performed };
 }
 
-describe("a hosted machine", () => {
-  test("has the effects of its first state performed", () => {
+describe("the machine host", () => {
+  test("executes the effects of the initial state", () => {
     expect(start().performed).toEqual(["greet"]);
   });
 
-  test("has effects performed in order, those of a nested step behind", () => {
+  test("executes effects in order, with those of a nested step last", () => {
     let sent = false;
     const { host, performed } = start((effect, send) => {
       if (effect.type !== "count" || sent) return;
@@ -67,13 +67,13 @@ describe("a hosted machine", () => {
     expect(performed).toEqual(["greet", "count", "greet", "count"]);
   });
 
-  test("has the effects of its timers performed too", () => {
+  test("executes the effects of timers", () => {
     const { clock, performed } = start();
     clock.advance(10);
     expect(performed).toEqual(["greet", "tick"]);
   });
 
-  test("is seen after each step, before the effects, whatever made it step", () => {
+  test("notifies the observer after every step, before its effects", () => {
     const seen: string[] = [];
     const clock = new StillClock();
     const host = hostMachine(machine, {
@@ -91,7 +91,7 @@ describe("a hosted machine", () => {
     ]);
   });
 
-  test("that fails has no effects, says so, and is dead", () => {
+  test("stops and throws without running effects if an action fails", () => {
     const { host, performed } = start();
     for (const type of ["break", "go"] as const) {
       expect(() => host.send({ type })).toThrow(
@@ -104,7 +104,7 @@ describe("a hosted machine", () => {
     expect(performed).toEqual(["greet"]);
   });
 
-  test("does not swallow what performing an effect throws", () => {
+  test("propagates exceptions from effects", () => {
     const { host } = start((effect) => {
       if (effect.type === "count") throw new Error("no such thing");
     });

@@ -44,8 +44,8 @@ function changing() {
 const refusal = (code: ChangeRefusal["code"]): ChangeRefusal => ({ code, detail: "no" });
 const done = { index: logIndex(9), isPending: false };
 
-describe("a change on the node that leads", () => {
-  test("is done when it is committed", () => {
+describe("a membership change on the leader", () => {
+  test("completes when it is committed", () => {
     const { changes, ends, offered, wish, world } = changing();
     world.route = "here";
     wish(adding(4));
@@ -56,7 +56,7 @@ describe("a change on the node that leads", () => {
     expect(ends).toEqual([done]);
   });
 
-  test("is refused at once for what it is, and behind another operator's", () => {
+  test("is refused immediately if it is invalid or another operator's change is pending", () => {
     const { changes, ends, offered, wish, world } = changing();
     world.route = "here";
     wish(adding(1));
@@ -68,7 +68,7 @@ describe("a change on the node that leads", () => {
     expect(ends).toEqual(["membership_conflict, not_applied", "membership_conflict, not_applied"]);
   });
 
-  test("waits for what the leader does of its own accord", () => {
+  test("waits for the leader's automatic changes", () => {
     const { changes, ends, offered, wish, world } = changing();
     world.route = "here";
     wish(adding(4));
@@ -78,7 +78,7 @@ describe("a change on the node that leads", () => {
     expect(ends).toEqual([]);
   });
 
-  test("is pending where force leaves no majority, and unknown once the leader steps down", () => {
+  test("is reported as pending if force leaves no quorum, and as unknown after a step-down", () => {
     const { changes, ends, loseQuorum, offered, wish, world } = changing();
     world.route = "here";
     wish(removing(3));
@@ -91,8 +91,8 @@ describe("a change on the node that leads", () => {
   });
 });
 
-describe("a change for another leader", () => {
-  test("names its account, but not to an earlier version", () => {
+describe("a forwarded membership change", () => {
+  test("includes its account unless the leader runs an earlier version", () => {
     const { wish, world } = changing();
     for (const leader of [LEADER, OTHER]) {
       world.route = leader;
@@ -101,7 +101,7 @@ describe("a change for another leader", () => {
     expect(world.asked.map(({ request }) => request.account)).toEqual([7, undefined]);
   });
 
-  test("is sent once: with the link its outcome is lost", () => {
+  test("is not retried, and has an unknown outcome if the link closes", () => {
     const { ends, wish, world } = changing();
     world.route = LEADER;
     wish(adding(4));
@@ -111,7 +111,7 @@ describe("a change for another leader", () => {
     expect(ends).toEqual(["outcome_unknown, unknown"]);
   });
 
-  test("is sent again where it is a move, which may be the leader's own", () => {
+  test("is retried if it is an address change", () => {
     const { ends, wish, world } = changing();
     world.route = LEADER;
     wish(moving(LEADER, "elsewhere:1"));
@@ -126,7 +126,7 @@ describe("a change for another leader", () => {
     expect(ends).toEqual([done]);
   });
 
-  test("is of unknown outcome once it was lost, whatever is said of the next try", () => {
+  test("keeps an unknown outcome after a lost response, even if the retry is refused", () => {
     for (const next of ["nobody", "refused"] as const) {
       const { ends, wish, world } = changing();
       world.route = LEADER;

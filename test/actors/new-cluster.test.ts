@@ -24,7 +24,7 @@ function askAll(sim: Simulation) {
   return awaited(sim, Promise.all(requests.map((request) => request.catch((error) => error))));
 }
 
-test("a new cluster does them as soon as it can", async () => {
+test("a new cluster executes requests as soon as it reaches their command level", async () => {
   const sim = simulate({ seed: "new", nodes: 3 });
   expect(await askAll(sim)).toMatchObject([
     { kind: "txn", changes: 1 },
@@ -33,7 +33,7 @@ test("a new cluster does them as soon as it can", async () => {
   ]);
 });
 
-test("a cluster with a member of an earlier version names it at once", async () => {
+test("a cluster with an outdated member rejects such requests and names the member", async () => {
   const sim = simulate({ seed: "old", nodes: 3, ...new EarlierVersion(1).recipe({}) });
   sim.set("a", "1").wait();
   const startedAtMs = sim.nowMs;

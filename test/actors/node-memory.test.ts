@@ -82,7 +82,7 @@ async function objectCount(): Promise<number> {
   return heapStats().objectCount;
 }
 
-test("a node lets the summaries of its log's entries go once it has read them", async () => {
+test("a node releases the recovered entry summaries after startup", async () => {
   const disks = Array.from({ length: NODES }, longLog);
   const before = await objectCount();
   const nodes = disks.map(startNode);

@@ -14,13 +14,13 @@ function sending(heldMessagesMax = defaultLimits.heldMessagesMax) {
 }
 
 describe("the outbox", () => {
-  test("sends at once while no hard state is on its way to disk", () => {
+  test("sends immediately while no hard state is pending", () => {
     const { post, sent } = sending();
     post(1);
     expect(sent).toEqual([1]);
   });
 
-  test("holds everything, in order, until the last hard state is on disk", () => {
+  test("holds messages in order until the last hard state is durable", () => {
     const { outbox, post, sent } = sending();
     outbox.hardStateRequested();
     post(1);
@@ -34,7 +34,7 @@ describe("the outbox", () => {
     expect(sent).toEqual([1, 2, 3]);
   });
 
-  test("holds at most heldMessagesMax and lets the oldest go", () => {
+  test("holds at most heldMessagesMax messages and drops the oldest", () => {
     const { outbox, post, sent } = sending(3);
     outbox.hardStateRequested();
     for (const number of [1, 2, 3, 4, 5]) post(number);

@@ -30,7 +30,7 @@ function crowded() {
   return { cluster, leader, follower, ends, write, slowDisks };
 }
 
-test("a full node lets writes wait for room, and refuses those who waited in vain", () => {
+test("an overloaded node queues writes and rejects those that wait too long", () => {
   const { cluster, ends, leader, write } = crowded();
   for (let asked = 0; asked < 4; asked += 1) write(leader);
   cluster.run(450);
@@ -39,7 +39,7 @@ test("a full node lets writes wait for room, and refuses those who waited in vai
   expect(ends).toEqual(["overloaded", "overloaded"]);
 });
 
-test("those who wait get in as soon as there is room, without coming again", () => {
+test("queued writes are admitted as soon as there is capacity, without a retry", () => {
   const { cluster, ends, follower, leader, slowDisks, write } = crowded();
   slowDisks(50);
   for (let asked = 0; asked < 3; asked += 1) write(leader);
@@ -48,7 +48,7 @@ test("those who wait get in as soon as there is room, without coming again", () 
   expect(ends).toEqual(Array(7).fill("set"));
 });
 
-test("a full leader has forwarded writes wait in the same line", () => {
+test("an overloaded leader queues forwarded writes with its own", () => {
   const { cluster, ends, follower, leader, write } = crowded();
   write(leader);
   write(leader);
@@ -59,7 +59,7 @@ test("a full leader has forwarded writes wait in the same line", () => {
   expect(ends).toEqual(["overloaded"]);
 });
 
-test("a full node says so before it is given anything to write", () => {
+test("an overloaded node rejects a write before reading its body", () => {
   const { cluster, leader, write } = crowded();
   const told: boolean[] = [];
   const look = () =>
@@ -74,7 +74,7 @@ test("a full node says so before it is given anything to write", () => {
   expect(told).toEqual([true, false]);
 });
 
-test("a refusal comes within the request's timeout", () => {
+test("an overload rejection arrives within the request's timeout", () => {
   const { cluster, ends, leader, write } = crowded();
   for (let asked = 0; asked < 3; asked += 1) write(leader);
   write(leader, 100);
@@ -82,7 +82,7 @@ test("a refusal comes within the request's timeout", () => {
   expect(ends).toEqual(["overloaded"]);
 });
 
-test("a refusal by a full leader, too: its follower need not call the outcome unknown", () => {
+test("an overloaded leader rejects a forwarded write before the follower times out", () => {
   const { cluster, ends, follower, leader, write } = crowded();
   for (let asked = 0; asked < 2; asked += 1) write(leader);
   write(follower, 400);
@@ -90,7 +90,7 @@ test("a refusal by a full leader, too: its follower need not call the outcome un
   expect(ends).toEqual(["overloaded"]);
 });
 
-test("a node that stops tells at once those who wait for room that it does", () => {
+test("a stopping node rejects writes that wait for admission immediately", () => {
   const { cluster, ends, leader, write } = crowded();
   for (let asked = 0; asked < 4; asked += 1) write(leader);
   cluster.run(50);

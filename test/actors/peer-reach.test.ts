@@ -21,7 +21,7 @@ for (const streams of [false, true]) {
   });
 }
 
-test("names a peer that does not answer, and for how long it was asked", () => {
+test("names an unresponsive peer and how long it has been silent", () => {
   const sim = simulate({ seed: "frozen", nodes: 3, streams: true });
   const leader = sim.leader();
   const [asking, frozen] = sim.others(leader);
@@ -35,7 +35,7 @@ test("names a peer that does not answer, and for how long it was asked", () => {
   expect(told).toMatch(new RegExp(`node ${frozen.id} silent for \\d+ ms: its connection is open`));
 });
 
-test("a node that is not heard has no role: it may have led when it was last heard", async () => {
+test("an unreachable node is reported without a role", async () => {
   const sim = simulate({ seed: "roles", nodes: 3 });
   const dead = sim.leader();
   const [asked] = sim.others(dead);
@@ -50,7 +50,7 @@ test("a node that is not heard has no role: it may have led when it was last hea
   expect(await roleOfDead()).toBe(null);
 });
 
-test("metrics tell that a voter is missing, in a cluster of any size", () => {
+test("metrics show a missing voter in a cluster of any size", () => {
   const sim = simulate({ seed: "missing voter", nodes: 4 });
   const leader = sim.leader();
   const voters = () => {

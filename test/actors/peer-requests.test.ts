@@ -40,14 +40,14 @@ function asking(life: number) {
 const answer = { type: "readIndex", index: logIndex(7) } as const;
 
 describe("requests to peers", () => {
-  test("an answer ends the request it belongs to", () => {
+  test("a response completes its request", () => {
     const { ask, ends, ids, requests } = asking(1);
     ask();
     requests.onAnswer(LEADER, ids[0] ?? 0, answer);
     expect(ends).toEqual([answer]);
   });
 
-  test("an answer to an earlier life ends nothing", () => {
+  test("a response meant for an earlier process is ignored", () => {
     const before = asking(1);
     before.ask();
     const after = asking(2);
@@ -56,14 +56,14 @@ describe("requests to peers", () => {
     expect(after.ends).toEqual([]);
   });
 
-  test("an answer from somebody else ends nothing", () => {
+  test("a response from a different peer is ignored", () => {
     const { ask, ends, ids, requests } = asking(1);
     ask();
     requests.onAnswer(nodeId(3), ids[0] ?? 0, answer);
     expect(ends).toEqual([]);
   });
 
-  test("a lost link and a lapse of time end a request", () => {
+  test("a closed link or a timeout fails the request", () => {
     const { ask, ends, pass, requests } = asking(1);
     ask();
     requests.onPeerLost(LEADER);
@@ -72,7 +72,7 @@ describe("requests to peers", () => {
     expect(ends).toEqual([null, null]);
   });
 
-  test("stopping ends every request as unanswered, and sends no more", () => {
+  test("stopping fails all pending requests and sends no more", () => {
     const { ask, ends, ids, requests } = asking(1);
     ask();
     ask();

@@ -7,7 +7,7 @@ import { resultAt, writing } from "./writing-world";
 const { retryDelayMs } = defaultLimits;
 
 describe("writes on a follower", () => {
-  test("go to the leader, and its answer is theirs", () => {
+  test("are forwarded to the leader and return its response", () => {
     const { ends, proposals, submit, world } = writing();
     world.route = LEADER;
     submit();
@@ -19,7 +19,7 @@ describe("writes on a follower", () => {
     expect(proposals.underWay).toBe(0);
   });
 
-  test("that came over a link are sent back, with or without a leader", () => {
+  test("are rejected if another node forwarded them, with or without a leader", () => {
     for (const route of [null, LEADER]) {
       const { ends, submit, world } = writing();
       world.route = route;
@@ -30,7 +30,7 @@ describe("writes on a follower", () => {
     }
   });
 
-  test("wait while there is no leader, and were not applied if there never is one", () => {
+  test("wait for a leader, and time out as not applied if there is none", () => {
     const { ends, proposals, submit, world } = writing();
     submit({ timeoutMs: 100 });
     submit();
@@ -55,7 +55,7 @@ describe("writes on a follower", () => {
     expect(world.asked.length).toBe(1);
   });
 
-  test("that the asked node sends back untouched find the next leader", () => {
+  test("are retried on the next leader if they were rejected as not applied", () => {
     const { ends, fail, submit, world } = writing();
     world.route = LEADER;
     submit();
@@ -67,7 +67,7 @@ describe("writes on a follower", () => {
     expect(world.asked.map(({ to }) => to)).toEqual([LEADER, OTHER]);
   });
 
-  test("are unknown if a second try is forbidden: the first may have come before", () => {
+  test("have an unknown outcome if a retry is forbidden", () => {
     const { ends, submit, world } = writing();
     const refused = { ...resultAt(8), kind: "refused", reason: "forbidden" } as const;
     world.route = LEADER;
@@ -83,7 +83,7 @@ describe("writes on a follower", () => {
     expect(ends.slice(1)).toEqual(["outcome_unknown, unknown"]);
   });
 
-  test("without a key are never sent again once bytes have left", () => {
+  test("are never resent without an idempotency key", () => {
     const { ends, submit, world } = writing();
     world.route = LEADER;
     submit();
@@ -94,7 +94,7 @@ describe("writes on a follower", () => {
     expect(world.asked.length).toBe(1);
   });
 
-  test("with a key are sent again, and never called not applied after that", () => {
+  test("are resent with an idempotency key, and then never reported as not applied", () => {
     const { ends, fail, submit, world } = writing();
     world.route = LEADER;
     submit({ isRepeatable: true, timeoutMs: 500 });
@@ -111,7 +111,7 @@ describe("writes on a follower", () => {
     expect(ends).toEqual(Array(2).fill("outcome_unknown, unknown"));
   });
 
-  test("whose time is up on the way have an unknown outcome", () => {
+  test("have an unknown outcome if they time out after being sent", () => {
     const { ends, submit, world } = writing();
     world.route = LEADER;
     submit({ timeoutMs: 100 });

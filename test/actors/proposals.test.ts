@@ -6,7 +6,7 @@ import { LEADER } from "./waiting-world";
 import { resultAt, TERM, writing } from "./writing-world";
 
 describe("writes on a leader", () => {
-  test("of one turn are appended together and settled by their results", () => {
+  test("are appended together if they arrive in the same turn", () => {
     const { ends, offered, proposals, submit, world } = writing();
     world.route = "here";
     submit();
@@ -19,7 +19,7 @@ describe("writes on a leader", () => {
     expect(proposals.underWay).toBe(0);
   });
 
-  test("come in batches of batchCommandsMax and batchBytesMax, one command at least", () => {
+  test("are batched up to batchCommandsMax and batchBytesMax, with at least one command", () => {
     const { offered, submit, world } = writing({ batchCommandsMax: 2, batchBytesMax: 10 });
     world.route = "here";
     for (const bytes of [1, 1, 1, 10, 11, 1]) submit({ command: new Uint8Array(bytes) });
@@ -27,7 +27,7 @@ describe("writes on a leader", () => {
     expect(offered.map((batch) => batch.length)).toEqual([2, 1, 1, 1, 1]);
   });
 
-  test("gather while the batch before is not committed", () => {
+  test("accumulate while the previous batch is uncommitted", () => {
     const { batch, offered, proposals, submit, world } = writing();
     world.route = "here";
     batch.isUnderWay = true;
@@ -43,7 +43,7 @@ describe("writes on a leader", () => {
     expect(world.clock.pending).toBe(1);
   });
 
-  test("gather behind a slow batch for batchDelayMsMax at most", () => {
+  test("wait at most batchDelayMsMax for a slow batch", () => {
     const { batch, offered, submit, world } = writing({ batchDelayMsMax: 5 });
     world.route = "here";
     batch.isUnderWay = true;
@@ -55,7 +55,7 @@ describe("writes on a leader", () => {
     expect(offered).toEqual([[1, 2]]);
   });
 
-  test("of its own are never forwarded", () => {
+  test("are never forwarded if they are internal", () => {
     const { proposals, world } = writing();
     world.route = LEADER;
     const codes = [];
@@ -65,7 +65,7 @@ describe("writes on a leader", () => {
     expect([codes, world.asked]).toEqual([["no_leader"], []]);
   });
 
-  test("that there is no room for are refused, the others are not", () => {
+  test("are rejected individually if they need disk space that is missing", () => {
     const { disk, ends, offered, submit, world } = writing();
     world.route = "here";
     disk.refusal = outOfSpace("full");
@@ -78,7 +78,7 @@ describe("writes on a leader", () => {
     expect(offered).toEqual([[2]]);
   });
 
-  test("go to the next leader where another entry is committed in their place", () => {
+  test("are retried on the next leader if their entry was overwritten", () => {
     const { ends, proposals, submit, world } = writing();
     world.route = "here";
     submit();
@@ -95,7 +95,7 @@ describe("writes on a leader", () => {
     expect(ends).toEqual(["no_leader, not_applied", resultAt(3)]);
   });
 
-  test("that a snapshot took the place of are in doubt; those behind it wait on", () => {
+  test("have an unknown outcome if a snapshot covers them, while later ones keep waiting", () => {
     const { ends, proposals, submit, world } = writing();
     world.route = "here";
     submit();
@@ -107,7 +107,7 @@ describe("writes on a leader", () => {
     expect(ends).toEqual(["outcome_unknown, unknown", resultAt(2)]);
   });
 
-  test("that are not committed when it steps down have an unknown outcome at once", () => {
+  test("have an unknown outcome if they are uncommitted when it steps down", () => {
     const { ends, proposals, submit, world } = writing();
     world.route = "here";
     submit();
@@ -119,7 +119,7 @@ describe("writes on a leader", () => {
     expect(ends).toEqual(["outcome_unknown, unknown", resultAt(1)]);
   });
 
-  test("whose time is up are unknown, and their late results settle nothing", () => {
+  test("have an unknown outcome after a timeout, and ignore late results", () => {
     const { ends, proposals, submit, world } = writing();
     world.route = "here";
     submit({ timeoutMs: 100 });
@@ -128,7 +128,7 @@ describe("writes on a leader", () => {
     expect(ends).toEqual(["timeout, unknown"]);
   });
 
-  test("that it declines wait for another leader, those of other nodes are sent back", () => {
+  test("wait for another leader when declined, unless a peer forwarded them", () => {
     const { ends, refuseOffers, submit, world } = writing();
     world.route = "here";
     refuseOffers();
@@ -144,8 +144,8 @@ describe("writes on a leader", () => {
   });
 });
 
-describe("writes that nobody has settled", () => {
-  test("are at most proposalsMax, wherever they are", () => {
+describe("pending writes", () => {
+  test("are limited to proposalsMax across all stages", () => {
     const { ends, proposals, submit, world } = writing({ proposalsMax: 3 });
     world.route = "here";
     submit();
@@ -162,7 +162,7 @@ describe("writes that nobody has settled", () => {
     expect([proposals.underWay, proposals.admission.waiting]).toEqual([3, 0]);
   });
 
-  test("leave their place to who waits for one, whatever comes meanwhile", () => {
+  test("pass their slot to a waiting write before any new one", () => {
     const { offered, proposals, submit, world } = writing({ proposalsMax: 1 });
     world.route = "here";
     submit();
@@ -176,7 +176,7 @@ describe("writes that nobody has settled", () => {
     expect([proposals.admission.isOpen, proposals.admission.waiting]).toEqual([true, 0]);
   });
 
-  test("have the time that they waited for room taken off theirs", () => {
+  test("count the admission wait against their timeout", () => {
     const { ends, proposals, submit, world } = writing({ proposalsMax: 1 });
     world.route = "here";
     submit();
@@ -189,7 +189,7 @@ describe("writes that nobody has settled", () => {
     expect(ends).toEqual([resultAt(1), "timeout, unknown"]);
   });
 
-  test("get in as soon as there is room, though who was called before did not come", () => {
+  test("are admitted even if an earlier admitted request was never submitted", () => {
     const { offered, proposals, submit, world } = writing({ proposalsMax: 1 });
     world.route = "here";
     submit();
@@ -203,7 +203,7 @@ describe("writes that nobody has settled", () => {
     expect(offered).toEqual([[1], [2]]);
   });
 
-  test("of other nodes do not overtake those who wait for room", () => {
+  test("from peers do not overtake writes that wait for admission", () => {
     const { offered, proposals, submit, world } = writing({ proposalsMax: 1 });
     world.route = "here";
     submit();
@@ -215,7 +215,7 @@ describe("writes that nobody has settled", () => {
     expect(offered).toEqual([[1], [2]]);
   });
 
-  test("of other nodes are refused while whoever forwarded them still waits", () => {
+  test("from peers are rejected before the sender times out", () => {
     const { ends, submit, world } = writing({ proposalsMax: 1 });
     world.route = "here";
     submit();
@@ -224,7 +224,7 @@ describe("writes that nobody has settled", () => {
     expect(ends).toEqual(["overloaded, not_applied"]);
   });
 
-  test("may be asked for room before they are there", () => {
+  test("can be admitted before their body is read", () => {
     const { proposals, submit, world } = writing({ proposalsMax: 1 });
     world.route = "here";
     submit();
@@ -240,8 +240,8 @@ describe("writes that nobody has settled", () => {
   });
 });
 
-describe("stopping", () => {
-  test("settles every write by what can be said of it, and leaves no timer", () => {
+describe("stopping the write queue", () => {
+  test("fails every write with an accurate outcome, and leaves no timer", () => {
     const { batch, ends, proposals, submit, world } = writing();
     world.route = "here";
     submit();
@@ -269,7 +269,7 @@ describe("stopping", () => {
     expect([ends.length, proposals.underWay]).toEqual([4, 0]);
   });
 
-  test("does not call a write not applied that was sent once and waits to be sent again", () => {
+  test("does not report a write that awaits a retry as not applied", () => {
     const { ends, proposals, submit, world } = writing();
     world.route = LEADER;
     submit({ isRepeatable: true });
@@ -279,7 +279,7 @@ describe("stopping", () => {
     expect(ends).toEqual(["outcome_unknown, unknown"]);
   });
 
-  test("refuses whoever comes after", () => {
+  test("rejects later writes", () => {
     const { ends, proposals, submit, world } = writing();
     proposals.stop();
     submit();
@@ -292,7 +292,7 @@ describe("stopping", () => {
     expect(world.clock.pending).toBe(0);
   });
 
-  test("refuses one that comes while the others are told", () => {
+  test("rejects a write submitted from a completion callback", () => {
     const { ends, proposals, submit, world } = writing();
     world.route = LEADER;
     submit({ settle: () => submit() });

@@ -8,7 +8,7 @@ import { logIndex, nodeId } from "../../src/model/types";
 import { diskOf, hardState, logOf, votersUpTo } from "../machines/raft-words";
 import { StillClock } from "../still-clock";
 
-test("an effect that fails ends the node: nothing after it is carried out", () => {
+test("a failing effect stops the node, and later effects do not run", () => {
   const clock = new StillClock();
   const effects: string[] = [];
   const failures: FatalError[] = [];

@@ -29,7 +29,7 @@ function reading(limits: Partial<NodeLimits> = {}) {
 }
 
 describe("reads on a leader", () => {
-  test("of one turn share one round, and are answered when it is confirmed", () => {
+  test("share one round if they arrive in the same turn", () => {
     const { apply, ask, ends, reads, rounds, world } = reading();
     world.route = "here";
     apply(7);
@@ -43,7 +43,7 @@ describe("reads on a leader", () => {
     expect(reads.underWay).toBe(0);
   });
 
-  test("of later turns wait for the round that is under way, then share the next", () => {
+  test("wait for the round in flight and share the next one", () => {
     const { ask, reads, rounds, world } = reading();
     world.route = "here";
     for (let turn = 0; turn < 3; turn += 1) {
@@ -58,7 +58,7 @@ describe("reads on a leader", () => {
     expect(reads.underWay).toBe(0);
   });
 
-  test("a confirmation of another round answers nobody", () => {
+  test("ignore the confirmation of another round", () => {
     const { ask, ends, reads, world } = reading();
     world.route = "here";
     ask();
@@ -68,7 +68,7 @@ describe("reads on a leader", () => {
     expect(ends).toEqual([]);
   });
 
-  test("are answered once this copy has come as far as they must see", () => {
+  test("complete once the read index is applied", () => {
     const { apply, ask, ends, reads, world } = reading();
     world.route = "here";
     for (const [read, index] of [3, 3, 5].entries()) {
@@ -86,7 +86,7 @@ describe("reads on a leader", () => {
 });
 
 describe("reads on a follower", () => {
-  test("ask the leader for an index, once for all that wait", () => {
+  test("share one read index request to the leader", () => {
     const { apply, ask, confirm, ends, world } = reading();
     world.route = LEADER;
     ask();
@@ -101,7 +101,7 @@ describe("reads on a follower", () => {
     expect(ends).toEqual([logIndex(4), logIndex(4)]);
   });
 
-  test("that came over a link are sent back, with or without a leader", () => {
+  test("are rejected if another node forwarded them, with or without a leader", () => {
     for (const route of [null, LEADER]) {
       const { ask, ends, world } = reading();
       world.route = route;
@@ -112,7 +112,7 @@ describe("reads on a follower", () => {
     }
   });
 
-  test("wait for a leader, and go to it as soon as there is one", () => {
+  test("wait until a leader is known", () => {
     const { ask, reads, world } = reading();
     ask();
     world.clock.advance(1000);
@@ -122,7 +122,7 @@ describe("reads on a follower", () => {
     expect(world.asked.length).toBe(1);
   });
 
-  test("end after their own time, by what they waited for", () => {
+  test("time out individually, with an error that names the cause", () => {
     const { ask, confirm, ends, world } = reading();
     ask(100);
     world.clock.advance(100);
@@ -136,7 +136,7 @@ describe("reads on a follower", () => {
     expect(ends).toEqual(["no_leader, null", "timeout, null", "timeout, null"]);
   });
 
-  test("ask again after readIndexTimeoutMs of silence, and keep their deadline", () => {
+  test("retry after readIndexTimeoutMs and keep their deadline", () => {
     const { ask, ends, world } = reading();
     const { readIndexTimeoutMs, retryDelayMs } = defaultLimits;
     const patienceMs = readIndexTimeoutMs + TICK_MS + retryDelayMs;
@@ -152,7 +152,7 @@ describe("reads on a follower", () => {
     expect(ends).toEqual(["timeout, null"]);
   });
 
-  test("turn to the new leader at once, though the old one still owes an answer", () => {
+  test("retry on a new leader without waiting for the old one", () => {
     const { ask, apply, confirm, ends, reads, world } = reading();
     apply(9);
     world.route = LEADER;
@@ -170,7 +170,7 @@ describe("reads on a follower", () => {
     expect(ends).toEqual([logIndex(9)]);
   });
 
-  test("wait on for an answer while nobody else is known to lead", () => {
+  test("keep waiting for the response while no other leader is known", () => {
     const { ask, confirm, ends, reads, world } = reading();
     world.route = LEADER;
     ask();
@@ -182,7 +182,7 @@ describe("reads on a follower", () => {
     expect(ends).toEqual([logIndex(0)]);
   });
 
-  test("ask again soon after a lost link and after a leader that was none", () => {
+  test("retry soon after a closed link or a rejection by a former leader", () => {
     const { ask, world } = reading();
     world.route = LEADER;
     ask();
@@ -197,8 +197,8 @@ describe("reads on a follower", () => {
   });
 });
 
-describe("reads that nobody has answered", () => {
-  test("are at most readsMax, wherever they wait", () => {
+describe("pending reads", () => {
+  test("are limited to readsMax across all stages", () => {
     const { ask, confirm, ends, reads, world } = reading({ readsMax: 3 });
     world.route = LEADER;
     ask();
@@ -213,7 +213,7 @@ describe("reads that nobody has answered", () => {
     expect(reads.underWay).toBe(3);
   });
 
-  test("make room when their time is up, though this copy never gets there", () => {
+  test("free their slot on timeout, even if the read index is never applied", () => {
     const { ask, confirm, ends, reads, world } = reading({ readsMax: 10 });
     world.route = LEADER;
     for (let round = 0; round < 1000; round += 1) {
@@ -229,8 +229,8 @@ describe("reads that nobody has answered", () => {
   });
 });
 
-describe("stopping", () => {
-  test("fails every read, wherever it waits, and leaves no timer", () => {
+describe("stopping the read queue", () => {
+  test("fails every pending read and leaves no timer", () => {
     const { apply, ask, confirm, ends, reads, world } = reading();
     world.route = LEADER;
     ask();
@@ -250,7 +250,7 @@ describe("stopping", () => {
     expect([ends.length, reads.underWay, world.asked.length]).toEqual([3, 0, 2]);
   });
 
-  test("refuses whoever comes after", () => {
+  test("rejects later reads", () => {
     const { ask, ends, reads, world } = reading();
     reads.stop();
     ask();

@@ -22,8 +22,8 @@ function started() {
   };
 }
 
-describe("a leader's own copy", () => {
-  test("nothing is known before the first confirmed round", () => {
+describe("staleness on a leader", () => {
+  test("is unknown before the first confirmed round", () => {
     const { pass, rounds, staleness } = started();
     rounds.onLeading();
     rounds.onOpened(1);
@@ -32,7 +32,7 @@ describe("a leader's own copy", () => {
     expect(staleness(0)).toBeNull();
   });
 
-  test("a round tells how fresh the copy was when it was sent, not when it was answered", () => {
+  test("is measured from when the round was sent, not acknowledged", () => {
     const { confirm, pass, rounds, staleness } = started();
     rounds.onLeading();
     rounds.onOpened(1);
@@ -44,7 +44,7 @@ describe("a leader's own copy", () => {
     expect(staleness(0)).toBe(100);
   });
 
-  test("its copy is as fresh only once it has applied what was committed then", () => {
+  test("uses a round only once its commit index is applied", () => {
     const { confirm, pass, rounds, staleness } = started();
     rounds.onLeading();
     rounds.onOpened(1);
@@ -55,7 +55,7 @@ describe("a leader's own copy", () => {
     expect(staleness(18)).toBe(40);
   });
 
-  test("a later round confirms those before it, which then tell nothing more", () => {
+  test("ignores earlier rounds after a later one is confirmed", () => {
     const { confirm, pass, rounds } = started();
     rounds.onLeading();
     rounds.onOpened(1);
@@ -67,7 +67,7 @@ describe("a leader's own copy", () => {
     expect(rounds.confirmedAgeMs()).toBe(10);
   });
 
-  test("a new leader begins without a confirmed round; what was fresh once stays known", () => {
+  test("survives an election, although the new leader has no confirmed round", () => {
     const { confirm, pass, rounds, staleness } = started();
     rounds.onLeading();
     rounds.onOpened(1);
@@ -83,8 +83,8 @@ describe("a leader's own copy", () => {
   });
 });
 
-describe("a follower's copy", () => {
-  test("is as old as the leader says, and as long as nothing is heard, older", () => {
+describe("staleness on a follower", () => {
+  test("starts at the age that the leader reports and grows until the next report", () => {
     const { pass, staleness, told } = started();
     told(30, 5, 5);
     expect(staleness(5)).toBe(30);
@@ -94,7 +94,7 @@ describe("a follower's copy", () => {
     expect(staleness(6)).toBe(20);
   });
 
-  test("a leader without a confirmed round tells nothing", () => {
+  test("is unaffected by a leader without a confirmed round", () => {
     const { pass, staleness, told } = started();
     told(null, 5, 5);
     expect(staleness(5)).toBeNull();
@@ -104,7 +104,7 @@ describe("a follower's copy", () => {
     expect(staleness(6)).toBe(40);
   });
 
-  test("is not fresh before it has applied what was committed then", () => {
+  test("uses a confirmation only once its commit index is applied", () => {
     const { pass, staleness, told } = started();
     told(10, 5, 5);
     pass(100);
@@ -114,7 +114,7 @@ describe("a follower's copy", () => {
     expect(staleness(7)).toBe(10);
   });
 
-  test("nor ever, where it is told all the time and applies nothing (its disk is full)", () => {
+  test("keeps growing if confirmations arrive but nothing is applied", () => {
     const { pass, staleness, told } = started();
     told(0, 5, 5);
     for (let beat = 1; beat <= 500; beat++) {
@@ -124,14 +124,14 @@ describe("a follower's copy", () => {
     }
   });
 
-  test("nor at all where it has never caught up", () => {
+  test("is unknown before the first catch-up", () => {
     const { staleness, told } = started();
     told(10, 5, 4);
     expect(staleness(4)).toBeNull();
     expect(staleness(5)).toBe(10);
   });
 
-  test("is as fresh as the latest word that it has caught up with", () => {
+  test("uses the latest confirmation that is applied", () => {
     const { pass, staleness, told } = started();
     for (const commitIndex of [6, 7, 8]) {
       told(0, commitIndex, 5);
@@ -141,14 +141,14 @@ describe("a follower's copy", () => {
     expect(staleness(8)).toBe(10);
   });
 
-  test("word of an earlier time takes nothing back", () => {
+  test("is not increased by an older confirmation", () => {
     const { staleness, told } = started();
     told(10, 5, 5);
     told(500, 5, 5);
     expect(staleness(5)).toBe(10);
   });
 
-  test("of more than 64 words that wait the newest gives way to the next", () => {
+  test("replaces the newest confirmation when 64 are pending", () => {
     const { pass, staleness, told } = started();
     for (let word = 1; word <= 100; word++) {
       told(0, word, 0);

@@ -30,15 +30,15 @@ const lastOf = (members: Readonly<Record<number, string>>, votersCount: number) 
   return last === undefined ? null : describeComparison(last);
 };
 
-describe("states are compared", () => {
-  test("after the newest entry that two members know", () => {
+describe("state comparison", () => {
+  test("uses the newest index that two members report", () => {
     expect(lastOf({ 1: "ab", 2: "ab", 3: "a." }, 3)).toBe(
       "after entry 2, nodes 1 and 2 have the same state",
     );
     expect(lastOf({ 1: "a..", 2: ".b.", 3: "..c" }, 3)).toBeNull();
   });
 
-  test("and a majority of the voters tells who is wrong", () => {
+  test("identifies a diverged node by the majority of voters", () => {
     expect(lastOf({ 1: "a", 2: "b", 3: "a" }, 3)).toBe(
       "after entry 1, node 2 had another state than the majority",
     );
@@ -50,7 +50,7 @@ describe("states are compared", () => {
     ["all differ", { 1: "a", 2: "b", 3: "c" }, 3],
     ["learners outnumber the voters", { 1: "a", 2: "b", 3: "b", 4: "b" }, 2],
     ["one voter and its learner", { 1: "a", 2: "b" }, 1],
-  ])("but nobody does where no majority agrees: %s", (_, members, votersCount) => {
+  ])("identifies no diverged node without a majority: %s", (_, members, votersCount) => {
     expect(compareStates(marksOf(members), voters(votersCount)).at(-1)?.agreed).toBeNull();
     expect(lastOf(members, votersCount)).toContain("no majority agrees");
   });
@@ -123,8 +123,8 @@ const endOf = ({ end }: SimulatedNode) =>
     ? end.reason.code
     : (end?.kind ?? null);
 
-describe("a node whose state is wrong", () => {
-  test("stops itself, and comes back with the state of the others", () => {
+describe("a node with diverged state", () => {
+  test("stops itself and recovers the state of the others", () => {
     const { cluster, mend, write } = clusterWith(3, [2]);
     cluster.run(1000);
     expect(cluster.nodes.map(endOf)).toEqual([null, "state_diverged", null]);
@@ -142,7 +142,7 @@ describe("a node whose state is wrong", () => {
     expect(node.running?.actor.situation().comparison?.groups).toEqual([voters(3)]);
   });
 
-  test("stops alone where a bit flips in its memory, and has the right one on its disk", () => {
+  test("is the only one to stop after a bit flip in memory, and recovers from its disk", () => {
     const { cluster } = clusterWith(3, []);
     const node = cluster.node(nodeId(2));
     const textOn = () => node.running?.projection.get(keyOfText("key"))?.value;
@@ -159,7 +159,7 @@ describe("a node whose state is wrong", () => {
     expect(textOn()).toEqual(before);
   });
 
-  test("is told of, and nobody stops, where no majority agrees", () => {
+  test("is logged without stopping any node if no majority agrees", () => {
     const { cluster, lines } = clusterWith(2, [2]);
     cluster.run(1000);
     expect(cluster.nodes.map(endOf)).toEqual([null, null]);

@@ -25,8 +25,8 @@ function watching(change: Partial<SyncWatchOptions["limits"]> = {}) {
   return { clock, told, watch, sync };
 }
 
-describe("a disk", () => {
-  test("that becomes slow is told once, with what a sync takes, and when that is over", () => {
+describe("slow disk detection", () => {
+  test("logs once when the disk becomes slow, with its latency, and once when it recovers", () => {
     const { sync, told, watch } = watching({ slowSyncsToTell: 5, quickSyncsToTell: 20 });
     sync(100, 9);
     expect([told, watch.slowMs]).toEqual([[], null]);
@@ -45,7 +45,7 @@ describe("a disk", () => {
     expect(watch.slowMs).toBeNull();
   });
 
-  test("that is slow now and then is not told; nor is a slow one, quick now and then", () => {
+  test("ignores occasional slow syncs on a fast disk, and fast syncs on a slow one", () => {
     const { sync, told } = watching({ slowSyncsToTell: 5, quickSyncsToTell: 20 });
     for (let round = 0; round < 50; round += 1) {
       sync(4, 50);
@@ -60,7 +60,7 @@ describe("a disk", () => {
     expect(told).toEqual(["warn: the disk of this node is slow: syncs take 50 ms"]);
   });
 
-  test("is not blamed for a loop that was busy when the sync was done", () => {
+  test("does not blame the disk for a busy event loop", () => {
     const { clock, told, watch } = watching({ slowSyncsToTell: 1 });
     for (let turn = 0; turn < 100; turn += 1) {
       const ended = watch.began();
@@ -71,7 +71,7 @@ describe("a disk", () => {
     expect(told).toEqual([]);
   });
 
-  test("is looked at once in syncSampleMs, whatever it has to do", () => {
+  test("samples at most once per syncSampleMs", () => {
     const { clock, watch } = watching({ syncSampleMs: 100 });
     const samples: number[] = [];
     for (let sync = 0; sync < 1_000; sync += 1) {
@@ -83,7 +83,7 @@ describe("a disk", () => {
     expect(samples).toEqual([0, 100, 200, 300, 400, 500, 600, 700, 800, 900]);
   });
 
-  test("of which two syncs are under way is judged by the first alone", () => {
+  test("samples only the first of two concurrent syncs", () => {
     const { clock, told, watch } = watching({ slowSyncsToTell: 1, syncSampleMs: 1 });
     const first = watch.began();
     clock.advance(5);
@@ -94,7 +94,7 @@ describe("a disk", () => {
     expect(told).toEqual([]);
   });
 
-  test("of which nothing is heard any more is not called slow for ever", () => {
+  test("stops reporting a slow disk when there is no recent sample", () => {
     const { clock, sync, told, watch } = watching({ slowSyncsToTell: 1, syncMemoryMs: 10_000 });
     sync(1, 30);
     sync(1, 500);
@@ -108,7 +108,7 @@ describe("a disk", () => {
     expect(told).toEqual(["warn: the disk of this node is slow: syncs take 30 ms"]);
   });
 
-  test("is left alone when the node stops", () => {
+  test("cancels its timer when the node stops", () => {
     const { clock, watch } = watching();
     watch.began();
     expect(clock.pending).toBe(1);

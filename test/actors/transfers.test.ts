@@ -19,7 +19,7 @@ function settled(seed: string, nodes = 3) {
 describe("a transfer to a frozen node", () => {
   const sleeps = [10, 300, 5000];
   for (const frozenMs of sleeps) {
-    test(`is denied, and does not happen when the node wakes up ${frozenMs} ms later`, () => {
+    test(`fails, and does not take effect when the node resumes ${frozenMs} ms later`, () => {
       const { leader, sim, target } = settled("frozen target");
       sim.pause(target);
       const transfer = sim.transfer(target, { on: leader });
@@ -34,7 +34,7 @@ describe("a transfer to a frozen node", () => {
     });
   }
 
-  test("leaves no write in doubt, whenever it was sent", () => {
+  test("leaves no write with an unknown outcome", () => {
     const { leader, sim, target } = settled("writes meanwhile");
     sim.pause(target);
     const transfer = sim.transfer(target, { on: leader });
@@ -47,7 +47,7 @@ describe("a transfer to a frozen node", () => {
     expect(writes.map(({ error }) => error)).toEqual(writes.map(() => null));
   });
 
-  test("is in doubt while no majority confirms that this node leads on", () => {
+  test("has an unknown outcome while no majority confirms the current leader", () => {
     const { leader, sim, target } = settled("nobody to ask");
     for (const other of sim.others(leader)) sim.pause(other);
     const transfer = sim.transfer(target, { on: leader });
@@ -55,7 +55,7 @@ describe("a transfer to a frozen node", () => {
     expect(outcomeOf(transfer.error)).toBe("unknown");
   });
 
-  test("is in doubt where the leader that was asked has died", () => {
+  test("has an unknown outcome if the leader crashes", () => {
     const { leader, sim, target } = settled("dead leader");
     const [asked = target] = sim.others(leader, target);
     sim.pause(target);

@@ -24,22 +24,23 @@ function opened() {
   return acceptance;
 }
 
-describe("the chart", () => {
-  test("names only what it has", () => expect(unknownNames(acceptanceMachine)).toEqual([]));
+describe("the acceptance statechart", () => {
+  test("references only implemented actions and guards", () =>
+    expect(unknownNames(acceptanceMachine)).toEqual([]));
 
-  test("speaks of every event in every state", () =>
+  test("handles every event in every state", () =>
     expect(unhandledEvents(acceptanceMachine)).toEqual([]));
 });
 
-describe("a stranger", () => {
-  test("has until the handshake timeout, whatever bytes it sends", () => {
+describe("an inbound connection before the handshake", () => {
+  test("closes at the handshake timeout even if data arrives", () => {
     const acceptance = start();
     expect(acceptance.after(t.handshakeTimeoutMs - 1)).toEqual([]);
     expect(acceptance.send({ type: "bytes.received" })).toEqual([]);
     expect(acceptance.after(1)).toEqual(ended("no greeting within 5 s", true));
   });
 
-  test("is told why it is refused before the stream ends", () => {
+  test("receives the refusal before the stream closes", () => {
     const acceptance = start();
     expect(acceptance.send({ type: "greeting.refused", refusal })).toEqual([
       { type: "sendRefusal", refusal },
@@ -51,37 +52,37 @@ describe("a stranger", () => {
     expect(closed).toEqual(ended("refused: foreign", true));
   });
 
-  test("that does not take its refusal is dropped after the flush timeout", () => {
+  test("closes after the flush timeout if the peer does not read the refusal", () => {
     const acceptance = start();
     acceptance.send({ type: "greeting.refused", refusal });
     expect(acceptance.after(t.flushTimeoutMs - 1)).toEqual([]);
     expect(acceptance.after(1)).toEqual(ended("refused: foreign", true));
   });
 
-  test("that talks nonsense is dropped", () => {
+  test("closes on malformed data", () => {
     const acceptance = start();
     const faulted = acceptance.send({ type: "stream.faulted", reason: "no magic" });
     expect(faulted).toEqual(ended("no magic", true));
   });
 
-  test("that leaves by itself is no fault", () => {
+  test("is not reported as faulty if the peer closes it", () => {
     const acceptance = start();
     const closed = acceptance.send({ type: "stream.closed", reason: "closed by the peer" });
     expect(closed).toEqual(ended("closed by the peer", false));
     expect(acceptance.clock.pending).toBe(0);
   });
 
-  test("is dropped at once when we stop", () => {
+  test("closes immediately on shutdown", () => {
     expect(start().send({ type: "stop.requested" })).toEqual(ended("this node is stopping", false));
   });
 });
 
-describe("an accepted peer", () => {
-  test("has its pings answered", () => {
+describe("an inbound connection after the handshake", () => {
+  test("replies to pings", () => {
     expect(opened().send({ type: "ping.received" })).toEqual([{ type: "sendPong" }]);
   });
 
-  test("is kept as long as bytes come", () => {
+  test("stays open while data arrives", () => {
     const acceptance = opened();
     for (let chunks = 0; chunks < 10; chunks++) {
       expect(acceptance.after(2 * t.silenceTimeoutMs - 1)).toEqual([{ type: "listen" }]);
@@ -90,7 +91,7 @@ describe("an accepted peer", () => {
     }
   });
 
-  test("is dropped for silence: never before the timeout, never after twice that", () => {
+  test("closes after one to two silence timeouts", () => {
     const acceptance = opened();
     acceptance.after(t.silenceTimeoutMs - 1);
     acceptance.send({ type: "bytes.received" });
@@ -98,18 +99,18 @@ describe("an accepted peer", () => {
     expect(acceptance.after(1)).toEqual(ended("silent for 3 s", true));
   });
 
-  test("is dropped when it has dialled anew", () => {
+  test("closes when the peer opens a newer connection", () => {
     expect(opened().send({ type: "link.replaced" })).toEqual(
       ended("replaced by a newer connection of the same node", false),
     );
   });
 
-  test("that talks nonsense is dropped", () => {
+  test("closes on malformed data", () => {
     const faulted = opened().send({ type: "stream.faulted", reason: "wrong checksum" });
     expect(faulted).toEqual(ended("wrong checksum", true));
   });
 
-  test("gets what it is owed before we stop", () => {
+  test("flushes queued data on shutdown", () => {
     const acceptance = opened();
     expect(acceptance.send({ type: "stop.requested" })).toEqual([{ type: "finishStream" }]);
     const closed = acceptance.send({ type: "stream.closed", reason: "closed by the peer" });

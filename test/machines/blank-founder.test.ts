@@ -26,7 +26,7 @@ import {
 
 const unbound = votersUpTo(3, () => false);
 
-describe("a blank founder speaks for the logs of all it has met", () => {
+describe("a founding member with an empty log", () => {
   const blank = () => {
     const node = new MachineDriver({ voters: unbound });
     node.meet(2, { last: [5, 2] });
@@ -37,7 +37,7 @@ describe("a blank founder speaks for the logs of all it has met", () => {
   const asksBoth = (message: OutgoingRaftMessage): RaftEffect[] =>
     [2, 3].map((to) => ({ type: "send", to: nodeId(to), message }));
 
-  test("it elects nobody whose log is behind one of them", () => {
+  test("denies its vote to a candidate whose log is behind a connected peer's", () => {
     const node = blank();
     expect(node.receive(3, preVote(3, [4, 2])).effects).toEqual([sends(3, preVoteReply(0, false))]);
     expect(node.receive(3, requestVote(3, [4, 2])).effects).toEqual([
@@ -46,7 +46,7 @@ describe("a blank founder speaks for the logs of all it has met", () => {
     ]);
   });
 
-  test("it elects who is as far as all of them", () => {
+  test("votes for a candidate that is as up to date as all connected peers", () => {
     expect(blank().receive(3, preVote(3, [5, 2])).effects).toEqual([
       sends(3, preVoteReply(3, true)),
     ]);
@@ -55,7 +55,7 @@ describe("a blank founder speaks for the logs of all it has met", () => {
     expect(alone.receive(3, preVote(3, [4, 2])).effects).toEqual([sends(3, preVoteReply(3, true))]);
   });
 
-  test("it elects whose log knows it by its disk, for then it has lost none", () => {
+  test("votes for a candidate whose configuration binds it to its current disk", () => {
     const byThis = { voterDisk: diskOf(1) };
     const byAnother = { voterDisk: diskOf(9) };
     const denied = [sends(3, preVoteReply(0, false))];
@@ -70,7 +70,7 @@ describe("a blank founder speaks for the logs of all it has met", () => {
     ]);
   });
 
-  test("nor itself: it asks in vain until it has lost whoever is ahead", () => {
+  test("cannot win an election while a connected peer has a newer log", () => {
     const node = blank();
     expect(preCampaign(node)).toEqual({
       state: "preCandidate",
@@ -85,7 +85,7 @@ describe("a blank founder speaks for the logs of all it has met", () => {
     });
   });
 
-  test("nor when it meets one while it campaigns: its own vote does not count then", () => {
+  test("does not count its own vote if a peer with a newer log connects during the election", () => {
     const node = new MachineDriver({ voters: unbound });
     campaign(node);
     node.persisted(1, 1);
@@ -95,13 +95,13 @@ describe("a blank founder speaks for the logs of all it has met", () => {
     expect(node.context).toMatchObject({ currentTerm: 1, votedFor: 1, leadership: null });
   });
 
-  test("a founder that holds entries judges by its own log alone", () => {
+  test("compares only with its own log once it holds entries", () => {
     const node = new MachineDriver({ voters: unbound, hardState: hardState(1), log: logOf(1) });
     node.meet(2, { last: [5, 2] });
     expect(node.receive(3, preVote(3, [1, 1])).effects).toEqual([sends(3, preVoteReply(3, true))]);
   });
 
-  describe("founded from a backup it is as blank", () => {
+  describe("a founding member restored from a backup", () => {
     const backup = snapshotAt([1000, 1]);
     const restored = ({ log = shapeBehind(backup), voters = unbound } = {}) => {
       const node = new MachineDriver({ voters, hardState: hardState(1), snapshot: backup, log });
@@ -111,20 +111,20 @@ describe("a blank founder speaks for the logs of all it has met", () => {
     const granted = [sends(3, preVoteReply(3, true))];
     const denied = [sends(3, preVoteReply(1, false))];
 
-    test("it elects nobody whose log is behind one of them", () => {
+    test("denies its vote to a candidate whose log is behind a connected peer's", () => {
       expect(restored().receive(3, preVote(3, [1000, 1])).effects).toEqual(denied);
       expect(restored().receive(3, preVote(3, [1004, 2])).effects).toEqual(denied);
       expect(restored().receive(3, preVote(3, [1005, 2])).effects).toEqual(granted);
     });
 
-    test("with those it was founded with it elects whom plain Raft would", () => {
+    test("follows the standard voting rules among members restored from the same backup", () => {
       const node = restored();
       node.lose(2);
       node.meet(2, { last: [1000, 1] });
       expect(node.receive(3, preVote(3, [1000, 1])).effects).toEqual(granted);
     });
 
-    test("no more once it holds an entry, or knows its founders by their disks", () => {
+    test("stops comparing with peers once it holds an entry or has disk bindings", () => {
       const log = appendRun(shapeBehind(backup), { term: term(1), byteLengths: [10] });
       expect(restored({ log }).receive(3, preVote(3, [1001, 1])).effects).toEqual(granted);
       expect(restored({ voters: votersUpTo(3) }).receive(3, preVote(3, [1000, 1])).effects).toEqual(

@@ -2,9 +2,9 @@ import { describe, expect, test } from "bun:test";
 import { charts } from "../../src/machines/chart/charts";
 import { defineChart } from "../../src/machines/chart/definition";
 
-describe("a chart as data", () => {
+describe("a chart definition", () => {
   for (const [name, machine] of Object.entries(charts)) {
-    test(`${name}: every name in it is that of a state`, () => {
+    test(`${name}: refers only to existing states`, () => {
       const { states, transitions } = defineChart(machine);
       const ids = new Set(states.map(({ id }) => id));
       expect(ids.size).toBe(states.length);
@@ -19,7 +19,7 @@ describe("a chart as data", () => {
     });
   }
 
-  test("says in which order branches are tried", () => {
+  test("lists branches in evaluation order", () => {
     const { states, transitions } = defineChart(charts.raft ?? expect.unreachable());
     const leader = states.find(({ id }) => id === "leader");
     expect(leader).toMatchObject({

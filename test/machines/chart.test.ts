@@ -21,7 +21,7 @@ const careless = createMachine(
   { actions: { fine: () => {} } },
 );
 
-describe("the walk over a chart", () => {
+describe("the chart checker", () => {
   test("finds names without an implementation, and implementations without a name", () => {
     expect(unknownNames(careless)).toEqual([
       "careless.first: unknown action missingEntry",
@@ -32,14 +32,14 @@ describe("the walk over a chart", () => {
     ]);
   });
 
-  test("finds events that a state says nothing of", () => {
+  test("finds events that a state does not handle", () => {
     expect(unhandledEvents(careless, ["go", "back"])).toEqual([
       "careless.first × back",
       "careless.second.inner × go",
     ]);
   });
 
-  test("asks one of the regions side by side, but all states of that one", () => {
+  test("requires all states of one parallel region to handle an event", () => {
     const region = (on: Record<string, object>) => ({
       initial: "calm",
       states: { calm: { on }, busy: { on: { tick: {} } } },

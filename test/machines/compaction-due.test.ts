@@ -10,14 +10,14 @@ import { logIndex } from "../../src/model/types";
 import { seededRandom } from "../seeded-random";
 import { begins, finish, start, taken } from "./compaction-driver";
 
-describe("when one is due", () => {
-  test("by applied entries, from the last one on", () => {
+describe("snapshot scheduling", () => {
+  test("triggers on the number of entries applied since the last snapshot", () => {
     const compaction = start({ lastSnapshot: taken(400) });
     expect(compaction.apply(499)).toEqual([]);
     expect(compaction.apply(500)).toEqual([...begins]);
   });
 
-  test("of a large state by as many entries as it has parts, or nearly twice as many", () => {
+  test("spaces snapshots of a large state by one to two entries per part", () => {
     for (const parts of [0, 1, 99, 100]) expect(entriesBetween(100, parts)).toBe(100);
     for (const parts of [101, 200]) expect(entriesBetween(100, parts)).toBe(200);
     for (const parts of [201, 400]) expect(entriesBetween(100, parts)).toBe(400);
@@ -68,7 +68,7 @@ describe("when one is due", () => {
     },
   );
 
-  test("of a large state after a restart, and of one that the leader sent", () => {
+  test("uses the size of a recovered or installed snapshot", () => {
     const restarted = start({ lastSnapshot: taken(1_000, { parts: 200 }) });
     expect(restarted.apply(1_199)).toEqual([]);
     expect(restarted.apply(1_200)).toEqual([...begins]);
@@ -78,7 +78,7 @@ describe("when one is due", () => {
     expect(installed.apply(1_200)).toEqual([...begins]);
   });
 
-  test("each node at its own place, half a spacing to one and a half away", () => {
+  test("schedules the next snapshot 0.5 to 1.5 spacings after the last", () => {
     const seeded = seededRandom("compaction places");
     for (let round = 0; round < 2_000; round++) {
       const of = 1 + seeded.below(7);
@@ -94,14 +94,14 @@ describe("when one is due", () => {
     }
   });
 
-  test("the nodes of a cluster spread evenly over a spacing", () => {
+  test("staggers the nodes of a cluster evenly", () => {
     const places = [0, 1, 2].map((rank) => dueIndexAfter(logIndex(1_000), 300, { rank, of: 3 }));
     expect(places.map((place) => (place % 300) as number).sort((a, b) => a - b)).toEqual([
       0, 100, 200,
     ]);
   });
 
-  test("by bytes of log: a minimum and a quarter of the state, or of a longer snapshot", () => {
+  test("triggers on log growth of the minimum plus a quarter of the state or snapshot size", () => {
     expect(dueBytes(1_000, { bytes: 500, stateBytes: 500 })).toBe(1_125);
     const compaction = start();
     expect(compaction.apply(1, 999)).toEqual([]);
@@ -113,7 +113,7 @@ describe("when one is due", () => {
     expect(compaction.apply(5, 2_125)).toEqual([...begins]);
   });
 
-  test("by bytes too the nodes keep apart: the first wait is shorter by rank", () => {
+  test("staggers the first byte threshold by rank", () => {
     const compaction = start({ phase: { rank: 1, of: 2 } });
     expect(compaction.apply(1, 499)).toEqual([]);
     expect(compaction.apply(2, 500)).toEqual([...begins]);
@@ -122,7 +122,7 @@ describe("when one is due", () => {
     expect(compaction.apply(4, 1_500)).toEqual([...begins]);
   });
 
-  test("what compression saved may be logged as well", () => {
+  test("adds the bytes saved by compression to the log budget", () => {
     const compaction = start();
     compaction.apply(1, 1_000);
     finish(compaction, 1, { bytes: 100, stateBytes: 700 });
@@ -130,7 +130,7 @@ describe("when one is due", () => {
     expect(compaction.apply(3, 2_775)).toEqual([...begins]);
   });
 
-  test("a directory within four times the live data, however well that is compressed", () => {
+  test("keeps the directory within four times the live data at any compression ratio", () => {
     const live = 1_000_000;
     for (let bytes = 0; bytes <= live; bytes += live / 10) {
       const snapshots = 3 * bytes;
@@ -142,7 +142,7 @@ describe("when one is due", () => {
     expect(dueBytes(0, { bytes: 400, stateBytes: 100 })).toBe(100);
   });
 
-  test("the log that was recovered behind the last snapshot counts as well", () => {
+  test("counts the log recovered after the last snapshot", () => {
     const lastSnapshot = taken(7, { bytes: 400 });
     const restarted = start({ lastSnapshot, recoveredLogBytes: 1_000 });
     expect(restarted.apply(8, 99)).toEqual([]);
@@ -157,7 +157,7 @@ describe("when one is due", () => {
     expect(late.apply(9, 549)).toEqual([...begins]);
   });
 
-  test("it is to be written before three quarters of that are logged since the log's turn", () => {
+  test("limits log growth during a snapshot to three quarters of the budget", () => {
     expect(writingBytes(1_000)).toBe(750);
     const compaction = start();
     compaction.apply(1, 1_000);
@@ -171,42 +171,45 @@ describe("when one is due", () => {
     expect(compaction.asked.last).toEqual(taken(1, { bytes: 400 }));
   });
 
-  test.each([1, 0.5, 0.1])("a directory that keeps to it: files of %d times the state", (share) => {
-    const seeded = seededRandom(`compaction directory ${share}`);
-    const minimum = 1_000;
-    const compaction = start({ snapshotEntries: 1e9, snapshotBytesMin: minimum });
-    const kept = [{ at: 0, bytes: 0, stateBytes: 0 }];
-    let logged = 0;
-    let state = 0;
-    let fullest = 0;
-    for (let index = 1; index <= 20_000; index++) {
-      const entry = 1 + seeded.below(20);
-      logged += entry;
-      // It grows at first, and then values take the place of others.
-      if (index < 5_000) state += entry;
-      if (compaction.apply(index, logged).includes("beginSnapshot")) {
-        kept.push({ at: logged, bytes: Math.floor(state * share), stateBytes: state });
+  test.each([1, 0.5, 0.1])(
+    "stays within the disk bound with files of %d times the state size",
+    (share) => {
+      const seeded = seededRandom(`compaction directory ${share}`);
+      const minimum = 1_000;
+      const compaction = start({ snapshotEntries: 1e9, snapshotBytesMin: minimum });
+      const kept = [{ at: 0, bytes: 0, stateBytes: 0 }];
+      let logged = 0;
+      let state = 0;
+      let fullest = 0;
+      for (let index = 1; index <= 20_000; index++) {
+        const entry = 1 + seeded.below(20);
+        logged += entry;
+        // It grows at first, and then values take the place of others.
+        if (index < 5_000) state += entry;
+        if (compaction.apply(index, logged).includes("beginSnapshot")) {
+          kept.push({ at: logged, bytes: Math.floor(state * share), stateBytes: state });
+        }
+        const files = kept.reduce((sum, { bytes }) => sum + bytes, 0);
+        const directory = files + logged - (kept[0]?.at ?? 0);
+        // An entry is logged before anybody can do anything about it: as one ends, and one begins.
+        expect(directory).toBeLessThanOrEqual(3.75 * state + 3 * (minimum + 2 * 20));
+        if (index > 5_000) fullest = Math.max(fullest, directory / (3.75 * state + 3 * minimum));
+        const last = kept.at(-1);
+        if (compaction.state === "idle" || !last) continue;
+        // Written as late as it may be, and its sync takes what is left.
+        if (logged < last.at + ((compaction.asked.logBytesMax - last.at) * 4) / 3) continue;
+        finish(compaction, index, last);
+        if (kept.length > 2) kept.shift();
       }
-      const files = kept.reduce((sum, { bytes }) => sum + bytes, 0);
-      const directory = files + logged - (kept[0]?.at ?? 0);
-      // An entry is logged before anybody can do anything about it: as one ends, and one begins.
-      expect(directory).toBeLessThanOrEqual(3.75 * state + 3 * (minimum + 2 * 20));
-      if (index > 5_000) fullest = Math.max(fullest, directory / (3.75 * state + 3 * minimum));
-      const last = kept.at(-1);
-      if (compaction.state === "idle" || !last) continue;
-      // Written as late as it may be, and its sync takes what is left.
-      if (logged < last.at + ((compaction.asked.logBytesMax - last.at) * 4) / 3) continue;
-      finish(compaction, index, last);
-      if (kept.length > 2) kept.shift();
-    }
-    expect(fullest).toBeGreaterThan(0.85);
-  });
+      expect(fullest).toBeGreaterThan(0.85);
+    },
+  );
 
-  test("never for bytes of which nothing is applied", () => {
+  test("does not trigger on log bytes if no entry was applied", () => {
     expect(start().apply(0, 5_000)).toEqual([]);
   });
 
-  test("by time, where anything was applied", () => {
+  test("triggers after the interval if any entry was applied", () => {
     const compaction = start();
     expect(compaction.elapse(60_000)).toEqual([]);
     compaction.apply(1);
@@ -216,7 +219,7 @@ describe("when one is due", () => {
     expect(compaction.elapse(180_000)).toEqual([]);
   });
 
-  test("by time too the nodes keep apart", () => {
+  test("staggers the first interval by rank", () => {
     const compaction = start({ phase: { rank: 1, of: 2 } });
     compaction.apply(1);
     expect(compaction.elapse(44_999)).toEqual([]);
@@ -233,7 +236,7 @@ describe("when one is due", () => {
     expect(idle.elapse(1)).toEqual([...begins]);
   });
 
-  test("an interval longer than any timer waits as long as a timer can", () => {
+  test("caps the interval at the maximum timer delay", () => {
     const compaction = start({ intervalMs: 2 ** 40 });
     compaction.apply(1);
     expect(compaction.elapse(2 ** 31 - 2)).toEqual([]);

@@ -17,8 +17,8 @@ import {
   taken,
 } from "./compaction-driver";
 
-describe("a snapshot, from first to last", () => {
-  test("cut, written, synced, published, and only then the log is cut", () => {
+describe("the snapshot life cycle", () => {
+  test("captures, writes, syncs and publishes before truncating the log", () => {
     const compaction = start();
     expect(compaction.state).toBe("idle");
     expect(compaction.apply(99)).toEqual([]);
@@ -36,7 +36,7 @@ describe("a snapshot, from first to last", () => {
     expect(compaction.state).toBe("idle");
   });
 
-  test("the cut waits until all that the log held when it turned is applied", () => {
+  test("delays the capture until all entries of the previous segment are applied", () => {
     const compaction = start();
     expect(compaction.apply(100, 0, 103)).toEqual(["rollLog"]);
     expect(compaction.state).toEqual({ snapshotting: "aligning" });
@@ -44,13 +44,13 @@ describe("a snapshot, from first to last", () => {
     expect(compaction.apply(103, 0, 150)).toEqual(["beginSnapshot", "writeSnapshot"]);
   });
 
-  test("it does not wait for what may never be applied", () => {
+  test("stops waiting for entries that may never be applied", () => {
     const compaction = start();
     compaction.apply(100, 0, 103);
     expect(compaction.elapse(ALIGN_DELAY_MS)).toEqual(["beginSnapshot", "writeSnapshot"]);
   });
 
-  test("what is applied meanwhile counts for the next one", () => {
+  test("counts entries applied during a snapshot toward the next one", () => {
     const compaction = begun();
     expect(compaction.apply(199)).toEqual([]);
     compaction.written();
@@ -62,15 +62,15 @@ describe("a snapshot, from first to last", () => {
   });
 });
 
-describe("a client asks for one", () => {
-  test("and gets it, soon as it may be", () => {
+describe("a snapshot request", () => {
+  test("starts a snapshot even if none is due", () => {
     const compaction = start();
     compaction.apply(1);
     expect(compaction.request()).toEqual([...begins]);
     finish(compaction, 1);
   });
 
-  test("nothing was applied since the last one: it stands for all there is", () => {
+  test("returns the last snapshot if nothing was applied since", () => {
     const compaction = start({ lastSnapshot: taken(7) });
     expect(compaction.request()).toEqual(["finished nothingNew"]);
     compaction.apply(8);
@@ -79,7 +79,7 @@ describe("a client asks for one", () => {
     expect(compaction.request()).toEqual(["finished nothingNew"]);
   });
 
-  test("one is under way: it shares its end", () => {
+  test("joins the snapshot in progress", () => {
     for (const [, begin] of onTheWay) expect(begin().request()).toEqual([]);
     const compaction = begun();
     compaction.request();
@@ -91,8 +91,8 @@ describe("a client asks for one", () => {
   });
 });
 
-describe("the leader's snapshot takes the place of our state", () => {
-  test.each(onTheWay)("%s: our own is abandoned", (_, begin) => {
+describe("installing the leader's snapshot", () => {
+  test.each(onTheWay)("aborts the local snapshot: %s", (_, begin) => {
     const compaction = begin();
     expect(compaction.install(500, { bytes: 40 })).toEqual([
       "abandonSnapshot",
@@ -104,7 +104,7 @@ describe("the leader's snapshot takes the place of our state", () => {
     expect(compaction.apply(600)).toEqual([...begins]);
   });
 
-  test("while truncating: our own is published, and answered for", () => {
+  test("reports the local snapshot as published if the log is being truncated", () => {
     const compaction = after(
       begun(),
       (one) => one.written(),
@@ -116,7 +116,7 @@ describe("the leader's snapshot takes the place of our state", () => {
     expect(compaction.cut()).toEqual([]);
   });
 
-  test("at rest: it is the last one now", () => {
+  test("makes it the latest snapshot while idle", () => {
     const compaction = start();
     compaction.apply(99, 900);
     expect(compaction.install(300)).toEqual([]);
@@ -126,7 +126,7 @@ describe("the leader's snapshot takes the place of our state", () => {
   });
 });
 
-describe("the disk has no room", () => {
+describe("snapshots on a full disk", () => {
   test.each(onTheWay)(
     "%s: it is abandoned, and not tried again before an interval is over",
     (_, begin) => {
@@ -139,7 +139,7 @@ describe("the disk has no room", () => {
     },
   );
 
-  test("a short interval is no reason to hurry", () => {
+  test("wait for the minimum retry delay even if the interval is shorter", () => {
     const compaction = start({ intervalMs: 100 });
     compaction.apply(1);
     compaction.request();
@@ -148,7 +148,7 @@ describe("the disk has no room", () => {
     expect(compaction.elapse(1)).toEqual([...begins]);
   });
 
-  test("only a client makes it try sooner, or the leader's snapshot needless", () => {
+  test("stop waiting only on a client request or an installed snapshot", () => {
     const asked = after(begun(), (one) => one.lackRoom());
     expect(asked.request()).toEqual([...begins]);
     const installed = after(begun(), (one) => one.lackRoom());
@@ -163,8 +163,8 @@ describe("the disk has no room", () => {
   });
 });
 
-describe("what comes late means nothing", () => {
-  test("at rest", () => {
+describe("the idle snapshot machine", () => {
+  test("ignores late progress events", () => {
     const compaction = start();
     for (const late of [compaction.written(), compaction.sync(), compaction.publish(9)]) {
       expect(late).toEqual([]);
@@ -173,7 +173,7 @@ describe("what comes late means nothing", () => {
     expect(compaction.state).toBe("idle");
   });
 
-  test("a node has its place among its cluster's nodes", () => {
+  test("rejects a rank outside the cluster size", () => {
     const errors: unknown[] = [];
     const actor = createActor(compactionMachine, {
       id: "compaction",

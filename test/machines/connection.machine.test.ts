@@ -28,15 +28,16 @@ function opened() {
   return connection;
 }
 
-describe("the chart", () => {
-  test("names only what it has", () => expect(unknownNames(connectionMachine)).toEqual([]));
+describe("the connection statechart", () => {
+  test("references only implemented actions and guards", () =>
+    expect(unknownNames(connectionMachine)).toEqual([]));
 
-  test("speaks of every event in every state", () =>
+  test("handles every event in every state", () =>
     expect(unhandledEvents(connectionMachine)).toEqual([]));
 });
 
 describe("connecting", () => {
-  test("dials, greets, and is open once both sides agree", () => {
+  test("opens after both sides accept the handshake", () => {
     const connection = start();
     expect(connection.state).toBe("connecting");
     expect(connection.take()).toEqual([{ type: "dial" }]);
@@ -46,7 +47,7 @@ describe("connecting", () => {
     expect(connection.state).toEqual({ open: "heard" });
   });
 
-  test("a failed dial waits, then dials again", () => {
+  test("retries a failed connection after a delay", () => {
     const connection = start();
     connection.take();
     expect(connection.send(closed)).toEqual([{ type: "dropStream" }]);
@@ -57,7 +58,7 @@ describe("connecting", () => {
     expect(connection.state).toBe("connecting");
   });
 
-  test("a dial without an end is dropped after the connect timeout", () => {
+  test("aborts a pending connection after the connect timeout", () => {
     const connection = start();
     connection.take();
     expect(connection.after(t.connectTimeoutMs - 1)).toEqual([]);
@@ -66,7 +67,7 @@ describe("connecting", () => {
     expect(connection.context.reason).toBe("no connection within 2 s");
   });
 
-  test("a peer that never greets is dropped after the handshake timeout", () => {
+  test("closes if the peer sends no hello within the handshake timeout", () => {
     const connection = start();
     connection.send({ type: "stream.opened" });
     expect(connection.after(t.handshakeTimeoutMs - 1)).toEqual([]);
@@ -75,7 +76,7 @@ describe("connecting", () => {
   });
 });
 
-describe("back-off", () => {
+describe("reconnect backoff", () => {
   /** Waits of `count` failures in a row. */
   function waits(connection: ReturnType<typeof start>, count: number): number[] {
     return Array.from({ length: count }, () => {
@@ -87,7 +88,7 @@ describe("back-off", () => {
     });
   }
 
-  test("doubles up to its ceiling, half of it jitter", () => {
+  test("doubles up to the maximum, with up to 50% jitter", () => {
     const drawn = waits(start(), 8);
     drawn.forEach((wait, failures) => {
       const ceiling = Math.min(t.backoffMsMax, t.backoffMsMin * 2 ** failures);
@@ -98,7 +99,7 @@ describe("back-off", () => {
 
   test("is the same for the same seed", () => expect(waits(start(), 8)).toEqual(waits(start(), 8)));
 
-  test("starts small again after a link that was stable", () => {
+  test("resets after a stable connection", () => {
     const connection = start();
     waits(connection, 6);
     connection.send({ type: "stream.opened" }, accepted);
@@ -111,7 +112,7 @@ describe("back-off", () => {
     expect(connection.context.retryDelayMs).toBeLessThanOrEqual(t.backoffMsMin);
   });
 
-  test("goes on growing after a link that was not", () => {
+  test("keeps growing after an unstable connection", () => {
     const connection = start();
     waits(connection, 6);
     connection.send({ type: "stream.opened" }, accepted, closed);
@@ -119,7 +120,7 @@ describe("back-off", () => {
   });
 
   for (const state of ["backoff", "refused"] as const) {
-    test(`${state} ends at once when the peer is met elsewhere`, () => {
+    test(`leaves ${state} immediately when the peer connects to this node`, () => {
       const connection = start();
       connection.send({ type: "stream.opened" }, state === "backoff" ? closed : refused);
       expect(connection.state).toBe(state);
@@ -129,8 +130,8 @@ describe("back-off", () => {
   }
 });
 
-describe("a refusal", () => {
-  test("is reported with its speaker, and tried again slowly", () => {
+describe("a refused handshake", () => {
+  test("reports which side refused, and is retried after a long delay", () => {
     const connection = start();
     connection.send({ type: "stream.opened" });
     expect(connection.send(refused)).toEqual([
@@ -146,14 +147,14 @@ describe("a refusal", () => {
     expect(connection.after(t.refusedRetryMs / 2 + 1)).toEqual([{ type: "dial" }]);
   });
 
-  test("is forgotten once the link is open", () => {
+  test("is cleared once the link opens", () => {
     const connection = start();
     connection.send({ type: "stream.opened" }, refused, { type: "peer.met" });
     connection.send({ type: "stream.opened" }, accepted);
     expect(connection.context).toMatchObject({ reason: null, refusal: null });
   });
 
-  test("gives way to what happened last", () => {
+  test("is replaced by a later failure reason", () => {
     const connection = start();
     connection.send({ type: "stream.opened" }, refused, { type: "peer.met" }, closed);
     expect(connection.context).toMatchObject({ reason: "connection reset", refusal: null });
@@ -161,7 +162,7 @@ describe("a refusal", () => {
 });
 
 describe("an open link", () => {
-  test("asks for a sign of life after every interval", () => {
+  test("sends a ping after every interval", () => {
     const connection = opened();
     expect(connection.after(t.pingIntervalMs - 1)).toEqual([]);
     expect(connection.after(1)).toEqual([{ type: "sendPing" }]);
@@ -182,7 +183,7 @@ describe("an open link", () => {
     expect(connection.state).toBe("backoff");
   });
 
-  test("is kept while the peer still takes what is queued before the ping", () => {
+  test("stays open while the peer reads data queued before the ping", () => {
     const connection = opened();
     connection.after(t.pingIntervalMs);
     for (let drains = 0; drains < 5; drains++) {
@@ -215,7 +216,7 @@ describe("stopping", () => {
     expect(connection.clock.pending).toBe(0);
   });
 
-  test("but not for longer than the flush timeout", () => {
+  test("stops flushing after the flush timeout", () => {
     const connection = opened();
     connection.send({ type: "stop.requested" });
     expect(connection.after(t.flushTimeoutMs - 1)).toEqual([]);
@@ -229,7 +230,7 @@ describe("stopping", () => {
     ["refused", [{ type: "stream.opened" }, refused]],
   ] as const;
   for (const [state, way] of ways) {
-    test(`${state} stops at once, for good`, () => {
+    test(`stops immediately and permanently from ${state}`, () => {
       const connection = start();
       connection.send(...way);
       expect(connection.state).toBe(state);

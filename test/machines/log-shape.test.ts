@@ -79,7 +79,7 @@ function expectSizes(shape: LogShape, naive: NaiveLog, { below }: SeededRandom):
   }
 }
 
-test("appending, truncating and compacting, it answers as an array of entries would", () => {
+test("matches an array model under appends, truncations and compactions", () => {
   const seeded = seededRandom("log-shape");
   const { below, pick } = seeded;
   for (let life = 0; life < 40; life++) {
@@ -106,7 +106,7 @@ test("appending, truncating and compacting, it answers as an array of entries wo
   }
 });
 
-test("bytes are exact to within a mark, and a message stays within its limit by as much", () => {
+test("keeps sizes and batch limits accurate to one size mark", () => {
   const seeded = seededRandom("log-shape sizes");
   const { below, pick } = seeded;
   for (let life = 0; life < 60; life++) {
@@ -133,28 +133,28 @@ describe("a log shape", () => {
     byteLengths: new Array<number>(count).fill(bytes),
   });
 
-  test("is a value: a change leaves the one before as it was", () => {
+  test("is immutable", () => {
     const before = appendRun(emptyLogShape, run(1, 3, SIZE_MARK_SPACING_BYTES));
     const copy = structuredClone(before);
     truncateFrom(appendRun(before, run(2, 2)), logIndex(2));
     expect(before).toEqual(copy);
   });
 
-  test("gets no mark for nothing, and one for each spacing", () => {
+  test("adds one size mark per spacing", () => {
     const small = appendRun(emptyLogShape, run(1, 10));
     expect(small.sizeMarks).toEqual([]);
     expect(appendRun(small, run(1, 2, SIZE_MARK_SPACING_BYTES)).sizeMarks).toHaveLength(2);
     expect(appendRun(small, run(1, 0))).toEqual(small);
   });
 
-  test("compacted as far as before, or less, is the same", () => {
+  test("is unchanged by compacting at or before its base", () => {
     const log = compact(appendRun(emptyLogShape, run(1, 5)), logIndex(3));
     expect(compact(log, logIndex(3))).toBe(log);
     expect(compact(log, logIndex(1))).toBe(log);
     expect(() => compact(log, logIndex(6))).toThrow("only as far as it reaches");
   });
 
-  test("compacted, keeps one term and one mark of what is gone, and all behind", () => {
+  test("keeps the last term start and size mark before the base after compaction", () => {
     const whole = appendRun(
       appendRun(appendRun(emptyLogShape, run(1, 3)), run(2, 4, SIZE_MARK_SPACING_BYTES)),
       run(4, 2),
@@ -169,7 +169,7 @@ describe("a log shape", () => {
     expect(bytesBetween(log, logIndex(6), logIndex(7))).toBe(2 * SIZE_MARK_SPACING_BYTES);
   });
 
-  test("behind a snapshot is empty, and goes on from there", () => {
+  test("starts empty after a snapshot and accepts appends", () => {
     const behind = shapeBehind({ lastIndex: logIndex(7), lastTerm: term(3) });
     expect(behind).toMatchObject({ baseIndex: 7, baseTerm: 3, lastIndex: 7, lastTerm: 3 });
     expect(appendRun(behind, run(3, 2))).toMatchObject({ lastIndex: 9, lastTerm: 3 });
@@ -177,7 +177,7 @@ describe("a log shape", () => {
     expect(shapeBehind(none)).toBe(emptyLogShape);
   });
 
-  test("refuses a falling term and the removal of what is compacted", () => {
+  test("rejects a decreasing term and the truncation of compacted entries", () => {
     expect(() => appendRun(appendRun(emptyLogShape, run(2, 1)), run(1, 1))).toThrow(
       "terms never fall along a log",
     );
@@ -186,7 +186,7 @@ describe("a log shape", () => {
     expect(() => truncateFrom(compacted, logIndex(5))).toThrow("a compacted entry is committed");
   });
 
-  test("of a compacted log knows the term at its base and nothing before", () => {
+  test("returns the term at the base, and null before it", () => {
     const behind = shapeBehind({ lastIndex: logIndex(5), lastTerm: term(2) });
     const compacted = appendRun(behind, run(2, 2));
     expect(termAt(compacted, logIndex(4))).toBeNull();

@@ -64,14 +64,14 @@ function check(node: MachineDriver, of = 3, silent: readonly number[] = []) {
 }
 
 describe("a leader whose own disk is full", () => {
-  test('§3.10 transfers its leadership to one that is "more suitable", with room', () => {
+  test("§3.10 transfers leadership to a voter with free space", () => {
     expect(leader().hear(filled(1))).toEqual({
       state: "leader.transferring",
       effects: [sends(2, timeoutNow(4))],
     });
   });
 
-  test("lets writes wait meanwhile, and is a follower like any other then", () => {
+  test("declines writes during the transfer and then becomes a follower", () => {
     const node = leader();
     node.hear(filled(1));
     const commands = [command("a")];
@@ -85,13 +85,13 @@ describe("a leader whose own disk is full", () => {
     });
   });
 
-  test("goes by who has room before who is furthest", () => {
+  test("prefers free space over a longer log when choosing the target", () => {
     const node = leader({ of: 5 });
     node.hear(filled(2));
     expect(handedTo(node.hear(filled(1)).effects)).toEqual([3]);
   });
 
-  test("leads on where two of three are full: the other could not do without it", () => {
+  test("remains leader if two of three disks are full", () => {
     const node = leader();
     expect(node.hear(filled(2))).toEqual({ state: "leader.serving", effects: [] });
     expect(node.hear(filled(1))).toEqual({ state: "leader.serving", effects: [] });
@@ -100,28 +100,28 @@ describe("a leader whose own disk is full", () => {
     expect(check(node).state).toBe("leader.transferring");
   });
 
-  test("leads on where one of the others is not heard", () => {
+  test("remains leader if one of the other voters is unresponsive", () => {
     const node = leader({ silent: [3] });
     expect(node.hear(filled(1)).state).toBe("leader.serving");
     expect(check(node, 3, [3]).state).toBe("leader.serving");
     expect(check(node).state).toBe("leader.transferring");
   });
 
-  test("hands over at once right behind a check of the quorum, when nobody is heard yet", () => {
+  test("transfers immediately even right after a quorum check", () => {
     const node = leader();
     check(node);
     expect(node.context.leadership?.heard).toEqual(new Set());
     expect(node.hear(filled(1)).state).toBe("leader.transferring");
   });
 
-  test("leads on where two checks have gone by since one of the others was heard", () => {
+  test("remains leader if another voter has not replied for two quorum checks", () => {
     const node = leader();
     check(node, 3, [3]);
     check(node, 3, [3]);
     expect(node.hear(filled(1)).state).toBe("leader.serving");
   });
 
-  test("which nobody has heard from check to check steps down, as ever", () => {
+  test("still steps down if no peer replies between quorum checks", () => {
     const node = leader();
     node.hear(filled(2));
     node.hear(filled(1));
@@ -130,7 +130,7 @@ describe("a leader whose own disk is full", () => {
     expect(node.elapse(CHECK_MS).state).toBe("follower.awaiting");
   });
 
-  test("counts voters alone, and hands over to none but a voter", () => {
+  test("ignores learners, both for the majority and as targets", () => {
     const founded = votersUpTo(3);
     const [three] = founded.voters.slice(2);
     const learners = three ? [{ ...three, stays: true }] : [];
@@ -143,20 +143,20 @@ describe("a leader whose own disk is full", () => {
     expect(node.hear(filled(1)).state).toBe("leader.serving");
   });
 
-  test("alone, it leads on", () => {
+  test("remains leader in a single-node cluster", () => {
     const node = new MachineDriver({ voters: votersUpTo(1), log: logOf(1) });
     node.persisted(1, 1);
     node.hear(filled(1));
     expect(node.elapse(3 * CHECK_MS).state).toBe("leader.serving");
   });
 
-  test("whose peers fill up is no reason to hand over", () => {
+  test("does not transfer because a peer's disk fills", () => {
     const node = leader();
     expect(node.hear(filled(3))).toEqual({ state: "leader.serving", effects: [] });
     expect(check(node).state).toBe("leader.serving");
   });
 
-  test("which has room again before it could hand over stays", () => {
+  test("remains leader if space is freed before the transfer", () => {
     const node = leader({ silent: [3] });
     node.hear(filled(1));
     node.hear(freed(1));
@@ -164,7 +164,7 @@ describe("a leader whose own disk is full", () => {
   });
 });
 
-describe("a target that does not take over", () => {
+describe("a failed full-disk transfer", () => {
   /** Waits in vain until the transfer is given up, and leads the next term. */
   function giveUp(node: MachineDriver) {
     answer(node);
@@ -189,13 +189,13 @@ describe("a target that does not take over", () => {
     return checks;
   };
 
-  test("is left in peace for a bounded rest, and then it is another's turn", () => {
+  test("is retried with another target after a delay", () => {
     const node = inVain();
     expect(checksUntilNext(node)).toBe(HAND_OVER_REST_CHECKS);
     expect(node.context.leadership?.transferTo).toBe(nodeId(3));
   });
 
-  test("is tried again where there is no other", () => {
+  test("is retried with the same target if there is no other", () => {
     const node = inVain();
     checksUntilNext(node);
     giveUp(node);
@@ -203,22 +203,22 @@ describe("a target that does not take over", () => {
     expect(node.context.leadership?.transferTo).toBe(nodeId(2));
   });
 
-  test("is left in peace though the disk has room for a moment", () => {
+  test("keeps its retry delay even if space is briefly freed", () => {
     const node = inVain();
     node.hear(freed(1));
     answer(node);
     expect(node.hear(filled(1))).toEqual({ state: "leader.serving", effects: [] });
   });
 
-  test("does not keep the leader from serving meanwhile", () => {
+  test("lets the leader serve writes until the retry", () => {
     const node = inVain();
     const { effects } = node.hear({ type: "client.proposed", commands: [command("a")] });
     expect(effects.map(({ type }) => type)).toContain("appendDrafts");
   });
 });
 
-describe("a disk that fills", () => {
-  test("while it transfers leadership or is removed is only noted", () => {
+describe("a full disk", () => {
+  test("starts no transfer during another transfer or the leader's removal", () => {
     const node = leader();
     node.hear(asked(3));
     expect(node.hear(filled(1))).toEqual({ state: "leader.transferring", effects: [] });
@@ -226,7 +226,7 @@ describe("a disk that fills", () => {
     expect([...node.context.fullDisks]).toEqual([nodeId(1)]);
   });
 
-  test("is noted by a follower, and once", () => {
+  test("is recorded once by a follower", () => {
     const node = new MachineDriver({ log: logOf(1) });
     for (const event of [filled(2), filled(2), filled(3), freed(2)]) {
       expect(node.hear(event)).toEqual({ state: "follower.awaiting", effects: [] });
@@ -234,7 +234,7 @@ describe("a disk that fills", () => {
     expect([...node.context.fullDisks]).toEqual([nodeId(3)]);
   });
 
-  test("leaves a quorum with room until a majority is full", () => {
+  test("leaves the quorum writable until a majority is full", () => {
     const node = leader();
     node.hear(filled(2));
     expect(quorumHasRoom(node.context)).toBe(true);
@@ -244,7 +244,7 @@ describe("a disk that fills", () => {
     expect(quorumHasRoom(node.context)).toBe(true);
   });
 
-  test("is not held against one that tells a follower nothing any more", () => {
+  test("is ignored by a follower for peers that no longer send it messages", () => {
     const node = new MachineDriver({ hardState: hardState(3), log: logOf(1, 2, 3) });
     node.hear(filled(1));
     node.hear(filled(2));
@@ -254,7 +254,7 @@ describe("a disk that fills", () => {
     expect(quorumHasRoom(node.context)).toBe(true);
   });
 
-  test("of a voter makes it the last to be handed leadership, but for one who is asked for", () => {
+  test("makes a voter the last choice for a transfer, unless it is requested", () => {
     const node = leader();
     node.hear(filled(2));
     expect(handedTo(node.hear(asked(null)).effects)).toEqual([3]);
@@ -275,7 +275,7 @@ describe("a follower whose disk is full", () => {
     return node.nowMs - beganMs;
   };
 
-  test("waits an election timeout longer than one with room, so that others are first", () => {
+  test("waits one extra election timeout before campaigning", () => {
     const roomy = waitedMs(follower());
     const full = follower();
     full.hear(filled(1));
@@ -283,7 +283,7 @@ describe("a follower whose disk is full", () => {
     expect(waitedMs(full)).toBe(roomy + timing.electionTimeoutMs);
   });
 
-  test('asks and leads all the same where its log alone is "sufficiently up-to-date"', () => {
+  test("still wins the election if only its log is up to date", () => {
     const node = follower();
     node.hear(filled(1));
     preCampaign(node);

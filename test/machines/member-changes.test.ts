@@ -22,7 +22,7 @@ import {
 } from "./member-words";
 import { accepted, appendsDrafts, diskOf, votersUpTo } from "./raft-words";
 
-describe("what is refused, and why", () => {
+describe("membership change validation", () => {
   const removed = [{ id: nodeId(9), diskId: diskOf(9) }];
   const node = leaderOf({ ...withLearner, removed });
   const refusals: readonly [string, MembershipChange, ChangeRefusal["code"], string][] = [
@@ -41,18 +41,18 @@ describe("what is refused, and why", () => {
     test(what, () => expect(refusalOf(node, change)).toEqual(declined(code, words)));
   }
 
-  test("to lose the majority, with the arithmetic; but done by force", () => {
+  test("refuses a removal that loses the quorum, unless it is forced", () => {
     const leader = leaderOf(three);
     const refusal = refusalOf(leader, removing(3), [1, 3]);
     expect(refusal).toEqual(declined("quorum_lost", "2 voters: 2 needed, 1 reachable"));
     expect(ask(leader, removing(3, true), [1, 3]).effects).toContainEqual(appended(2));
   });
 
-  test("one that is down may go, as long as the others are a majority", () => {
+  test("removes an unreachable voter if a majority remains", () => {
     expect(ask(leaderOf(three), removing(3), [1, 2]).effects).toContainEqual(appended(2));
   });
 
-  test("the last voter stays, force or not", () => {
+  test("never removes the last voter, even with force", () => {
     const only = new MachineDriver({ voters: votersUpTo(1) });
     while (only.state !== "candidate") only.timeOut();
     only.persisted(1, 1);
@@ -60,7 +60,7 @@ describe("what is refused, and why", () => {
     expect(refusalOf(only, removing(1, true))).toEqual(declined("last_voter", "last voter"));
   });
 
-  test(`more than ${MEMBERS_MAX} members`, () => {
+  test(`refuses more than ${MEMBERS_MAX} members`, () => {
     const full = {
       ...three,
       learners: Array.from({ length: MEMBERS_MAX - 3 }, (_, at) => learner(at + 4)),
@@ -72,19 +72,19 @@ describe("what is refused, and why", () => {
 describe("tombstones", () => {
   const last = (node: MachineDriver) => node.context.configurations.at(-1)?.configuration;
 
-  test("are left by whoever could have promised something", () => {
+  test("are kept for members that may have voted or acknowledged entries", () => {
     const node = leaderOf(withLearner);
     ask(node, removing(4));
     expect(last(node)?.removed).toEqual([{ id: nodeId(4), diskId: diskOf(4) }]);
   });
 
-  test("but not by a learner that was never there: its id may still be given", () => {
+  test("are not kept for a learner that never connected", () => {
     const node = leaderOf({ ...three, learners: [learner(4, { bound: false })] });
     ask(node, removing(4));
     expect(last(node)).toEqual(three);
   });
 
-  test(`are kept for the last ${REMOVED_MAX}`, () => {
+  test(`are limited to the last ${REMOVED_MAX}`, () => {
     const removed = Array.from({ length: REMOVED_MAX }, (_, at) => ({
       id: nodeId(100 + at),
       diskId: null,
@@ -97,8 +97,8 @@ describe("tombstones", () => {
   });
 });
 
-describe("ours: a member that comes back elsewhere is moved", () => {
-  test("by what it says in its greeting", () => {
+describe("automatic address changes", () => {
+  test("use the address that a member advertises in its handshake", () => {
     const node = leaderOf(three);
     const voters = three.voters.map((voter) =>
       (voter.id as number) === 3 ? { ...voter, peerAddress: "new:1" } : voter,
@@ -108,7 +108,7 @@ describe("ours: a member that comes back elsewhere is moved", () => {
     );
   });
 
-  test("the leader itself too; and not to where another is", () => {
+  test("apply to the leader too, but never to an address in use", () => {
     const moved = new MachineDriver({ voters: three, peerAddress: "new:1" });
     elect(moved);
     moved.written(1);
@@ -117,7 +117,7 @@ describe("ours: a member that comes back elsewhere is moved", () => {
     expect(leaderOf(three).meet(3, { address: addressOf(2) }).effects).toEqual([]);
   });
 
-  test("one that announces what is known changes nothing", () => {
+  test("append nothing if the address is unchanged", () => {
     expect(leaderOf(three).meet(3, { address: addressOf(3) }).effects).toEqual([]);
   });
 });

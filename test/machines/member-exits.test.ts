@@ -5,7 +5,7 @@ import { timing } from "./machine-driver";
 import { ask, check, leaderOf, learner, removing, three, withLearner } from "./member-words";
 import { accepted, sends, timeoutNow, votersUpTo } from "./raft-words";
 
-test("a removed leader changes nothing of its own accord any more, and hands over", () => {
+test("a removed leader makes no automatic changes and transfers leadership", () => {
   const node = leaderOf({ ...three, learners: [learner(4, { bound: false })] });
   node.meet(2);
   ask(node, removing(1), [1, 2, 3]);
@@ -16,7 +16,7 @@ test("a removed leader changes nothing of its own accord any more, and hands ove
   expect(effects).toContainEqual(sends(2, timeoutNow(1)));
 });
 
-test("nor does it move a member that has greeted it from elsewhere", () => {
+test("a removed leader does not update a member's address", () => {
   const node = leaderOf(three);
   node.meet(2);
   ask(node, removing(1), [1, 2, 3]);
@@ -34,7 +34,7 @@ test("no removal, forced or not, leaves too few bound voters to bind another", (
   expect(ask(node, removing(2), [1, 3]).effects[0]?.type).toBe("declineChange");
 });
 
-test("a leader that hands over changes nothing of its own accord", () => {
+test("a leader makes no automatic changes during a transfer", () => {
   const node = leaderOf(withLearner);
   node.meet(2);
   node.meet(3);
@@ -53,7 +53,7 @@ test("a leader that hands over changes nothing of its own accord", () => {
   expect(node.context.log.lastIndex as number).toBe(1);
 });
 
-test("a removed leader that was handing over tells one voter to campaign, not two", () => {
+test("a leader removed during a transfer sends TimeoutNow to only one voter", () => {
   const node = leaderOf(votersUpTo(4));
   for (const peer of [2, 3, 4]) node.meet(peer);
   ask(node, removing(1));

@@ -42,8 +42,8 @@ function holding(bound: Configuration, id = 1): MachineDriver {
 const commitBinding = (node: MachineDriver) =>
   node.receive(2, appendEntries({ term: 1, prev: [1, 1], commit: 1 }));
 
-describe("a binding in the own log speaks against another disk, committed or not", () => {
-  test("the pre-votes and votes of a replaced disk are not counted", () => {
+describe("an uncommitted disk binding", () => {
+  test("excludes the pre-votes and votes of a replaced disk", () => {
     const node = holding(boundUpTo(3));
     preCampaign(node);
     expect(node.receive(3, preVoteReply(2, true), wiped).state).toBe("preCandidate");
@@ -53,7 +53,7 @@ describe("a binding in the own log speaks against another disk, committed or not
     expect(node.receive(3, requestVoteReply(2, true)).state).toBe("leader.serving");
   });
 
-  test("nor are its acknowledgements", () => {
+  test("excludes the acknowledgements of a replaced disk", () => {
     const node = holding(boundUpTo(3));
     elect(node);
     node.written(2);
@@ -62,14 +62,14 @@ describe("a binding in the own log speaks against another disk, committed or not
     expect(node.receive(3, accepted({ term: 2, match: 2 })).effects).toEqual([applies(2)]);
   });
 
-  test("whom it leaves unbound counts by any disk, as long as no binding is committed", () => {
+  test("lets unbound voters count with any disk", () => {
     const node = holding(boundUpTo(2));
     campaign(node);
     node.persisted(2, 1);
     expect(node.receive(3, requestVoteReply(2, true), wiped).state).toBe("leader.serving");
   });
 
-  test("and so does everyone once that entry is overwritten", () => {
+  test("stops applying once its entry is overwritten", () => {
     const node = holding(boundUpTo(3));
     node.receive(2, appendEntries({ term: 2, prev: [0, 0], entries: entriesFrom(1, 2) }));
     campaign(node);
@@ -78,7 +78,7 @@ describe("a binding in the own log speaks against another disk, committed or not
   });
 });
 
-describe("a disk that a committed binding contradicts is a stranger: it changes nothing", () => {
+describe("a peer whose disk contradicts a committed binding", () => {
   const messages: readonly RaftMessage[] = [
     preVote(9, [9, 9]),
     preVoteReply(9, false),
@@ -89,7 +89,7 @@ describe("a disk that a committed binding contradicts is a stranger: it changes 
     timeoutNow(9),
   ];
   for (const message of messages) {
-    test(`${message.type} of a higher term`, () => {
+    test(`cannot raise the term with ${message.type}`, () => {
       const node = holding(boundUpTo(3));
       commitBinding(node);
       node.elapse(timing.electionTimeoutMs);
@@ -102,7 +102,7 @@ describe("a disk that a committed binding contradicts is a stranger: it changes 
     });
   }
 
-  test("a refusal of its does not lead replication back", () => {
+  test("cannot rewind replication with a rejection", () => {
     const node = holding(boundUpTo(3));
     commitBinding(node);
     elect(node);
@@ -113,13 +113,13 @@ describe("a disk that a committed binding contradicts is a stranger: it changes 
     ]);
   });
 
-  test("while that binding may still vanish it is heard, though not counted", () => {
+  test("is processed but not counted while the binding is uncommitted", () => {
     const node = holding(boundUpTo(3));
     expect(node.receive(3, requestVoteReply(9, false), wiped).effects).toEqual([persists(9)]);
   });
 });
 
-describe("a node that nobody counts takes no part in elections", () => {
+describe("a node without a valid disk binding", () => {
   /** Node 3, in a cluster that has bound the other two. */
   const uncounted = () => {
     const node = holding(boundUpTo(2), 3);
@@ -127,14 +127,14 @@ describe("a node that nobody counts takes no part in elections", () => {
     return node;
   };
 
-  test("it does not campaign, not even when told to", () => {
+  test("does not campaign, even after TimeoutNow", () => {
     const node = uncounted();
     const silent = { state: "follower.awaiting", effects: [] };
     expect(node.elapse(20 * timing.electionTimeoutMs)).toEqual(silent);
     expect(node.receive(2, timeoutNow(1))).toEqual(silent);
   });
 
-  test("it gives no vote and no pre-vote", () => {
+  test("grants no vote or pre-vote", () => {
     const node = uncounted();
     node.elapse(timing.electionTimeoutMs);
     expect(node.receive(2, preVote(2, [9, 9])).effects).toEqual([sends(2, preVoteReply(1, false))]);
@@ -144,7 +144,7 @@ describe("a node that nobody counts takes no part in elections", () => {
     ]);
   });
 
-  test("nor any more once its binding was overwritten", () => {
+  test("stops voting when its binding is overwritten", () => {
     const node = uncounted();
     const binding = entryAt([2, 1], boundUpTo(3));
     node.receive(2, appendEntries({ term: 1, prev: [1, 1], entries: [binding], commit: 1 }));
@@ -153,7 +153,7 @@ describe("a node that nobody counts takes no part in elections", () => {
     expect(node.receive(1, preVote(3, [9, 9])).effects).toEqual([sends(1, preVoteReply(2, false))]);
   });
 
-  test("the same where it is bound by another disk than its own", () => {
+  test("does not vote if its id is bound to another disk", () => {
     const others = foundedBy(
       votersUpTo(3).voters.map((member) =>
         member.id === 3 ? { ...member, diskId: wiped.disk } : member,
@@ -164,7 +164,7 @@ describe("a node that nobody counts takes no part in elections", () => {
     expect(node.receive(2, preVote(2, [9, 9])).effects).toEqual([sends(2, preVoteReply(1, false))]);
   });
 
-  test("it follows, and takes part as soon as its own binding is in its log", () => {
+  test("follows a leader, and votes once its binding is in its log", () => {
     const node = uncounted();
     node.elapse(timing.electionTimeoutMs);
     expect(node.receive(1, preVote(2, [2, 1])).effects).toEqual([sends(1, preVoteReply(1, false))]);
@@ -176,19 +176,19 @@ describe("a node that nobody counts takes no part in elections", () => {
     expect(elect(node).state).toBe("leader.serving");
   });
 
-  test("before any binding is committed this is plain Raft, and it does", () => {
+  test("takes part in elections until any binding is committed", () => {
     const node = holding(boundUpTo(2), 3);
     node.elapse(timing.electionTimeoutMs);
     expect(node.receive(2, preVote(2, [1, 1])).effects).toEqual([sends(2, preVoteReply(2, true))]);
     expect(elect(node).state).toBe("leader.serving");
   });
 
-  test("it cannot lead: becoming the leader would be a fault of the chart", () => {
+  test("fails an assertion if it becomes leader", () => {
     expect(() => becomeLeader(uncounted().context)).toThrow("only a voter that counts can lead");
   });
 });
 
-describe("answers that do not count keep no leader in place (Thesis §6.2)", () => {
+describe("the quorum check (Thesis §6.2)", () => {
   const leader = () => {
     const node = holding(boundUpTo(2));
     commitBinding(node);
@@ -198,7 +198,7 @@ describe("answers that do not count keep no leader in place (Thesis §6.2)", () 
   const answerFrom = (node: MachineDriver, peer: number) =>
     node.receive(peer, accepted({ term: 2, match: 2 }));
 
-  test("an unbound peer's alone: the leader could never commit anything", () => {
+  test("does not count replies from an unbound peer", () => {
     const node = leader();
     answerFrom(node, 3);
     const { state, effects } = node.elapse(timing.electionTimeoutMs);
@@ -206,13 +206,13 @@ describe("answers that do not count keep no leader in place (Thesis §6.2)", () 
     expect(effects.at(-1)).toEqual(stepsDown);
   });
 
-  test("a bound peer's do", () => {
+  test("counts replies from a bound peer", () => {
     const node = leader();
     answerFrom(node, 2);
     expect(node.elapse(timing.electionTimeoutMs).state).toBe("leader.serving");
   });
 
-  test("so do those of a bound peer that has forgotten: it is being caught up", () => {
+  test("counts replies from a bound peer that is recovering lost entries", () => {
     const node = leader();
     node.receive(2, accepted({ term: 2, match: 1, counts: false }));
     expect(node.elapse(timing.electionTimeoutMs).state).toBe("leader.serving");
@@ -220,7 +220,7 @@ describe("answers that do not count keep no leader in place (Thesis §6.2)", () 
   });
 });
 
-describe("a voter that was bound and has not heard of it votes all the same", () => {
+describe("a voter that has not received its own binding yet", () => {
   /** Knows that nodes 2 and 3 are bound, committed; of its own binding it knows nothing. */
   const unaware = () => {
     const node = new MachineDriver({ id: 1, voters: unbound });
@@ -233,7 +233,7 @@ describe("a voter that was bound and has not heard of it votes all the same", ()
   };
   const last = [5, 1] as const;
 
-  test("by the word of a candidate that knows it by its very disk", () => {
+  test("votes for a candidate whose configuration binds its current disk", () => {
     const node = unaware();
     const known = { voterDisk: diskOf(1) };
     expect(node.receive(3, preVote(2, last, known)).effects).toEqual([
@@ -246,7 +246,7 @@ describe("a voter that was bound and has not heard of it votes all the same", ()
     ]);
   });
 
-  test("not for one that knows it by no disk, or by another", () => {
+  test("denies a candidate that has no binding for it, or a different one", () => {
     for (const voterDisk of [null, diskId("before it was replaced")]) {
       const node = unaware();
       expect(node.receive(3, preVote(2, last, { voterDisk })).effects).toEqual([
@@ -255,7 +255,7 @@ describe("a voter that was bound and has not heard of it votes all the same", ()
     }
   });
 
-  test("nor for a log that lacks what it holds itself", () => {
+  test("denies a candidate whose log is behind its own", () => {
     const node = unaware();
     const known = { voterDisk: diskOf(1) };
     expect(node.receive(3, preVote(2, [0, 0], known)).effects).toEqual([
@@ -263,7 +263,7 @@ describe("a voter that was bound and has not heard of it votes all the same", ()
     ]);
   });
 
-  test("it does not campaign itself, for that needs no hurry", () => {
+  test("does not campaign", () => {
     const node = unaware();
     expect(node.elapse(5 * timing.electionTimeoutMs).state).toBe("follower.awaiting");
   });

@@ -12,19 +12,19 @@ const charts: readonly (readonly [string, AnyStateMachine])[] = [
 ];
 
 describe.each(charts)("the %s chart", (_, machine) => {
-  test("names only what it has", () => {
+  test("references only implemented actions and guards", () => {
     expect(unknownNames(machine)).toEqual([]);
     expect(unknownGuardsWithin(machine)).toEqual([]);
     expect(unknownActors(machine)).toEqual([]);
   });
-  test("has nothing it does not name", () => expect(unusedNames(machine)).toEqual([]));
-  test("speaks of every event in every state", () => {
+  test("has no unused implementation", () => expect(unusedNames(machine)).toEqual([]));
+  test("handles every event in every state", () => {
     expect(unhandledEvents(machine)).toEqual([]);
   });
 });
 
 describe("the Raft chart", () => {
-  test("speaks of every message in each role itself, not only at its root", () => {
+  test("handles every message in each role, not only at the root", () => {
     const messages = eventsOf(raftMachine).filter((event) => /^[A-Z]/.test(event));
     expect(messages).toHaveLength(9);
     for (const role of Object.values(raftMachine.root.states)) {
@@ -36,7 +36,7 @@ describe("the Raft chart", () => {
     }
   });
 
-  test("arms a timer only under a delay's name", () => {
+  test("uses only named delays", () => {
     const delays = [...statesOf(raftMachine.root)].flatMap((node) =>
       Object.keys(node.config.after ?? {}),
     );
@@ -62,18 +62,18 @@ const careless = createMachine(
   },
 );
 
-describe("the walk over names", () => {
-  test("finds what nobody uses, but counts what a composed guard asks", () => {
+describe("the name checker", () => {
+  test("finds unused names, counting the operands of composed guards as used", () => {
     expect(unusedNames(careless)).toEqual(["action forgotten", "guard isUnasked", "delay never"]);
   });
   test("finds an unknown name inside a composed guard", () => {
     expect(unknownGuardsWithin(careless)).toEqual(["isBoth: unknown guard isMissing"]);
   });
-  test("finds an invoked actor that there is not", () => {
+  test("finds an unknown invoked actor", () => {
     const lonely = createMachine({ id: "lonely", invoke: { id: "friend", src: "imagined" } });
     expect(unknownActors(lonely)).toEqual(["lonely: friend is an unknown imagined"]);
   });
-  test("is not needed for targets: an unknown one throws at once", () => {
+  test("need not check targets, because XState throws on an unknown one", () => {
     expect(() =>
       createMachine({ initial: "here", states: { here: { on: { go: "nowhere" } } } }),
     ).toThrow("nowhere");

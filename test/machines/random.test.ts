@@ -10,8 +10,8 @@ function stream(seed: number | string | RandomState, length: number): number[] {
   });
 }
 
-describe("the generator", () => {
-  test("is sfc32: its stream from a known state, worked out by 64-bit arithmetic", () => {
+describe("the random generator", () => {
+  test("matches an sfc32 reference computed with 64-bit arithmetic", () => {
     let [a, b, c, counter] = [1n, 2n, 3n, 4n];
     const mask = 0xffff_ffffn;
     const expected = Array.from({ length: 100 }, () => {
@@ -25,13 +25,13 @@ describe("the generator", () => {
     expect(stream([1, 2, 3, 4], 100)).toEqual(expected);
   });
 
-  test("keeps its streams: what a seed has drawn once it draws in every later version", () => {
+  test("produces the same stream for a seed in every version", () => {
     expect(stream("balsa", 4).map((value) => Math.floor(value * 2 ** 32))).toEqual([
       2354980320, 1607449840, 2521941964, 183138567,
     ]);
   });
 
-  test("gives equal streams to equal seeds and others to others", () => {
+  test("produces equal streams only for equal seeds", () => {
     expect(stream("disk-1/1/1", 50)).toEqual(stream("disk-1/1/1", 50));
     const firsts = new Set<number>();
     for (let seed = 0; seed < 1_000; seed++) firsts.add(stream(`disk/${seed}/1`, 1)[0] ?? -1);
@@ -39,7 +39,7 @@ describe("the generator", () => {
     expect(stream(7, 5)).toEqual(stream("7", 5));
   });
 
-  test("is about uniform in [0, 1), over one stream and over the first draws of many seeds", () => {
+  test("is roughly uniform in [0, 1), within a stream and across seeds", () => {
     const many = stream("uniform", 20_000);
     const firsts = Array.from({ length: 20_000 }, (_, seed) => stream(seed, 1)[0] ?? -1);
     for (const values of [many, firsts]) {
@@ -54,7 +54,7 @@ describe("the generator", () => {
     }
   });
 
-  test("changes nothing it was given", () => {
+  test("does not modify its input state", () => {
     const state = seedRandom("still");
     const before = [...state];
     drawRandom(state);

@@ -50,13 +50,13 @@ function tableUnder(heading: string): string[] {
 }
 
 describe("src/machines/README.md", () => {
-  test("shows the charts as they are (npm run chart)", () => expect(withCharts(page)).toBe(page));
-  test("would be told if one had drifted", () => {
+  test("contains the current charts (npm run chart)", () => expect(withCharts(page)).toBe(page));
+  test("has an outdated chart corrected by the generator", () => {
     const drifted = page.replace("follower --> candidate", "follower --> leader");
     expect(drifted).not.toBe(page);
     expect(withCharts(drifted)).toBe(page);
   });
-  test("has a place for every chart", () => {
+  test("has a marker for every chart", () => {
     for (const name of Object.keys(charts)) {
       expect(() => withCharts(page.replace(`<!-- chart: ${name} -->`, ""))).toThrow(name);
     }
@@ -99,8 +99,8 @@ const sample = createMachine({
   },
 });
 
-describe("a drawn chart", () => {
-  test("has every state and every transition that leads somewhere", () => {
+describe("a rendered chart", () => {
+  test("contains every state and every transition with a target", () => {
     expect(drawChart(sample)).toBe(`stateDiagram-v2
   [*] --> box
   box: box
@@ -134,7 +134,7 @@ describe("a drawn chart", () => {
   pair --> box: in left.calm jump → second`);
   });
 
-  test("is listed whole: entries, branches, what stays and what is ignored", () => {
+  test("has a table of entry actions, branches, internal transitions and ignored events", () => {
     expect(tabulateChart(sample)).toBe(`| state | on | if | does | goes to |
 | --- | --- | --- | --- | --- |
 | \`box\` | *entry* |  | \`greet\` |  |

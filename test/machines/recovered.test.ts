@@ -22,7 +22,7 @@ const recovered = () => {
   });
 };
 
-test("a node that is its cluster follows no leader that it never added", () => {
+test("the only voter of a cluster ignores a leader that is not a member", () => {
   const node = recovered();
   node.persisted(5, 1);
   node.receive(

@@ -24,8 +24,8 @@ const beginsAnew: Sent[] = [
   ["chunk", 0, 10],
 ];
 
-describe("a snapshot's chunks", () => {
-  test("begin anew with a heartbeat where the peer has lost them", () => {
+describe("a snapshot transfer after the peer loses data", () => {
+  test("restarts on the next heartbeat", () => {
     const driver = streaming();
     driver.receive(snapshot, 40);
     expect(driver.receive(snapshot, 0)).toEqual({ state: "snapshot.setBack", sent: [] });
@@ -33,7 +33,7 @@ describe("a snapshot's chunks", () => {
     expect(driver.receive(snapshot, 10).sent).toHaveLength(3);
   });
 
-  test("do not go round as fast as the link can with a peer that has no room for them", () => {
+  test("does not retry in a tight loop if the peer's disk is full", () => {
     const driver = streaming();
     driver.receive(snapshot, 40);
     for (let beats = 0; beats < 10; beats++) {
@@ -46,7 +46,7 @@ describe("a snapshot's chunks", () => {
     }
   });
 
-  test("that are never of use do not bind the peer for ever: it gets the newest snapshot", () => {
+  test("switches to the newest snapshot if the peer cannot use the current one", () => {
     const driver = streaming();
     driver.receive(snapshot, 95);
     driver.lose();
@@ -60,7 +60,7 @@ describe("a snapshot's chunks", () => {
     expect(driver.receive(newer, 10).sent).toEqual([["chunk", 10, 10]]);
   });
 
-  test("a late answer costs a chunk and a heartbeat's time, and sets nothing back", () => {
+  test("loses only one chunk and one heartbeat interval to a delayed reply", () => {
     const driver = streaming();
     driver.receive(snapshot, 40);
     expect(driver.receive(snapshot, 20).sent).toEqual([]);

@@ -95,7 +95,7 @@ class Transfer {
   }
 }
 
-test("a snapshot arrives whole, whatever the network does", () => {
+test("a snapshot transfer completes under random network faults", () => {
   const seeded = seededRandom("snapshot transfer");
   for (let life = 0; life < 300; life++) {
     const transfer = new Transfer(seeded);

@@ -46,32 +46,32 @@ function fallSilent(driver: ReplicatorDriver): void {
   expect(driver.state).toBe("snapshot.silent");
 }
 
-describe("who is sent a snapshot", () => {
-  test('"when the leader has already discarded the next log entry that it needs" (§7)', () => {
+describe("starting a snapshot transfer", () => {
+  test("starts when the peer's next entry is compacted (§7)", () => {
     probing();
   });
 
-  test("also where nothing at all is left of the log", () => {
+  test("starts when the whole log is compacted", () => {
     const driver = new ReplicatorDriver(shapeBehind(snapshot), window, snapshot);
     expect(driver.beat().sent).toEqual([[5, null]]);
     expect(driver.reject(5, [1, null])).toEqual(begins);
   });
 
-  test("also from a window that was refused", () => {
+  test("starts after a rejection of pipelined entries", () => {
     const driver = new ReplicatorDriver(compactedLog(8, 4), window, snapshot);
     driver.accept(8);
     expect(driver.state).toBe("replicate");
     expect(driver.reject(8, [3, null])).toEqual(begins);
   });
 
-  test("not one that has the log's last compacted entry: the rest is in the log", () => {
+  test("does not start if the peer has the entry at the log's base", () => {
     const driver = new ReplicatorDriver(compactedLog(8, 4), window, snapshot);
     driver.beat();
     expect(driver.reject(8, [5, null])).toEqual({ state: "probe.waiting", sent: [[4, [5, 8]]] });
     expect(driver.accept(8).state).toBe("replicate");
   });
 
-  test("not one that may have it: it is asked at the base first", () => {
+  test("probes the log's base first if the peer may have that entry", () => {
     // The peer's last word was 1; the log has been compacted up to 4 since.
     const driver = new ReplicatorDriver(logOf(1), window, snapshot);
     driver.beat();
@@ -82,7 +82,7 @@ describe("who is sent a snapshot", () => {
     expect(driver.reject(4, [2, null])).toEqual(begins);
   });
 
-  test("nor one whose window the compaction has overtaken", () => {
+  test("does not start just because entries in flight were compacted", () => {
     const driver = new ReplicatorDriver(logOfMarks(1), { ...window, bytesMax: 1 }, snapshot);
     driver.beat();
     driver.accept(1);
@@ -97,7 +97,7 @@ describe("who is sent a snapshot", () => {
     expect(driver.progress).toMatchObject({ matchIndex: 2, nextIndex: 5 });
   });
 
-  test("a peer that is not there pins no snapshot's file", () => {
+  test("does not retain a snapshot file for an unreachable peer", () => {
     const driver = new ReplicatorDriver(logOf(1), window, snapshot);
     for (let base = 1; base <= 8; base++) {
       expect(driver.compact(compactedLog(8, base)).sent).toEqual([]);
@@ -106,8 +106,8 @@ describe("who is sent a snapshot", () => {
   });
 });
 
-describe("a snapshot's chunks", () => {
-  test("one alone, then as many as the window holds, in order", () => {
+describe("snapshot chunks", () => {
+  test("are sent in order: one probe, then a full window", () => {
     const driver = streaming();
     expect(driver.receive(snapshot, 20).sent).toEqual([["chunk", 40, 10]]);
     expect(driver.receive(snapshot, 30).sent).toEqual([["chunk", 50, 10]]);
@@ -121,7 +121,7 @@ describe("a snapshot's chunks", () => {
     expect(driver.receive(snapshot, 95)).toEqual({ state: "snapshot.streaming", sent: [] });
   });
 
-  test("go on where the peer stands, from an earlier transfer of the same file", () => {
+  test("resume at the peer's offset from an earlier transfer of the same file", () => {
     const driver = probing();
     expect(driver.receive(snapshot, 72)).toEqual({
       state: "snapshot.streaming",
@@ -133,7 +133,7 @@ describe("a snapshot's chunks", () => {
     });
   });
 
-  test("are not moved by an answer about another snapshot", () => {
+  test("are unaffected by a reply about another snapshot", () => {
     const other = snapshotAt([5, 1], { byteLength: 95, checksum: 8 });
     expect(probing().receive(other, 10)).toEqual({ state: "snapshot.probing", sent: [] });
     expect(streaming().receive(other, 0)).toEqual({ state: "snapshot.streaming", sent: [] });
@@ -143,8 +143,8 @@ describe("a snapshot's chunks", () => {
   });
 });
 
-describe("beside the chunks", () => {
-  test("heartbeats and rounds go on at the log's base: lease and reads do not wait", () => {
+describe("during a snapshot transfer", () => {
+  test("heartbeats and read rounds continue at the log's base", () => {
     const driver = streaming();
     expect(driver.beat()).toEqual({ state: "snapshot.streaming", sent: [[4, null]] });
     expect(driver.openRound()).toEqual({ state: "snapshot.streaming", sent: [[4, null]] });
@@ -152,7 +152,7 @@ describe("beside the chunks", () => {
     expect(probing().beat()).toEqual({ state: "snapshot.probing", sent: [[4, null]] });
   });
 
-  test("the log grows and is compacted further, and the transfer goes on", () => {
+  test("appends and further compaction do not interrupt it", () => {
     const driver = streaming();
     expect(driver.grow(compactedLog(12, 4)).sent).toEqual([]);
     expect(driver.compact(compactedLog(12, 9))).toEqual({ state: "snapshot.streaming", sent: [] });
@@ -161,8 +161,8 @@ describe("beside the chunks", () => {
   });
 });
 
-describe("a lost chunk, a lost link", () => {
-  test("heartbeats without a word on the chunks: it waits until the peer is heard", () => {
+describe("a snapshot transfer with lost chunks", () => {
+  test("pauses after several heartbeats without a chunk reply", () => {
     for (const driver of [probing(), streaming()]) {
       const { acknowledgedBytes } = driver.progress.transfer ?? { acknowledgedBytes: Number.NaN };
       fallSilent(driver);
@@ -174,7 +174,7 @@ describe("a lost chunk, a lost link", () => {
     }
   });
 
-  test("any word on the chunks shows that they move, slow as they may be", () => {
+  test("continues as long as any chunk reply arrives", () => {
     const driver = streaming();
     for (let received = 11; received < 40; received++) {
       for (let beat = 0; beat < QUIET_BEATS_MAX; beat++) driver.beat();
@@ -182,7 +182,7 @@ describe("a lost chunk, a lost link", () => {
     }
   });
 
-  test("a lost link: no chunk leaves before the peer is back, then it goes on", () => {
+  test("pauses while the link is down and resumes afterwards", () => {
     const driver = streaming();
     driver.receive(snapshot, 20);
     expect(driver.lose()).toEqual({ state: "snapshot.silent", sent: [] });
@@ -194,7 +194,7 @@ describe("a lost chunk, a lost link", () => {
     expect(alone.receive(snapshot, 10)).toMatchObject({ state: "snapshot.streaming" });
   });
 
-  test("all is there, and the peer says nothing of its end: the last byte asks", () => {
+  test("resends the last byte if the installation is not confirmed", () => {
     const driver = streaming();
     driver.receive(snapshot, 95);
     fallSilent(driver);
@@ -218,7 +218,7 @@ describe("a lost chunk, a lost link", () => {
     });
   });
 
-  test("a peer that stays away lets the snapshot go, and asks anew when it is back", () => {
+  test("releases the snapshot of an absent peer and probes again when it returns", () => {
     const driver = streaming();
     driver.lose();
     let { sent } = driver.beat();
@@ -235,8 +235,8 @@ describe("a lost chunk, a lost link", () => {
   });
 });
 
-describe("the end of a transfer", () => {
-  test("the peer matches as far as the log goes back: the rest comes from the log", () => {
+describe("finishing a snapshot transfer", () => {
+  test("resumes log replication when the peer matches the log's base", () => {
     const driver = streaming();
     driver.grow(compactedLog(9, 4));
     driver.receive(snapshot, 95);
@@ -244,13 +244,13 @@ describe("the end of a transfer", () => {
     expect(driver.progress).toMatchObject({ matchIndex: 5, nextIndex: 10, transfer: null });
   });
 
-  test("also before all is sent: it has caught up in another way", () => {
+  test("ends early if the peer catches up another way", () => {
     const driver = streaming();
     expect(driver.accept(4)).toEqual({ state: "replicate", sent: [[4, [5, 8]]] });
     expect(driver.receive(snapshot, 20)).toEqual({ state: "replicate", sent: [] });
   });
 
-  test("the log is compacted beyond it by now: the newest snapshot is sent", () => {
+  test("sends the newest snapshot if the log was compacted further", () => {
     const driver = streaming();
     driver.compact(compactedLog(12, 9));
     driver.receive(snapshot, 95);
@@ -259,7 +259,7 @@ describe("the end of a transfer", () => {
     expect(driver.accept(11)).toEqual({ state: "replicate", sent: [[11, [12, 12]]] });
   });
 
-  test("an acceptance of less says only how far it was", () => {
+  test("only updates matchIndex for an acknowledgement below the snapshot", () => {
     const driver = streaming();
     expect(driver.accept(2)).toEqual({ state: "snapshot.streaming", sent: [] });
     expect(driver.progress).toMatchObject({ matchIndex: 2, nextIndex: 5 });

@@ -18,14 +18,14 @@ function replicating(log: LogShape, window = {}): ReplicatorDriver {
   return driver;
 }
 
-describe("probe: where the logs agree is unknown", () => {
+describe("the replicator in probe", () => {
   test('"nextIndex is initialized to the index just after the last one in its log" (§5.3)', () => {
     const driver = new ReplicatorDriver(logOf(1, 1, 1));
     expect(driver.state).toBe("probe.idle");
     expect(driver.beat()).toEqual({ state: "probe.waiting", sent: [[3, null]] });
   });
 
-  test("one message with entries at a time; what comes meanwhile waits", () => {
+  test("keeps only one message with entries in flight", () => {
     const driver = new ReplicatorDriver(logOf(1, 1));
     expect(driver.grow(logOf(1, 1, 2))).toEqual({ state: "probe.waiting", sent: [[2, [3, 3]]] });
     expect(driver.grow(logOf(1, 1, 2, 2))).toEqual({ state: "probe.waiting", sent: [] });
@@ -35,21 +35,21 @@ describe("probe: where the logs agree is unknown", () => {
     expect(driver.accept(4)).toEqual({ state: "replicate", sent: [[4, [5, 5]]] });
   });
 
-  test("a probe carries no more than one message's bytes", () => {
+  test("limits a probe to messageBytesMax", () => {
     const driver = new ReplicatorDriver(emptyLogShape, {
       messageBytesMax: 2 * SIZE_MARK_SPACING_BYTES,
     });
     expect(driver.grow(logOfMarks(5)).sent).toEqual([[0, [1, 2]]]);
   });
 
-  test("a lost probe is sent again with the next heartbeat, entries and all", () => {
+  test("resends a lost probe with its entries on the next heartbeat", () => {
     const driver = new ReplicatorDriver(logOf(1, 1));
     expect(driver.grow(logOf(1, 1, 2))).toEqual({ state: "probe.waiting", sent: [[2, [3, 3]]] });
     expect(driver.beat()).toEqual({ state: "probe.waiting", sent: [[2, [3, 3]]] });
     expect(driver.accept(3)).toEqual({ state: "replicate", sent: [] });
   });
 
-  test("a round of reads asks a waiting peer for an answer only, however many there are", () => {
+  test("sends only empty messages for read rounds while a probe is pending", () => {
     const driver = new ReplicatorDriver(logOf(1, 1));
     expect(driver.openRound()).toEqual({ state: "probe.waiting", sent: [[2, null]] });
     driver.grow(logOf(1, 1, 2));
@@ -58,7 +58,7 @@ describe("probe: where the logs agree is unknown", () => {
     }
   });
 
-  test("a round of reads asks an idle peer with a probe", () => {
+  test("sends a probe for a read round while idle", () => {
     const driver = replicating(logOf(1, 1));
     driver.grow(logOf(1, 1, 2));
     driver.lose();
@@ -66,7 +66,7 @@ describe("probe: where the logs agree is unknown", () => {
     expect(driver.openRound()).toEqual({ state: "probe.waiting", sent: [[2, null]] });
   });
 
-  test("a peer with a full disk answers but takes nothing: one probe a heartbeat, no more", () => {
+  test("sends at most one probe per heartbeat to a peer with a full disk", () => {
     const driver = new ReplicatorDriver(logOf(1, 1));
     driver.grow(logOf(1, 1, 2));
     for (let beat = 0; beat < 5; beat++) {
@@ -80,7 +80,7 @@ describe("probe: where the logs agree is unknown", () => {
     expect(driver.accept(3)).toEqual({ state: "replicate", sent: [] });
   });
 
-  test("a peer whose answers take longer than a heartbeat leaves all the same", () => {
+  test("finishes probing even if replies take longer than a heartbeat", () => {
     const driver = new ReplicatorDriver(logOf(1, 1));
     driver.grow(logOf(1, 1, 2));
     driver.grow(logOf(1, 1, 2, 2));
@@ -91,14 +91,14 @@ describe("probe: where the logs agree is unknown", () => {
     expect(driver.accept(3)).toEqual({ state: "replicate", sent: [[3, [4, 5]]] });
   });
 
-  test("a rejection steps back and asks again at once", () => {
+  test("steps back and probes again immediately after a rejection", () => {
     const driver = new ReplicatorDriver(logOf(1, 1, 4, 4));
     driver.beat();
     expect(driver.reject(4, [3, null])).toEqual({ state: "probe.waiting", sent: [[2, [3, 4]]] });
     expect(driver.accept(4)).toEqual({ state: "replicate", sent: [] });
   });
 
-  test("a rejection of another probe says nothing", () => {
+  test("ignores the rejection of an earlier probe", () => {
     const driver = new ReplicatorDriver(logOf(1, 1, 4, 4));
     driver.beat();
     driver.reject(4, [3, null]);
@@ -107,14 +107,14 @@ describe("probe: where the logs agree is unknown", () => {
     expect(driver.progress.nextIndex as number).toBe(3);
   });
 
-  test("an answer that comes unasked is welcome too", () => {
+  test("accepts an unsolicited acknowledgement", () => {
     const driver = new ReplicatorDriver(logOf(1, 1));
     expect(driver.accept(1)).toEqual({ state: "replicate", sent: [[1, [2, 2]]] });
     const refused = new ReplicatorDriver(logOf(1, 1));
     expect(refused.reject(2, [1, null])).toEqual({ state: "probe.waiting", sent: [[0, [1, 2]]] });
   });
 
-  test("a lost link: it waits for the next occasion to ask again", () => {
+  test("becomes idle when the link is lost", () => {
     const driver = new ReplicatorDriver(logOf(1, 1));
     driver.beat();
     expect(driver.lose()).toEqual({ state: "probe.idle", sent: [] });
@@ -123,15 +123,15 @@ describe("probe: where the logs agree is unknown", () => {
   });
 });
 
-describe("replicate: the logs agree, optimistically", () => {
-  test("a heartbeat and a round of reads are the same empty message", () => {
+describe("the replicator in replicate", () => {
+  test("sends the same empty message for heartbeats and read rounds", () => {
     const driver = replicating(logOf(1));
     driver.grow(logOf(1, 1));
     expect(driver.beat()).toEqual({ state: "replicate", sent: [[2, null]] });
     expect(driver.openRound()).toEqual({ state: "replicate", sent: [[2, null]] });
   });
 
-  test("new entries go out at once, one message after the other", () => {
+  test("pipelines new entries immediately", () => {
     const driver = replicating(logOf(1));
     expect(driver.grow(logOf(1, 1)).sent).toEqual([[1, [2, 2]]]);
     expect(driver.grow(logOf(1, 1, 1, 1)).sent).toEqual([[2, [3, 4]]]);
@@ -140,7 +140,7 @@ describe("replicate: the logs agree, optimistically", () => {
     expect(entriesInFlight(driver.progress)).toBe(0);
   });
 
-  test("a heartbeat stands behind all that was sent, so it uncovers what was lost", () => {
+  test("sends heartbeats after the last sent entry, which detects losses", () => {
     const driver = replicating(logOf(1));
     driver.grow(logOf(1, 1, 1));
     expect(driver.beat()).toEqual({ state: "replicate", sent: [[3, null]] });
@@ -148,7 +148,7 @@ describe("replicate: the logs agree, optimistically", () => {
     expect(entriesInFlight(driver.progress)).toBe(0);
   });
 
-  test("what the window has no room for waits for an answer, and goes in one message", () => {
+  test("holds entries beyond the window and sends them together after a reply", () => {
     const driver = replicating(logOfMarks(1), { bytesMax: 2 * SIZE_MARK_SPACING_BYTES });
     expect(driver.grow(logOfMarks(2)).sent).toEqual([[1, [2, 2]]]);
     expect(driver.grow(logOfMarks(3)).sent).toEqual([[2, [3, 3]]]);
@@ -157,7 +157,7 @@ describe("replicate: the logs agree, optimistically", () => {
     expect(driver.accept(2)).toEqual({ state: "replicate", sent: [[3, [4, 5]]] });
   });
 
-  test("the window counts bytes, and a message has its own limit", () => {
+  test("limits the window and each message by bytes", () => {
     const messageBytesMax = 2 * SIZE_MARK_SPACING_BYTES;
     const bytesMax = 4 * SIZE_MARK_SPACING_BYTES;
     const driver = replicating(emptyLogShape, { messageBytesMax, bytesMax });
@@ -172,13 +172,13 @@ describe("replicate: the logs agree, optimistically", () => {
     ]);
   });
 
-  test("an entry larger than every limit goes alone", () => {
+  test("sends an oversized entry alone", () => {
     const driver = replicating(emptyLogShape, { messageBytesMax: 1, bytesMax: 1 });
     expect(driver.grow(logOfMarks(3)).sent).toEqual([[0, [1, 1]]]);
     expect(driver.accept(1).sent).toEqual([[1, [2, 2]]]);
   });
 
-  test("late answers move nothing back", () => {
+  test("ignores delayed replies", () => {
     const driver = replicating(logOf(1, 1));
     driver.grow(logOf(1, 1, 1, 1));
     expect(driver.accept(1)).toEqual({ state: "replicate", sent: [] });
@@ -189,20 +189,20 @@ describe("replicate: the logs agree, optimistically", () => {
     expect(driver.progress).toMatchObject({ matchIndex: 2, nextIndex: 5 });
   });
 
-  test("a rejection never leads behind what was acknowledged", () => {
+  test("never rewinds past acknowledged entries after a rejection", () => {
     const driver = replicating(logOf(1, 1));
     driver.grow(logOf(1, 1, 1, 1));
     expect(driver.reject(3, [1, null])).toEqual({ state: "probe.waiting", sent: [[2, [3, 4]]] });
   });
 
-  test("an acknowledgement beyond what was sent counts (an earlier probe's entries)", () => {
+  test("accepts an acknowledgement beyond nextIndex from an earlier probe", () => {
     const driver = replicating(logOfMarks(1), { bytesMax: 1 });
     driver.grow(logOfMarks(2));
     driver.grow(logOfMarks(4));
     expect(driver.accept(3)).toEqual({ state: "replicate", sent: [[3, [4, 4]]] });
   });
 
-  test("a lost link: all that is unanswered is sent again, once the peer is back", () => {
+  test("resends unacknowledged entries after a reconnect", () => {
     const driver = replicating(logOf(1));
     driver.grow(logOf(1, 1, 1));
     expect(driver.lose()).toEqual({ state: "probe.idle", sent: [] });
@@ -211,8 +211,8 @@ describe("replicate: the logs agree, optimistically", () => {
   });
 });
 
-describe("a peer that has forgotten what it acknowledged", () => {
-  test("is believed when it refuses that very index in a probe, and is asked further back", () => {
+describe("a peer that lost acknowledged entries", () => {
+  test("is probed further back after rejecting a probe at its matchIndex", () => {
     const driver = replicating(logOf(1, 1, 1, 1));
     driver.lose();
     expect(driver.beat()).toEqual({ state: "probe.waiting", sent: [[4, null]] });
@@ -220,7 +220,7 @@ describe("a peer that has forgotten what it acknowledged", () => {
     expect(driver.accept(4)).toEqual({ state: "replicate", sent: [] });
   });
 
-  test("and when it refuses a heartbeat there", () => {
+  test("is probed further back after rejecting a heartbeat at its matchIndex", () => {
     const driver = replicating(logOf(1, 1, 1, 1));
     driver.beat();
     expect(driver.reject(4, [2, null])).toEqual({ state: "probe.waiting", sent: [[1, [2, 4]]] });

@@ -71,13 +71,13 @@ function restartedPeer(
 
 const lacking = [3, 3] as const;
 
-describe("I16 a peer restarts with its tail cut off", () => {
-  test("the leader commits by what it had acknowledged", () => {
+describe("a peer that restarts with a truncated log", () => {
+  test("has helped to commit entries before the restart", () => {
     const leader = leaderWithAnAcknowledgement();
     expect(leader.written(5).effects).toEqual([applies(5)]);
   });
 
-  test("it elects nobody who lacks that, nor anybody else", () => {
+  test("votes for no candidate", () => {
     const peer = restartedPeer();
     expect(peer.receive(3, preVote(5, lacking)).effects).toEqual([
       sends(3, preVoteReply(4, false)),
@@ -93,14 +93,14 @@ describe("I16 a peer restarts with its tail cut off", () => {
     expect(peer.elapse(20 * timing.electionTimeoutMs).effects).toEqual([]);
   });
 
-  test("did it not know that it has forgotten, what is committed would be lost", () => {
+  test("would cause committed entries to be lost if it did not record the loss", () => {
     const peer = restartedPeer(null);
     expect(peer.receive(3, requestVote(5, lacking)).effects).toContainEqual(
       sends(3, requestVoteReply(5, true)),
     );
   });
 
-  test("led back behind what it had acknowledged, it counts again with all of it only", () => {
+  test("counts again only after it has recovered all acknowledged entries", () => {
     const leader = leaderWithAnAcknowledgement();
     const peer = restartedPeer();
     const matchOf2 = () => leader.context.leadership?.matchIndex.get(peer.context.id) as number;
@@ -136,7 +136,7 @@ describe("I16 a peer restarts with its tail cut off", () => {
     expect(leader.written(5).effects).toEqual([applies(5)]);
   });
 
-  test("what comes late from its earlier life changes nothing", () => {
+  test("is unaffected by delayed messages from its earlier incarnation", () => {
     const leader = leaderWithAnAcknowledgement();
     leader.hear({ type: "client.proposed", commands: [command("b")] });
     leader.written(6);
@@ -146,7 +146,7 @@ describe("I16 a peer restarts with its tail cut off", () => {
   });
 });
 
-describe("from the cut tail on its disk to the vote it may give again", () => {
+describe("recovery from a truncated log on disk", () => {
   /** Eight entries and a mark at the last of them; a restart then finds but six. */
   function cutShort() {
     const rig = new StoreRig(roomy);
@@ -171,7 +171,7 @@ describe("from the cut tail on its disk to the vote it may give again", () => {
     return new MachineDriver({ forgotten, hardState, log });
   }
 
-  test("it says how far it is, asks not to be counted, and votes for nobody", () => {
+  test("reports its progress with counts set to false, and grants no vote", () => {
     const { node } = cutShort();
     node.receive(2, appendEntries({ term: 1, prev: [6, 1], entries: entriesFrom(7, 1) }));
     expect(node.written(7).effects).toEqual([
@@ -181,7 +181,7 @@ describe("from the cut tail on its disk to the vote it may give again", () => {
     expect(node.receive(3, preVote(2, [9, 1])).effects).toEqual([sends(3, preVoteReply(1, false))]);
   });
 
-  test("once it has caught up it counts, and after the next restart too", () => {
+  test("counts again after catching up, including after another restart", () => {
     const { node, rig, store } = cutShort();
     // A later leader's log is shorter than what was forgotten, and yet holds all that counts.
     node.receive(2, appendEntries({ term: 2, prev: [6, 1], entries: entriesFrom(7, 2) }));

@@ -13,14 +13,14 @@ const driverOf = (machine: typeof raftMachine) => new MachineDriver({ machine })
 type Provided = Parameters<typeof raftMachine.provide>[0];
 
 describe("the actions of one transition", () => {
-  test("see what those before them have changed", () => {
+  test("see the changes of earlier actions", () => {
     // `followLeader` notes whom `acknowledge` answers, and in which round.
     expect(driverOf(raftMachine).receive(2, stale).effects).toMatchObject([
       { type: "send", to: 2, message: { type: "AppendEntriesReply", round: 5 } },
     ]);
   });
 
-  test("can be replaced one by one", () => {
+  test("can be overridden individually", () => {
     const machine = raftMachine.provide({ actions: { acknowledge: action(() => nothing) } });
     const node = driverOf(machine);
     expect(node.receive(2, stale).effects).toEqual([]);

@@ -102,7 +102,7 @@ const late: readonly ((node: MachineDriver) => Step)[] = [
 
 describe("stepping down", () => {
   for (const { name, take, leads } of ways) {
-    test(`by ${name}: readers are told, and late answers do no harm`, () => {
+    test(`by ${name}: declines pending reads and ignores late replies`, () => {
       const node = busyLeader();
       expect(take(node)).toEqual(leads);
       expect(node.context.leadership).toBeNull();
@@ -116,7 +116,7 @@ describe("stepping down", () => {
       expect(node.context).toMatchObject({ currentTerm, commitIndex });
     });
 
-    test(`by ${name}: what comes next is declined, and it can be elected again`, () => {
+    test(`by ${name}: declines new requests and allows re-election`, () => {
       const node = busyLeader();
       take(node);
       expect(node.hear({ type: "client.proposed", commands }).effects).toEqual([
@@ -136,7 +136,7 @@ describe("stepping down", () => {
     });
   }
 
-  test("while it hands over: the transfer ends with its leadership", () => {
+  test("during a transfer: ends the transfer", () => {
     const node = busyLeader();
     expect(node.hear({ type: "transfer.requested", to: hardState(0, 2).votedFor })).toEqual({
       state: "leader.transferring",
@@ -151,7 +151,7 @@ describe("stepping down", () => {
 });
 
 describe("a busy leader", () => {
-  test("a peer that is lost is probed again at the next heartbeat", () => {
+  test("probes a disconnected peer again at the next heartbeat", () => {
     const node = busyLeader();
     expect(node.lose(2)).toEqual({ state: "leader.serving", effects: [] });
     expect(node.elapse(timing.heartbeatIntervalMs).effects).toEqual([
@@ -161,7 +161,7 @@ describe("a busy leader", () => {
     ]);
   });
 
-  test("a peer that came back with less than it had acknowledged is caught up", () => {
+  test("catches up a peer that lost acknowledged entries", () => {
     const node = busyLeader();
     node.lose(2);
     node.meet(2, { life: 2, last: [1, 1] });

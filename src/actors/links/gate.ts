@@ -80,15 +80,15 @@ export class Gate {
   judge(hello: Hello): Refusal | null {
     const { nodeId } = this.#identity;
     const clusterId = this.#clusterId();
-    const peerName = `node ${hello.nodeId}`;
+    const peer = `node ${hello.nodeId}`;
     if (hello.protocolVersion !== PROTOCOL_VERSION) {
-      const peerVersion = hello.protocolVersion;
-      const detail = `${peerName} uses protocol ${peerVersion}, node ${nodeId} uses ${PROTOCOL_VERSION}`;
+      const version = hello.protocolVersion;
+      const detail = `${peer} uses protocol ${version}, node ${nodeId} uses ${PROTOCOL_VERSION}`;
       return { code: "protocol_version", detail };
     }
     if (!isSameCluster(hello.clusterId, clusterId)) {
       const detail =
-        `${peerName} belongs to cluster ${hello.clusterId}, node ${nodeId} to ${clusterId}: they were ` +
+        `${peer} belongs to cluster ${hello.clusterId}, node ${nodeId} to ${clusterId}: they were ` +
         "not founded with the same --cluster, --cluster-token and backup";
       return { code: "foreign_cluster", detail };
     }
@@ -100,12 +100,12 @@ export class Gate {
       return { code: "impostor", detail };
     }
     if (isRemoved(this.#context(), hello.nodeId)) {
-      const detail = `${peerName} was removed from this cluster; an id is never used again`;
+      const detail = `${peer} was removed from this cluster; an id is never used again`;
       return { code: "removed", detail };
     }
     const level = this.#level();
     if (hello.levelMax < level) {
-      const detail = `${peerName} is too old for this cluster, which uses level ${level} of commands`;
+      const detail = `${peer} is too old for this cluster, which uses level ${level} of commands`;
       return { code: "protocol_version", detail };
     }
     return this.judgeDisk(hello);

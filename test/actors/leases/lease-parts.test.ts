@@ -60,8 +60,8 @@ function expiring(keysOfEach, limits = {}) {
   };
 }
 
-describe("leases whose time is up end", () => {
-  test("so many with an entry, one entry after the other", () => {
+describe("expired leases are revoked", () => {
+  test("in sequential entries of at most leasesExpiredMax leases", () => {
     const { decide, leases, next, pass, projection } = expiring([0, 0, 0], { leasesExpiredMax: 2 });
     expect(next()).toEqual([leases.slice(0, 2)]);
     pass(3000);
@@ -74,14 +74,14 @@ describe("leases whose time is up end", () => {
     expect(next()).toEqual([]);
   });
 
-  test("with so many keys, but each with all of its own", () => {
+  test("in entries limited by key count, without splitting a lease", () => {
     const { decide, leases, next } = expiring([5, 1, 1, 1], { leaseKeysExpiredMax: 2 });
     expect(next()).toEqual([leases.slice(0, 1)]);
     decide();
     expect(next()).toEqual([leases.slice(1, 3)]);
   });
 
-  test("later if an entry fails, unless they were renewed", () => {
+  test("on a later check if the entry fails, unless they were renewed", () => {
     const { leases, next, pass, proposed } = expiring([0, 0], { leasesExpiredMax: 1 });
     const [{ command, settle }] = proposed;
     expect(command).toMatchObject({ op: "revoke", isExpiry: true });
@@ -92,7 +92,7 @@ describe("leases whose time is up end", () => {
     expect(next()).toEqual([leases.slice(0, 1)]);
   });
 
-  test("soon after an election, though the new leader had seen them end as a follower", () => {
+  test("soon after an election, even if they expired while the leader was a follower", () => {
     const { leases, next, role, pass, proposed } = expiring([0]);
     proposed.pop().settle(timedOut("late", "unknown"));
     role.isServing = false;
@@ -102,7 +102,7 @@ describe("leases whose time is up end", () => {
     expect(next()).toEqual([leases]);
   });
 
-  test("by the leader alone, and by nobody who stops", () => {
+  test("only by the leader, and not after it stops", () => {
     const { expiry, next, role, pass, proposed } = expiring([0]);
     proposed.pop().settle(timedOut("late", "unknown"));
     role.isServing = false;
@@ -135,7 +135,7 @@ describe("renewals", () => {
     return { clock, ends, renew, renewNow, renewals, sent };
   }
 
-  test("of one lease are sent once, and answered to all who asked", () => {
+  test("of the same lease are sent once, and every caller gets the result", () => {
     const { clock, ends, renew, sent } = renewing();
     renew(7, 8);
     renew(9, 7);
@@ -148,7 +148,7 @@ describe("renewals", () => {
     ]);
   });
 
-  test("go at once, with all that wait, where a lock waits for one", () => {
+  test("are sent immediately when one of them is urgent", () => {
     const { clock, renew, renewNow, sent } = renewing();
     renew(1);
     clock.advance(1);
@@ -157,7 +157,7 @@ describe("renewals", () => {
     expect(sent).toMatchObject([{ leases: [1] }, { leases: [2, 3] }]);
   });
 
-  test("go at once where they are as many as an entry takes", () => {
+  test("are sent immediately when the batch is full", () => {
     const { clock, renew, sent } = renewing();
     renew(1);
     clock.advance(1);
@@ -169,7 +169,7 @@ describe("renewals", () => {
     expect(sent).toHaveLength(2);
   });
 
-  test("end once, with the outcome that is known", () => {
+  test("complete exactly once, with an accurate outcome", () => {
     const { clock, ends, renew, renewals, sent } = renewing();
     renew(7);
     clock.advance(2000);

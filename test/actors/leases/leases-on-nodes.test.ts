@@ -47,8 +47,8 @@ const isWithin = (ms, [least, most]) => {
   expect(ms).toBeLessThanOrEqual(most);
 };
 
-describe("a lease ends", () => {
-  test("soon after its time is up, wherever it was renewed", () => {
+describe("a lease expires", () => {
+  test("soon after its TTL, whichever node renewed it", () => {
     const { hold, lifeOf, renew, sim } = leasing("lease ends");
     const lease = hold("a", 5000);
     sim.run(4000);
@@ -58,7 +58,7 @@ describe("a lease ends", () => {
     sim.until(() => sim.isAgreed);
   });
 
-  test("no later because its leader died while nothing was written, and no earlier", () => {
+  test("on time when the leader of an idle cluster fails", () => {
     const { hold, lifeOf, sim } = leasing("leader dies");
     hold("a", 20_000);
     sim.run(15_000);
@@ -68,7 +68,7 @@ describe("a lease ends", () => {
     isWithin(lifeOf("a"), [4900, 6000]);
   });
 
-  test("with what it had left after a minute in which nobody led, or a wall clock was set", () => {
+  test("after its remaining TTL, despite a leaderless minute or a wall clock change", () => {
     const { hold, lifeOf, sim } = leasing("no leader");
     hold("a", 20_000);
     sim.run(5000);
@@ -84,7 +84,7 @@ describe("a lease ends", () => {
   });
 });
 
-test("renewals share entries, and a lone one does not wait", () => {
+test("renewals share entries, and an isolated renewal is not delayed", () => {
   const { hold, renew, sim } = leasing("renewals");
   const leases = Array.from({ length: 20 }, (_, place) => hold(`key-${place}`, 9000));
   sim.run(200);

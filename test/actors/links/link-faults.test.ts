@@ -5,8 +5,8 @@ import { encodeHello } from "../../../src/codec/greetings";
 import { helloOf } from "../../codec/greeting-fixture";
 import { addressOf, bytesOf, frame, pair, say, stranger } from "./world";
 
-describe("strangers", () => {
-  test("who send garbage are cut off, and nobody else is", async () => {
+describe("connections before the handshake", () => {
+  test("are closed on malformed data, without affecting other links", async () => {
     const { clock, network, one, two } = await pair();
     const { stream, heard } = stranger(network, 2);
     clock.settle();
@@ -18,7 +18,7 @@ describe("strangers", () => {
     expect(two.received).toEqual(["1: still here"]);
   });
 
-  test("who say nothing are cut off", async () => {
+  test("are closed if they send nothing", async () => {
     const { clock, network, two } = await pair();
     const { heard } = stranger(network, 2);
     clock.advance(4_999);
@@ -34,7 +34,7 @@ describe("strangers", () => {
     ["a broken hello", frame("hello", bytesOf("x")), "malformed hello: a field is not a list"],
     ["a huge hello", frame("hello", new Uint8Array(65_537)), "65537 bytes where at most 65536"],
   ] as const) {
-    test(`who begin with ${name} are cut off`, async () => {
+    test(`are closed if they start with ${name}`, async () => {
       const { clock, network, two } = await pair();
       const { stream, heard } = stranger(network, 2);
       clock.settle();
@@ -45,7 +45,7 @@ describe("strangers", () => {
     });
   }
 
-  test("may be only so many", async () => {
+  test("are limited in number", async () => {
     const { clock, network, two } = await pair({ acceptedLinksMax: 3 });
     const strangers = [1, 2, 3].map(() => stranger(network, 2));
     clock.settle();
@@ -60,7 +60,7 @@ describe("strangers", () => {
   });
 });
 
-describe("a peer that was accepted", () => {
+describe("an established inbound link", () => {
   /** A raw stream of node 3 to node 2, greeted. */
   async function greeted() {
     const meeting = await pair();
@@ -72,7 +72,7 @@ describe("a peer that was accepted", () => {
     return { ...meeting, ...raw };
   }
 
-  test("is cut off for a frame with a flipped bit", async () => {
+  test("is closed on a frame with a flipped bit", async () => {
     const { clock, stream, heard, two } = await greeted();
     const damaged = frame("message", bytesOf("hello"));
     damaged.set([0x00], frameHeaderBytes + 1);
@@ -82,7 +82,7 @@ describe("a peer that was accepted", () => {
     expect(two.diary).toContain("fault: malformed frame: wrong checksum");
   });
 
-  test("may not greet again on a link that is open", async () => {
+  test("is closed on a second hello", async () => {
     const { clock, network, one } = await pair();
     const line = network.lines.find((candidate) => candidate.dialler.remote === addressOf(2));
     say(clock, line?.acceptor, frame("helloAccepted", encodeHello(helloOf(2))));
@@ -90,13 +90,13 @@ describe("a peer that was accepted", () => {
     expect(one.diary).toContain(`lost 2: ${reason}`);
   });
 
-  test("is cut off for a frame out of place", async () => {
+  test("is closed on an unexpected frame type", async () => {
     const { clock, stream, two } = await greeted();
     say(clock, stream, frame("refused", bytesOf("x")));
     expect(two.diary).toContain("fault: malformed link: a refused frame on an open link");
   });
 
-  test("is cut off when the host finds its message malformed", async () => {
+  test("is closed when the host rejects a message as malformed", async () => {
     const { clock, stream, heard, two } = await greeted();
     two.onMessage = () => {
       throw new MalformedError("peer message", "not an array");
@@ -106,7 +106,7 @@ describe("a peer that was accepted", () => {
     expect(two.diary).toContain("fault: malformed peer message: not an array");
   });
 
-  test("does not hide a fault of the host's own", async () => {
+  test("propagates other exceptions from the host", async () => {
     const { clock, stream, two } = await greeted();
     two.onMessage = () => {
       throw new Error("a broken assumption");

@@ -4,7 +4,7 @@ import { clusterId, diskId, incarnation, startId } from "../../../src/model/type
 import { helloOf } from "../../codec/greeting-fixture";
 import { Node, pair, world } from "./world";
 
-describe("greetings", () => {
+describe("handshakes", () => {
   const foreign =
     (mine: Hello) =>
     (hello: Hello): Refusal | null =>
@@ -36,7 +36,7 @@ describe("greetings", () => {
     expect([...one.diary, ...two.diary].filter((line) => line.startsWith("met"))).toEqual([]);
   });
 
-  test("a refusal is tried again slowly, since someone may mend it", async () => {
+  test("a refused handshake is retried after a long delay", async () => {
     const shared = world();
     const one = new Node(shared, 1, [2]);
     const two = new Node(shared, 2, []);
@@ -50,7 +50,7 @@ describe("greetings", () => {
     expect(one.link(2)).toMatchObject({ state: "open", reason: null, refusal: null });
   });
 
-  test("the dialler judges too, and reports no refusal by the peer", async () => {
+  test("the connecting side validates the hello too, without reporting a refusal by the peer", async () => {
     const shared = world();
     const one = new Node(shared, 1, [2]);
     one.judge = () => ({ code: "wiped", detail: "node 2 has lost its disk" });
@@ -62,7 +62,7 @@ describe("greetings", () => {
     expect(one.link(2)).toMatchObject({ state: "backoff", refusal: { code: "wiped" } });
   });
 
-  test("another node at the peer's address is not taken for the peer", async () => {
+  test("a different node at the peer's address is refused", async () => {
     const shared = world();
     const one = new Node(shared, 1, [2]);
     const two = new Node(shared, 2, []);
@@ -99,7 +99,7 @@ describe("greetings", () => {
     });
   });
 
-  test("a second process of one start is refused; one that tells no start id is not", async () => {
+  test("a second process with the same incarnation is refused, unless it has no start id", async () => {
     const { clock, network, one } = await pair();
     const copy = new Node({ clock, network }, 3, [2]);
     copy.hello = helloOf(1, { startId: startId(2) });
@@ -114,7 +114,7 @@ describe("greetings", () => {
     expect(earlier.link(2)?.state).toBe("open");
   });
 
-  test("another disk's count of starts is not compared", async () => {
+  test("incarnations of different disks are not compared", async () => {
     const { clock, network, two } = await pair();
     two.hello = helloOf(2);
     const old = new Node({ clock, network }, 3, [2]);
@@ -128,7 +128,7 @@ describe("greetings", () => {
     expect(fresh.link(2)?.state).toBe("open");
   });
 
-  test("greetings are asked anew for each connection", async () => {
+  test("a new hello is built for each connection", async () => {
     const { clock, network, one, two } = await pair();
     one.hello = helloOf(1, { incarnation: incarnation(5) });
     for (const line of network.lines) line.breakOff("connection reset");

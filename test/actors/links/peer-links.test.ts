@@ -5,7 +5,7 @@ import { nodeId } from "../../../src/model/types";
 import { addressOf, bytesOf, frame, Node, pair, world } from "./world";
 
 describe("two nodes", () => {
-  test("meet on both links and announce their API addresses", async () => {
+  test("connect in both directions and advertise their API addresses", async () => {
     const shared = world();
     const one = new Node(shared, 1, [2]);
     const two = new Node(shared, 2, [1]);
@@ -29,7 +29,7 @@ describe("two nodes", () => {
     ]);
   });
 
-  test("hear each other's messages in order, over partial writes and random chunks", async () => {
+  test("deliver messages in order despite partial writes and random chunks", async () => {
     const { clock, network, one, two } = await pair();
     network.behaviour = { capacity: 900, pieceMax: 100 };
     network.lines.at(-1)?.breakOff("test");
@@ -47,7 +47,7 @@ describe("two nodes", () => {
     expect(one.received).toEqual([]);
   });
 
-  test("drop what does not fit into the queue, and carry on", async () => {
+  test("drop messages when the queue is full, and keep working", async () => {
     const { clock, one, two } = await pair({ queueBytesMax: 1_000 });
     const big = "x".repeat(900);
     expect(one.send(2, big)).toBe(true);
@@ -65,7 +65,7 @@ describe("two nodes", () => {
     expect(one.send(3, "nobody")).toBe(false);
   });
 
-  test("stop after what was queued has arrived, and leave no timer", async () => {
+  test("flush queued messages on stop and leave no timer", async () => {
     const { clock, one, two } = await pair();
     expect(one.send(2, "last words ".repeat(2_000))).toBe(true);
     let stopped = false;
@@ -85,7 +85,7 @@ describe("two nodes", () => {
     expect(clock.pending).toBe(0);
   });
 
-  test("stop within the flush timeout when the peer takes nothing", async () => {
+  test("stop within the flush timeout if the peer reads nothing", async () => {
     const { clock, network, one } = await pair();
     for (const line of network.lines) line.mute = true;
     one.send(2, "unheard");
@@ -102,8 +102,8 @@ describe("two nodes", () => {
   });
 });
 
-describe("a link that breaks", () => {
-  test("is dialled again, and the loss has a reason", async () => {
+describe("link failures", () => {
+  test("a closed link reports a reason and reconnects", async () => {
     const { clock, network, one, two } = await pair();
     for (const line of network.lines) line.breakOff("connection reset");
     clock.settle();
@@ -117,7 +117,7 @@ describe("a link that breaks", () => {
     expect(two.received).toEqual(["1: again"]);
   });
 
-  test("is missed by both ends: by one who speaks on it, by one who hears on it", async () => {
+  test("both the sender and the receiver detect a closed link", async () => {
     const { clock, network, one, two } = await pair();
     const line = network.lines.find((candidate) => candidate.dialler.remote === addressOf(2));
     line?.breakOff("connection reset");
@@ -126,7 +126,7 @@ describe("a link that breaks", () => {
     expect([two.diary, two.unheard]).toEqual([[], [1]]);
   });
 
-  test("in the middle of a frame delivers nothing of it", async () => {
+  test("a partial frame is never delivered", async () => {
     const { clock, network, one, two } = await pair();
     one.send(2, "whole");
     clock.settle();
@@ -140,7 +140,7 @@ describe("a link that breaks", () => {
     expect(two.received).toEqual(["1: whole", "1: after"]);
   });
 
-  test("backs off further and further from a peer that is down", async () => {
+  test("the backoff grows while the peer is down", async () => {
     const shared = world();
     const one = new Node(shared, 1, [2]);
     await one.start();
@@ -160,7 +160,7 @@ describe("a link that breaks", () => {
     expect(one.diary).toEqual([]);
   });
 
-  test("is dialled at once when the peer is heard on its own link", async () => {
+  test("an inbound connection from the peer triggers an immediate reconnect", async () => {
     const shared = world();
     const one = new Node(shared, 1, [2]);
     await one.start();
@@ -173,7 +173,7 @@ describe("a link that breaks", () => {
     expect(one.link(2)?.state).toBe("open");
   });
 
-  test("a dial that leads nowhere is given up", async () => {
+  test("a connection attempt that hangs times out", async () => {
     const shared = world();
     shared.network.swallowsDials = true;
     const one = new Node(shared, 1, [2]);
@@ -184,7 +184,7 @@ describe("a link that breaks", () => {
     expect(one.link(2)).toMatchObject({ state: "backoff", reason: "no connection within 2 s" });
   });
 
-  test("a peer that is up but silent is noticed at both ends", async () => {
+  test("both ends detect an unresponsive peer", async () => {
     const { clock, network, one, two } = await pair();
     for (const line of network.lines) line.mute = true;
     network.swallowsDials = true;
@@ -193,7 +193,7 @@ describe("a link that breaks", () => {
     expect(two.diary).toContain("fault: silent for 3 s");
   });
 
-  test("a quiet link stays open", async () => {
+  test("an idle link stays open", async () => {
     const { clock, one, two } = await pair();
     clock.advance(600_000);
     expect([...one.diary, ...two.diary]).toEqual([]);

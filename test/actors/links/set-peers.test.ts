@@ -21,8 +21,8 @@ async function movedTwo(shared: ReturnType<typeof world>): Promise<Node> {
 /** Whoever dials node 2 from now on is taken, and never greeted. */
 const silenceTwo = (network: MemoryNetwork) => network.listen(addressOf(2), () => deaf);
 
-describe("a transport dials", () => {
-  test("nobody before it is told whom", async () => {
+describe("a transport", () => {
+  test("connects to no peer before setPeers", async () => {
     const shared = world();
     const one = new Node(shared, 1, []);
     expect(() => one.dials(2)).toThrow("a transport dials only once it has started");
@@ -32,7 +32,7 @@ describe("a transport dials", () => {
     expect(one.send(2, "nobody")).toBe(false);
   });
 
-  test("nobody when its port does not listen: peers would take it for the one", async () => {
+  test("connects to no peer if it failed to listen", async () => {
     const shared = world();
     shared.network.listen = () => {
       throw new Error("the port is in use");
@@ -44,7 +44,7 @@ describe("a transport dials", () => {
     expect(shared.network.dials).toEqual([]);
   });
 
-  test("one more, and leaves the others alone", async () => {
+  test("connects to an added peer without affecting the others", async () => {
     const { clock, network, one, two } = await pair();
     const three = new Node({ clock, network }, 3, []);
     await three.start();
@@ -58,7 +58,7 @@ describe("a transport dials", () => {
     expect([two.received, three.received]).toEqual([["1: old"], ["1: new"]]);
   });
 
-  test("nobody twice, though told twice", async () => {
+  test("does not reconnect when the same peers are set twice", async () => {
     const { clock, network, one, two } = await pair();
     const before = network.dials.length;
     one.dials(2);
@@ -68,7 +68,7 @@ describe("a transport dials", () => {
     expect(() => one.dials(2, 2)).toThrow("a peer is dialled at one address");
   });
 
-  test("nobody once it stops", async () => {
+  test("connects to no peer after it stops", async () => {
     const { clock, network, one } = await pair();
     const before = network.dials.length;
     const done = one.links.stop();
@@ -80,8 +80,8 @@ describe("a transport dials", () => {
   });
 });
 
-describe("a peer that is dialled no more", () => {
-  test("is lost once, and sent nothing more than what was queued", async () => {
+describe("a peer removed with setPeers", () => {
+  test("is reported lost once and receives only the messages already queued", async () => {
     const { clock, one, two } = await pair();
     expect(one.send(2, "farewell")).toBe(true);
     one.dials();
@@ -94,7 +94,7 @@ describe("a peer that is dialled no more", () => {
     expect(two.unheard).toEqual([1]);
   });
 
-  test("goes on being heard on its own link", async () => {
+  test("can still send on its own link", async () => {
     const { clock, one, two } = await pair();
     one.dials();
     clock.advance(60_000);
@@ -111,7 +111,7 @@ describe("a peer that is dialled no more", () => {
     expect(one.links.links()).toEqual([]);
   });
 
-  test("is forgotten at once where there was no link yet", async () => {
+  test("is dropped immediately if its link was not open", async () => {
     const shared = world();
     const one = new Node(shared, 1, [2, 3]);
     const refusal: Refusal = { code: "foreign_cluster", detail: "who are you" };
@@ -133,7 +133,7 @@ describe("a peer that is dialled no more", () => {
     expect(one.diary).toEqual(["refused by 3: foreign_cluster", "met 2.1"]);
   });
 
-  test("is forgotten in the middle of a dial and of a greeting", async () => {
+  test("is dropped during a connection attempt or a handshake", async () => {
     const shared = world();
     shared.network.swallowsDials = true;
     const one = new Node(shared, 1, [2]);
@@ -152,7 +152,7 @@ describe("a peer that is dialled no more", () => {
     expect(shared.clock.pending).toBe(0);
   });
 
-  test("may be so in the moment in which it is met", async () => {
+  test("can be removed from within the handshake callback", async () => {
     const shared = world();
     const one = new Node(shared, 1, []);
     const two = new Node(shared, 2, []);
@@ -199,7 +199,7 @@ describe("a peer at another address", () => {
   }
 });
 
-describe("a peer that is dialled again while its old link still closes", () => {
+describe("a peer added again while its old link is closing", () => {
   /** What node 1 has queued cannot leave, so that its old link takes its whole time. */
   async function stuck() {
     const meeting = await pair();
@@ -213,7 +213,7 @@ describe("a peer that is dialled again while its old link still closes", () => {
     return meeting;
   }
 
-  test("gets a new link at once, and never what was queued on the old one", async () => {
+  test("gets a new link without the old link's queued messages", async () => {
     const { clock, one, two } = await stuck();
     one.dials(2);
     clock.settle();
@@ -223,7 +223,7 @@ describe("a peer that is dialled again while its old link still closes", () => {
     expect(two.received).toEqual(["1: new"]);
   });
 
-  test("is not lost by the old link's end", async () => {
+  test("is not reported lost when the old link closes", async () => {
     const { clock, network, one } = await stuck();
     network.lines.length = 0;
     one.dials(2);
@@ -236,7 +236,7 @@ describe("a peer that is dialled again while its old link still closes", () => {
     expect(one.diary).toEqual(["lost 2: dialled no more", "met 2.1", "lost 2: connection reset"]);
   });
 
-  test("may be so in the moment in which it is lost", async () => {
+  test("can be added from within onLost", async () => {
     const { clock, one } = await pair();
     one.onLost = () => one.dials(2);
     one.dials(3);
@@ -245,7 +245,7 @@ describe("a peer that is dialled again while its old link still closes", () => {
     expect(one.links.links()).toMatchObject([{ peer: 2, state: "open" }]);
   });
 
-  test("keeps the transport from stopping before both are closed", async () => {
+  test("delays the transport's stop until both links are closed", async () => {
     const { clock, one, two } = await stuck();
     const others = two.links.stop();
     let isStopped = false;
@@ -261,10 +261,10 @@ describe("a peer that is dialled again while its old link still closes", () => {
   });
 });
 
-describe("a node that is not wanted any more", () => {
+describe("a node that is no longer accepted", () => {
   const removed: Refusal = { code: "removed", detail: "node 1 was removed from the cluster" };
 
-  test("hears so before its connection ends, be the line ever so narrow", async () => {
+  test("receives the refusal before the connection closes, even on a slow link", async () => {
     const shared = world();
     shared.network.behaviour = { capacity: 3, pieceMax: 2 };
     const one = new Node(shared, 1, [2]);
@@ -277,7 +277,7 @@ describe("a node that is not wanted any more", () => {
     expect(one.link(2)).toMatchObject({ reason: removed.detail, refusal: removed });
   });
 
-  test("is made to greet anew, and hears so then", async () => {
+  test("is refused on its next handshake after a disconnect", async () => {
     const { clock, one, two } = await pair();
     two.judge = () => removed;
     one.dials(2);

@@ -15,7 +15,7 @@ const snapshot: SnapshotInfo = {
   checksum: 7,
 };
 
-test("a snapshot is loaded in slices, and whoever else runs here gets a turn in between", () => {
+test("a snapshot is loaded in slices, with pauses for other work", () => {
   const clock = new StillClock();
   const slicesAtMs: number[] = [];
   const steps: string[] = [];

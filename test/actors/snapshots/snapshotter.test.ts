@@ -70,8 +70,8 @@ function compacting({ entries = 10, isDurable = true, snapshotEntries = 1000 } =
   return { clock, compaction, log, projection, told };
 }
 
-describe("compaction", () => {
-  test("writes a snapshot slice by slice, publishes it and lets the log be cut", () => {
+describe("the snapshotter", () => {
+  test("writes a snapshot in slices, publishes it and allows log truncation", () => {
     const { clock, compaction, told } = compacting();
     compaction.request((end) => told.push(`asker: ${"lastIndex" in end ? end.lastIndex : end}`));
     expect(told).toEqual([]);
@@ -94,14 +94,14 @@ describe("compaction", () => {
     expect(told.at(-1)).toBe("log: 0 of 10");
   });
 
-  test("gives up a snapshot whose sync found the disk full, and says so", () => {
+  test("aborts a snapshot and reports an error if its sync finds the disk full", () => {
     const { clock, compaction, told } = compacting({ isDurable: false });
     compaction.request((end) => told.push(`asker: ${"code" in end && end.code}`));
     clock.advance(25);
     expect(told.slice(3)).toEqual(["snapshot 1: abandoned", "asker: out_of_space"]);
   });
 
-  test("tells all who asked when the node stops", () => {
+  test("fails all pending requests when the node stops", () => {
     const { clock, compaction, told } = compacting();
     for (const asker of [1, 2]) {
       compaction.request((end) => told.push(`asker ${asker}: ${"code" in end && end.code}`));
@@ -115,7 +115,7 @@ describe("compaction", () => {
     ]);
   });
 
-  test("begins anew after one that was overtaken, whose slices are due to nobody", () => {
+  test("starts a new snapshot after an aborted one, without running its leftover slices", () => {
     const { clock, compaction, projection, told } = compacting();
     compaction.request(() => {});
     // The leader's comes in while the first slice is due, and a client asks again at once.
@@ -135,7 +135,7 @@ describe("compaction", () => {
     ]);
   });
 
-  test("counts the keys and answers of a snapshot before it takes the next one", () => {
+  test("uses a snapshot's key and result counts to schedule the next", () => {
     const { clock, compaction, projection, told } = compacting({ entries: 40, snapshotEntries: 2 });
     const parts = projection.size + projection.answerCount;
     clock.advance(25);
@@ -153,7 +153,7 @@ describe("compaction", () => {
     expect(told.at(-1)).toBe(`log: 40 of ${dueIndex}`);
   });
 
-  test("the next one begins where the log ends by then, not where it ended when last told", () => {
+  test("starts the next snapshot from the current log position", () => {
     const { clock, compaction, log, projection, told } = compacting();
     compaction.request(() => {});
     log.roll = () => told.push(`log: turned at ${log.lastIndex}`);
@@ -175,7 +175,7 @@ describe("compaction", () => {
     expect(told.at(-1)).toBe("log: 10 of 14");
   });
 
-  test("a turn of the loop ends when its time is up, however far the log has come", () => {
+  test("ends a turn at its time limit, however fast the log grows", () => {
     const { clock, compaction, log, told } = compacting();
     const sliceMs = TURN_MS_MAX / 2 + 1;
     clock.nowMs = () => told.length * sliceMs;
@@ -186,7 +186,7 @@ describe("compaction", () => {
     expect(told).toEqual(["snapshot 1: slice 1", "snapshot 1: slice 2", "the next turn"]);
   });
 
-  test("what a recovered log holds behind the newest snapshot", () => {
+  test("measures the recovered log after the newest snapshot", () => {
     const entries = [3, 4, 5, 6].map((index) => ({
       index: logIndex(index),
       term: term(1),

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { WritingPace } from "../../../src/actors/snapshots/writing-pace";
 
-describe("the pace of a snapshot", () => {
+describe("snapshot pacing", () => {
   /** A file of 400 bytes, to be written while the log grows by 1,000. */
   const begin = ({ fileBytes = 400, logBytesMax = 6_000 } = {}) => {
     const log = { bytesWritten: 5_000 };
@@ -9,10 +9,10 @@ describe("the pace of a snapshot", () => {
     return { file, log, pace: new WritingPace({ log, logBytesMax, file, fileBytes }) };
   };
 
-  test("is leisurely while nothing is logged", () => {
+  test("is not behind while the log does not grow", () => {
     expect(begin().pace.isBehind).toBe(false);
   });
-  test("is behind once more of the allowance is used than of the snapshot is written", () => {
+  test("is behind when the log budget is used faster than the snapshot is written", () => {
     const { file, log, pace } = begin();
     log.bytesWritten += 250;
     expect(pace.isBehind).toBe(true);
@@ -21,7 +21,7 @@ describe("the pace of a snapshot", () => {
     log.bytesWritten += 1;
     expect(pace.isBehind).toBe(true);
   });
-  test("has the whole written when the allowance is used, and hurries if it is longer", () => {
+  test("finishes within the log budget, and stays behind if the file exceeds its estimate", () => {
     const { file, log, pace } = begin();
     log.bytesWritten = 6_000;
     file.byteLength = 399;
@@ -33,7 +33,7 @@ describe("the pace of a snapshot", () => {
     file.byteLength = 4_000;
     expect(pace.isBehind).toBe(true);
   });
-  test("hurries all the way where nothing may be logged any more", () => {
+  test("stays behind when the log budget is zero", () => {
     for (const logBytesMax of [5_000, 4_000]) {
       const { file, log, pace } = begin({ logBytesMax });
       log.bytesWritten += 1;
@@ -42,7 +42,7 @@ describe("the pace of a snapshot", () => {
       }
     }
   });
-  test("does not hurry for a state that is empty, while anything may be logged", () => {
+  test("is not behind for an empty state while log budget remains", () => {
     const { log, pace } = begin({ fileBytes: 0 });
     log.bytesWritten = 6_000;
     expect(pace.isBehind).toBe(false);

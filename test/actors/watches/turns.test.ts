@@ -17,8 +17,8 @@ function putAll(names) {
   return { op: "txn", idempotencyKey: null, compares: [], success, failure: [] };
 }
 
-describe("one turn of the loop", () => {
-  test("tells a watch that is behind no more than it may", () => {
+describe("watch work per event loop turn", () => {
+  test("limits the changes sent to a lagging watch", () => {
     const { clock, log, watch } = watching({ watchWorkPerTurn: 10, watchMessageChanges: 5 });
     fill(log, 100);
     const { heard, told } = watch([one("a")], { from: 1 });
@@ -27,7 +27,7 @@ describe("one turn of the loop", () => {
     expect(heard()).toHaveLength(101);
   });
 
-  test("reads no more than it may of large values", () => {
+  test("limits the bytes read for large values", () => {
     const { clock, log, watch } = watching({ watchWorkPerTurn: 50, watchMessageChanges: 2 });
     fill(log, 30, "x".repeat(10 * 1024));
     const { heard, told } = watch([one("a")], { from: 1 });
@@ -36,7 +36,7 @@ describe("one turn of the loop", () => {
     expect(heard()).toHaveLength(31);
   });
 
-  test("serves those that are behind in turn", () => {
+  test("serves lagging watches in round-robin order", () => {
     const { clock, log, watch } = watching({ watchWorkPerTurn: 10, watchMessageChanges: 5 });
     fill(log, 200);
     const far = [1, 1, 1].map((from) => watch([one("a")], { from }));
@@ -46,7 +46,7 @@ describe("one turn of the loop", () => {
     for (const { told } of far) expect(told.length).toBeLessThan(100);
   });
 
-  test("begins no more watches than it may, and those count for no later one", () => {
+  test("limits the watches started, without affecting later turns", () => {
     const { clock, log, watch } = watching({ watchWorkPerTurn: 10 });
     const watchers = Array.from({ length: 30 }, () => watch([one("a")]));
     clock.turn();
@@ -60,7 +60,7 @@ describe("one turn of the loop", () => {
     }
   });
 
-  test("tells some of many that have kept up, and the others soon, each time", () => {
+  test("limits the messages to current watches, and sends the rest soon after", () => {
     const { clock, log, watch } = watching({ watchWorkPerTurn: 10 });
     const watchers = Array.from({ length: 30 }, () => watch([one("a")]));
     for (const { heard } of watchers) heard();
@@ -74,7 +74,7 @@ describe("one turn of the loop", () => {
   });
 });
 
-test("a change is told whole however large it is, and others in messages of some length", () => {
+test("an oversized change is sent whole, and other changes in size-limited messages", () => {
   const { log, watch } = watching({ watchMessageBytes: 10, watchMessageChanges: 2 });
   const watcher = watch([below("")]);
   watcher.heard();
@@ -84,7 +84,7 @@ test("a change is told whole however large it is, and others in messages of some
   expect(watcher.heard()).toEqual(["2 a= b= +", "2 c="]);
 });
 
-test("of a long revision each hears what it wants, and once that it is over", () => {
+test("each watcher gets only its changes of a large revision, and one final part", () => {
   const { log, watch } = watching({ watchMessageBytes: 1, watchMessageChanges: 3 });
   const spans = [[below("a")], [below("x")], [one("a"), one("b")], [one("b"), one("d")]];
   const watchers = spans.map((own) => watch(own));
@@ -99,8 +99,8 @@ test("of a long revision each hears what it wants, and once that it is over", ()
   ]);
 });
 
-describe("a watch that is over", () => {
-  test("may be cancelled again, and the others go on", () => {
+describe("a closed watch", () => {
+  test("can be cancelled again without affecting other watches", () => {
     const { log, watch, watches } = watching();
     const [first, second] = [watch([one("a")]), watch([one("a")])];
     second.heard();
@@ -111,7 +111,7 @@ describe("a watch that is over", () => {
     expect(second.heard()).toEqual(["1 a=1"]);
   });
 
-  test("hears nothing more, though it ends in the midst of a change", () => {
+  test("receives nothing more, even if it closes while a change is being dispatched", () => {
     const { clock, log, projection, watches } = watching();
     const told = [];
     const started = [];
@@ -133,7 +133,7 @@ describe("a watch that is over", () => {
   });
 });
 
-test("a client is slow only when it has taken nothing for a while", () => {
+test("a client counts as too slow only after reading nothing for watchStallMs", () => {
   const { clock, log, watch } = watching({ watchStallMs: 12_000, watchProgressMs: 5000 });
   clock.advance(100_000);
   const slow = watch([one("a")], { room: 2 });
@@ -145,7 +145,7 @@ test("a client is slow only when it has taken nothing for a while", () => {
   expect(slow.heard()).toEqual(["too_slow"]);
 });
 
-test("finds the watchers of a key and nobody else, whoever comes and goes", () => {
+test("the watch index finds exactly the watchers of a key as watches are added and removed", () => {
   const { below: upTo, pick } = randomFrom(seededRandom("index").below(2 ** 31));
   const index = new WatchIndex();
   const watchers = new Map();

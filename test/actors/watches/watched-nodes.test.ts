@@ -15,7 +15,7 @@ function watchOn(node, spans, from = null) {
   return { began, told };
 }
 
-test("begins behind all that was acknowledged, on any node, and goes on from anywhere", () => {
+test("a watch starts after all acknowledged writes and can resume on any node", () => {
   const sim = simulate({ seed: "watches", nodes: 3 });
   const leader = sim.leader();
   sim.until(() => leader.running.projection.level > 0);
@@ -38,7 +38,7 @@ test("begins behind all that was acknowledged, on any node, and goes on from any
   expect(cutOff.began).toEqual(["no_leader"]);
 });
 
-test("hears at once of a change that another node has answered, though nothing follows it", () => {
+test("a watch promptly receives an isolated write made through another node", () => {
   const sim = simulate({ seed: "news", nodes: 3 });
   const leader = sim.leader();
   sim.until(() => leader.running.projection.level > 0);

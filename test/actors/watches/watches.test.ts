@@ -25,7 +25,7 @@ const txn = (...success) => ({
 });
 
 describe("a watch", () => {
-  test("hears of its keys and of nothing else, each revision at once", () => {
+  test("receives only its own keys, with one message per revision", () => {
     const { log, watch } = watching();
     const key = watch([one("a")]);
     const prefix = watch([below("a")], { wantsPrevious: true });
@@ -44,7 +44,7 @@ describe("a watch", () => {
     expect(prefix.heard()).toEqual(["5 a=3"]);
   });
 
-  test("begins in the past, or with a revision that has not been yet", () => {
+  test("can start at a past or future revision", () => {
     const { log, watch } = watching();
     log.set("a", "1");
     log.set("a", "2");
@@ -57,7 +57,7 @@ describe("a watch", () => {
     expect(future.heard()).toEqual(["5 a=5"]);
   });
 
-  test("that takes nothing for a while goes on where it was, or ends", () => {
+  test("resumes after backpressure, or closes if it stalls too long", () => {
     const { clock, log, watch } = watching({ watchStallMs: 12_000 });
     const slow = watch([one("a")], { room: 1 });
     expect(slow.heard()).toEqual(["progress 0"]);
@@ -80,7 +80,7 @@ describe("a watch", () => {
     expect(stuck.heard()).toEqual(["too_slow"]);
   });
 
-  test("is told now and then that it has missed nothing, while there is a leader", () => {
+  test("receives periodic progress notifications while there is a leader", () => {
     const { clock, log, role, watch, watches } = watching();
     const quiet = watch([one("a")]);
     const future = watch([one("a")], { from: 9 });
@@ -98,7 +98,7 @@ describe("a watch", () => {
     expect(clock.pending).toBe(0);
   });
 
-  test("gets a large revision in parts, of which all but the last are marked", () => {
+  test("receives a large revision in parts, with more set on all but the last", () => {
     const { log, watch } = watching({ watchMessageChanges: 3, watchMessageBytes: 8 });
     const all = watch([below("")]);
     const few = watch([below("a")]);
@@ -110,7 +110,7 @@ describe("a watch", () => {
     expect(few.heard()).toEqual(["1 a1=x a2=x +", "1 a3=x +", "1"]);
   });
 
-  test("is refused where there are too many", () => {
+  test("is rejected above watchesMax", () => {
     const { watch } = watching({ watchesMax: 1 });
     const first = watch([one("a")]);
     expect(() => watch([one("a")])).toThrow("this node has 1 watches");
@@ -119,7 +119,7 @@ describe("a watch", () => {
   });
 });
 
-test("shares a message among all who are told the same", () => {
+test("shares one message with other watches of the same changes", () => {
   const { log, watch } = watching();
   const watchers = [watch([one("a")]), watch([below("")]), watch([one("a")], { from: 1 })];
   for (const { heard } of watchers) heard();
@@ -163,7 +163,7 @@ function modelled(log) {
 const isIn = (key, { end, key: start }) =>
   end === null ? key === start : key >= start && (end === "" || key < end);
 
-test("tells every change once and in order, through full sinks, compaction and snapshots", () => {
+test("delivers every change once and in order despite backpressure, compaction and snapshots", () => {
   const seeds = seededRandom("watches");
   for (let round = 0; round < 8; round++) {
     const { below: upTo, pick } = randomFrom(seeds.below(2 ** 31));

@@ -36,7 +36,7 @@ const everyMessage = (term: number): readonly RaftMessage[] => [
 ];
 
 describe('§5.1 "if a server receives a request with a stale term number, it rejects it"', () => {
-  test("§5.1 a stale AppendEntries is answered with our term, and confirms nothing", () => {
+  test("§5.1 a stale AppendEntries is rejected with the current term and confirms no round", () => {
     const node = new MachineDriver(inTerm(5));
     const before = node.context;
     expect(node.receive(2, appendEntries({ term: 4, prev: [2, 1], commit: 2, round: 9 }))).toEqual({
@@ -64,7 +64,7 @@ describe('§5.1 "if a server receives a request with a stale term number, it rej
     });
   });
 
-  test("§5.1 stale replies and a stale TimeoutNow get no answer", () => {
+  test("§5.1 stale replies and a stale TimeoutNow are dropped", () => {
     const node = new MachineDriver(inTerm(5));
     elect(node);
     const before = node.context;
@@ -133,7 +133,7 @@ describe("§5.1 \"if one server's current term is smaller than the other's, it u
   });
 });
 
-describe("§5.1 an equal term is no news", () => {
+describe("§5.1 a message with the current term", () => {
   test("an AppendEntries of the same term does not clear the candidate's vote", () => {
     const node = new MachineDriver(inTerm(5));
     campaign(node);
@@ -150,8 +150,8 @@ describe("§5.1 an equal term is no news", () => {
   });
 });
 
-describe("§5.1 strangers change nothing (ours; I18)", () => {
-  test("a node that was removed is not heard", () => {
+describe("§5.1 untrusted senders", () => {
+  test("a message from a removed node is ignored", () => {
     const removed = [{ id: nodeId(9), diskId: null }];
     const node = new MachineDriver({ ...inTerm(5), voters: { ...votersUpTo(3), removed } });
     const before = node.context;
@@ -161,13 +161,13 @@ describe("§5.1 strangers change nothing (ours; I18)", () => {
     expect(node.context).toEqual(before);
   });
 
-  test("a message in our own name is not heard", () => {
+  test("a message with this node's own id is ignored", () => {
     const node = new MachineDriver(inTerm(5));
     expect(node.receive(1, appendEntries({ term: 7, prev: [2, 1] })).effects).toEqual([]);
     expect(node.context.currentTerm).toEqual(hardState(5).term);
   });
 
-  test("a message from a peer's earlier life is not heard, one from its present life is", () => {
+  test("only messages from a peer's current incarnation are processed", () => {
     const node = new MachineDriver(inTerm(5));
     node.meet(2, { life: 3 });
     const message = appendEntries({ term: 7, prev: [2, 1] });

@@ -20,7 +20,7 @@ describe('§5.2 "each server will vote for at most one candidate in a given term
     expect(node.context.votedFor).toEqual(hardState(0, 2).votedFor);
   });
 
-  test("§5.2 the same candidate gets the same answer again", () => {
+  test("§5.2 a repeated request from the same candidate is granted again", () => {
     const node = new MachineDriver(grown);
     node.receive(2, requestVote(4, last));
     expect(node.receive(2, requestVote(4, last)).effects).toEqual([
@@ -29,7 +29,7 @@ describe('§5.2 "each server will vote for at most one candidate in a given term
     ]);
   });
 
-  test("§5.2 a vote is remembered over a restart", () => {
+  test("§5.2 a vote survives a restart", () => {
     const node = new MachineDriver({ ...grown, hardState: hardState(4, 3) });
     expect(node.receive(2, requestVote(4, last)).effects).toEqual([
       sends(2, requestVoteReply(4, false)),
@@ -40,7 +40,7 @@ describe('§5.2 "each server will vote for at most one candidate in a given term
     ]);
   });
 
-  test("§5.2 a candidate has voted for itself, a leader too", () => {
+  test("§5.2 candidates and leaders deny votes because they voted for themselves", () => {
     const candidate = new MachineDriver(grown);
     campaign(candidate);
     expect(candidate.receive(2, requestVote(4, last))).toEqual({
@@ -55,7 +55,7 @@ describe('§5.2 "each server will vote for at most one candidate in a given term
     });
   });
 
-  test("§5.2 a pre-candidate has not voted yet, and may", () => {
+  test("§5.2 a pre-candidate can still grant its vote", () => {
     const node = new MachineDriver(grown);
     preCampaign(node);
     expect(node.receive(2, requestVote(3, last))).toEqual({
@@ -70,7 +70,7 @@ describe('§5.2 "each server will vote for at most one candidate in a given term
     });
   });
 
-  test('figure 2 "granting vote to candidate" starts the election timeout anew', () => {
+  test('figure 2 "granting vote to candidate" resets the election timeout', () => {
     const node = new MachineDriver(grown);
     node.elapse(900);
     node.receive(2, requestVote(4, last));

@@ -26,7 +26,7 @@ import {
 const grown = { hardState: hardState(3), log: logOf(1, 2, 3) };
 const last = [3, 3] as const;
 
-describe("§5.2 elections begin", () => {
+describe("§5.2 starting an election", () => {
   test('§5.2 "when servers start up, they begin as followers"', () => {
     expect(new MachineDriver().state).toBe("follower.awaiting");
     expect(new MachineDriver({ hardState: hardState(3, 1), log: logOf(3) }).state).toBe(
@@ -65,7 +65,7 @@ describe("§5.2 elections begin", () => {
     expect(waits.size).toBeGreaterThan(150);
   });
 
-  test("two nodes with different seeds wait differently, and each wait is drawn anew", () => {
+  test("election timeouts differ between seeds and between rounds", () => {
     const waitsOf = (seed: string) => {
       const node = new MachineDriver({ seed });
       return [1, 2, 3, 4].map(() => {
@@ -107,7 +107,7 @@ describe("§5.2 a candidate", () => {
     });
   });
 
-  test("§5.2 of four voters three are a majority", () => {
+  test("§5.2 needs three of four votes", () => {
     const node = new MachineDriver({ ...grown, voters: votersUpTo(4) });
     campaign(node);
     node.persisted(4, 1);
@@ -126,21 +126,21 @@ describe("§5.2 a candidate", () => {
     });
   });
 
-  test("§5.2 a single voter that has forgotten what it acknowledged elects nobody", () => {
+  test("§5.2 does not elect itself as the only voter if it lost acknowledged entries", () => {
     const forgotten = { upTo: logIndex(5), inTerm: term(3) };
     const node = new MachineDriver({ ...grown, voters: votersUpTo(1), forgotten });
     expect(node.began).toEqual({ state: "follower.awaiting", effects: [] });
     expect(node.elapse(20 * timing.electionTimeoutMs).state).toBe("follower.awaiting");
   });
 
-  test("§6 nor does one voter by itself that is not in the configuration", () => {
+  test("§6 does not elect itself if it is not in the configuration", () => {
     const stranger = new MachineDriver({ ...grown, id: 2, voters: votersUpTo(1) });
     expect(stranger.began).toEqual({ state: "follower.awaiting", effects: [] });
     const replaced = new MachineDriver({ ...grown, diskId: diskOf(7), voters: votersUpTo(1) });
     expect(replaced.began).toEqual({ state: "follower.awaiting", effects: [] });
   });
 
-  test("one voter's grant, however often it comes, is one vote", () => {
+  test("counts duplicate grants from one voter once", () => {
     const node = new MachineDriver({ ...grown, voters: votersUpTo(5) });
     campaign(node);
     node.persisted(4, 1);
@@ -152,7 +152,7 @@ describe("§5.2 a candidate", () => {
     }
   });
 
-  test("grants of an earlier term are not counted", () => {
+  test("ignores grants from an earlier term", () => {
     const node = new MachineDriver({ ...grown, voters: votersUpTo(5) });
     campaign(node);
     node.persisted(4, 1);
@@ -167,7 +167,7 @@ describe("§5.2 a candidate", () => {
     expect(node.receive(5, requestVoteReply(5, true)).state).toBe("leader.serving");
   });
 
-  test("§5.2 denials are no votes", () => {
+  test("§5.2 does not count denials", () => {
     const node = new MachineDriver(grown);
     campaign(node);
     node.persisted(4, 1);
@@ -175,7 +175,7 @@ describe("§5.2 a candidate", () => {
     expect(node.receive(3, requestVoteReply(4, false)).state).toBe("candidate");
   });
 
-  test("§5.2 its own vote counts when it is durable, and only that of this term", () => {
+  test("§5.2 counts its own vote only when it is durable for the current term", () => {
     const node = new MachineDriver(grown);
     campaign(node);
     expect(node.receive(2, requestVoteReply(4, true)).state).toBe("candidate");
@@ -196,7 +196,7 @@ describe("§5.2 a candidate", () => {
     expect(node.context).toMatchObject({ leaderId: 2, election: null });
   });
 
-  test("§5.2 (b) also where that leader's log does not match", () => {
+  test("§5.2 (b) follows a new leader even if their logs do not match", () => {
     const node = new MachineDriver(grown);
     campaign(node);
     expect(node.receive(2, appendEntries({ term: 4, prev: [9, 4] }))).toEqual({
@@ -205,7 +205,7 @@ describe("§5.2 a candidate", () => {
     });
   });
 
-  test("§5.2 (b) a claim of an older term is refused, and it remains a candidate", () => {
+  test("§5.2 (b) rejects a leader of an older term and remains a candidate", () => {
     const node = new MachineDriver(grown);
     campaign(node);
     expect(node.receive(2, appendEntries({ term: 3, prev: last }))).toEqual({
@@ -214,7 +214,7 @@ describe("§5.2 a candidate", () => {
     });
   });
 
-  test('§5.2 (c) "a period of time goes by with no winner": it asks again', () => {
+  test("§5.2 (c) starts another pre-vote if the election times out", () => {
     const node = new MachineDriver(grown);
     campaign(node);
     expect(node.timeOut()).toEqual({
@@ -242,7 +242,7 @@ describe("§5.2 a leader", () => {
     }
   });
 
-  test('figure 3 "at most one leader can be elected in a given term": a second is a fault', () => {
+  test("figure 3 fails on a message from a second leader of its term", () => {
     const node = new MachineDriver(grown);
     elect(node);
     expect(() => node.receive(2, appendEntries({ term: 4, prev: last }))).toThrow(

@@ -20,7 +20,7 @@ const inTerm3 = (...terms: readonly number[]) =>
   new MachineDriver({ hardState: hardState(3), log: logOf(...terms) });
 
 describe('§5.3 "append any new entries not already in the log" (figure 2, step 4)', () => {
-  test("§5.3 new entries go to the disk, and are acknowledged when it holds them", () => {
+  test("§5.3 new entries are acknowledged once they are durable", () => {
     const node = inTerm3(1, 2);
     const entries = entriesFrom(3, 3, 3);
     expect(node.receive(2, appendEntries({ term: 3, prev: [2, 2], entries, round: 4 }))).toEqual({
@@ -34,7 +34,7 @@ describe('§5.3 "append any new entries not already in the log" (figure 2, step 
     });
   });
 
-  test("§5.3 entries of several terms in one message", () => {
+  test("§5.3 one message can carry entries of several terms", () => {
     const node = inTerm3();
     const entries = entriesFrom(1, 1, 1, 2, 3);
     expect(node.receive(2, appendEntries({ term: 3, prev: [0, 0], entries })).effects).toEqual([
@@ -43,7 +43,7 @@ describe('§5.3 "append any new entries not already in the log" (figure 2, step 
     expect(node.context.log).toEqual(logOf(1, 1, 2, 3));
   });
 
-  test("§5.3 only what is new goes to the disk", () => {
+  test("§5.3 entries already in the log are not written again", () => {
     const node = inTerm3(1, 2);
     const entries = entriesFrom(1, 1, 2, 3);
     expect(node.receive(2, appendEntries({ term: 3, prev: [0, 0], entries })).effects).toEqual([
@@ -51,7 +51,7 @@ describe('§5.3 "append any new entries not already in the log" (figure 2, step 
     ]);
   });
 
-  test("§5.3 a heartbeat is answered at once: nothing of it waits for the disk", () => {
+  test("§5.3 a heartbeat is acknowledged without waiting for the disk", () => {
     const node = inTerm3(1, 2);
     expect(node.receive(2, appendEntries({ term: 3, prev: [2, 2], round: 7 }))).toEqual({
       state: "follower.leased",
@@ -59,7 +59,7 @@ describe('§5.3 "append any new entries not already in the log" (figure 2, step 
     });
   });
 
-  test("§5.3 each message from the leader starts its lease anew", () => {
+  test("§5.3 each message from the leader renews its lease", () => {
     const node = inTerm3(1, 2);
     for (let beat = 0; beat < 3; beat++) {
       node.receive(2, appendEntries({ term: 3, prev: [2, 2] }));
@@ -69,8 +69,8 @@ describe('§5.3 "append any new entries not already in the log" (figure 2, step 
   });
 });
 
-describe('§5.3 a follower "refuses the new entries" that do not fit behind its own', () => {
-  test("§5.3 its log is too short: it names the index behind its last entry", () => {
+describe("§5.3 a follower rejects entries that do not match its log", () => {
+  test("§5.3 reports the index after its last entry if its log is too short", () => {
     const node = inTerm3(1, 2);
     const entries = entriesFrom(5, 3);
     expect(node.receive(2, appendEntries({ term: 3, prev: [4, 3], entries, round: 2 }))).toEqual({
@@ -89,7 +89,7 @@ describe('§5.3 a follower "refuses the new entries" that do not fit behind its 
     expect(node.context.leaderId).toEqual(hardState(0, 2).votedFor);
   });
 
-  test("what was compacted is committed, and so never in conflict", () => {
+  test("treats compacted entries as matching", () => {
     const snapshot = snapshotAt([5, 2]);
     const log = shapeBehind(snapshot);
     const node = new MachineDriver({ hardState: hardState(3), log, snapshot, commitIndex: 5 });
@@ -102,7 +102,7 @@ describe('§5.3 a follower "refuses the new entries" that do not fit behind its 
 });
 
 describe('§5.3 "delete the existing entry and all that follow it" (figure 2, step 3)', () => {
-  test("the tail is gone, also where the new entries are fewer", () => {
+  test("truncates the suffix even if it is longer than the new entries", () => {
     const node = inTerm3(1, 1, 2, 2, 2, 2);
     const entries = entriesFrom(3, 3);
     expect(node.receive(2, appendEntries({ term: 3, prev: [2, 1], entries })).effects).toEqual([
@@ -112,7 +112,7 @@ describe('§5.3 "delete the existing entry and all that follow it" (figure 2, st
     expect(node.context).toMatchObject({ log: { termStarts, lastIndex }, durableIndex: 2 });
   });
 
-  test("entries that match stay, although the message ends before them", () => {
+  test("keeps matching entries beyond the end of the message", () => {
     const node = inTerm3(1, 1, 3, 3, 3);
     const entries = entriesFrom(3, 3);
     expect(node.receive(2, appendEntries({ term: 3, prev: [2, 1], entries }))).toEqual({
@@ -122,7 +122,7 @@ describe('§5.3 "delete the existing entry and all that follow it" (figure 2, st
     expect(node.context.log).toEqual(logOf(1, 1, 3, 3, 3));
   });
 
-  test("an older message from this leader takes nothing back that it has verified", () => {
+  test("does not lower verifiedIndex for a delayed message", () => {
     const node = inTerm3(1, 3, 3);
     node.receive(2, appendEntries({ term: 3, prev: [3, 3], round: 5 }));
     expect(
@@ -130,7 +130,7 @@ describe('§5.3 "delete the existing entry and all that follow it" (figure 2, st
     ).toEqual([applies(3), sends(2, accepted({ term: 3, match: 3, round: 5 }))]);
   });
 
-  test("the disk's late word on entries since overwritten is not believed", () => {
+  test("ignores write completions for overwritten entries", () => {
     const node = inTerm3(1);
     node.receive(2, appendEntries({ term: 3, prev: [1, 1], entries: entriesFrom(2, 3, 3) }));
     node.receive(3, appendEntries({ term: 4, prev: [1, 1], entries: entriesFrom(2, 4, 4) }));
@@ -140,7 +140,7 @@ describe('§5.3 "delete the existing entry and all that follow it" (figure 2, st
     expect(node.written(3, 1).effects).toEqual([sends(3, accepted({ term: 4, match: 3 }))]);
   });
 
-  test("completions that come out of order take nothing back", () => {
+  test("does not lower durableIndex for out-of-order completions", () => {
     const node = inTerm3(1);
     node.receive(2, appendEntries({ term: 3, prev: [1, 1], entries: entriesFrom(2, 3) }));
     node.receive(2, appendEntries({ term: 3, prev: [2, 3], entries: entriesFrom(3, 3) }));
@@ -149,7 +149,7 @@ describe('§5.3 "delete the existing entry and all that follow it" (figure 2, st
     expect(node.context.durableIndex).toEqual(logIndex(3));
   });
 
-  test("a committed entry is never replaced: the node stops instead", () => {
+  test("fails instead of replacing a committed entry", () => {
     const node = new MachineDriver({ hardState: hardState(3), log: logOf(1, 2), commitIndex: 2 });
     const replacing = appendEntries({ term: 3, prev: [1, 1], entries: entriesFrom(2, 3) });
     expect(() => node.receive(2, replacing)).toThrow("a committed entry is never replaced");
@@ -157,7 +157,7 @@ describe('§5.3 "delete the existing entry and all that follow it" (figure 2, st
 });
 
 describe('§5.3 "a follower learns that an entry is committed" (figure 2, step 5)', () => {
-  test("§5.3 it applies what the leader has committed", () => {
+  test("§5.3 applies the entries that the leader has committed", () => {
     const node = inTerm3(1, 2, 3);
     expect(node.receive(2, appendEntries({ term: 3, prev: [3, 3], commit: 2 })).effects).toEqual([
       applies(2),
@@ -165,7 +165,7 @@ describe('§5.3 "a follower learns that an entry is committed" (figure 2, step 5
     ]);
   });
 
-  test("§5.3 entries and their commit in one message: append first, then apply", () => {
+  test("§5.3 appends before applying when one message carries entries and their commit", () => {
     const node = inTerm3(1, 2);
     const entries = entriesFrom(3, 3);
     expect(
@@ -173,7 +173,7 @@ describe('§5.3 "a follower learns that an entry is committed" (figure 2, step 5
     ).toEqual([appends(entries), applies(3)]);
   });
 
-  test("§5.3 never again, and never backwards", () => {
+  test("§5.3 never repeats a commit or lowers commitIndex", () => {
     const node = inTerm3(1, 2, 3);
     node.receive(2, appendEntries({ term: 3, prev: [3, 3], commit: 2 }));
     for (const commit of [2, 1]) {
@@ -194,7 +194,7 @@ describe('§5.3 "a follower learns that an entry is committed" (figure 2, step 5
     expect(node.context.commitIndex).toEqual(logIndex(1));
   });
 
-  test("what an earlier leader verified says nothing about this one's log", () => {
+  test("does not reuse the verifiedIndex of an earlier leader", () => {
     const node = inTerm3(1, 2, 2);
     node.receive(2, appendEntries({ term: 3, prev: [3, 2] }));
     expect(
@@ -202,7 +202,7 @@ describe('§5.3 "a follower learns that an entry is committed" (figure 2, step 5
     ).toContainEqual(applies(1));
   });
 
-  test("a refused message commits nothing", () => {
+  test("commits nothing from a rejected message", () => {
     const node = inTerm3(1, 2, 2);
     expect(node.receive(2, appendEntries({ term: 3, prev: [3, 3], commit: 3 })).effects).toEqual([
       sends(2, rejected({ term: 3, prev: 3, conflict: [2, 2] })),

@@ -58,13 +58,13 @@ describe("§5.3 a leader serves its clients", () => {
     expect(node.context.log.lastIndex).toEqual(6 as typeof node.context.log.lastIndex);
   });
 
-  test("§5.3 nobody but the leader appends: the others decline", () => {
+  test("§5.3 non-leaders decline proposals", () => {
     const declined = declinesProposals(proposed("a").commands);
     const node = new MachineDriver({ log: logOf(1) });
     expect(node.hear(proposed("a"))).toEqual({ state: "follower.awaiting", effects: [declined] });
   });
 
-  test("§5.3 messages are pipelined: the next does not wait for an answer to the last", () => {
+  test("§5.3 messages are pipelined without waiting for replies", () => {
     const node = settledLeader(2);
     const sent = (index: number) =>
       sends(
@@ -76,7 +76,7 @@ describe("§5.3 a leader serves its clients", () => {
     expect(node.hear(proposed("c")).effects).toContainEqual(sent(7));
   });
 
-  test("a command that comes at once after the election stands behind the first entry", () => {
+  test("a command proposed right after the election follows the term's first entry", () => {
     const node = new MachineDriver({ voters: votersUpTo(1) });
     node.persisted(1, 1);
     expect(node.context.leadership?.firstIndex as number).toBe(1);
@@ -105,14 +105,14 @@ describe('§5.3 "an entry is committed once the leader has replicated it on a ma
     expect(node.receive(3, accepted({ term: 4, match: 4 })).effects).toEqual([applies(4)]);
   });
 
-  test("of four voters three must hold it", () => {
+  test("a cluster of four voters needs three copies", () => {
     const node = leaderOfTerm4(4);
     node.written(4);
     expect(node.receive(2, accepted({ term: 4, match: 4 })).effects).toEqual([]);
     expect(node.receive(3, accepted({ term: 4, match: 4 })).effects).toEqual([applies(4)]);
   });
 
-  test("it is the third highest of five that counts, in whatever order they answer", () => {
+  test("five voters commit the third highest matchIndex, in any reply order", () => {
     const node = leaderOfTerm4(5);
     node.hear(proposed("a", "b", "c"));
     node.written(5);
@@ -123,7 +123,7 @@ describe('§5.3 "an entry is committed once the leader has replicated it on a ma
     expect(node.written(7).effects).toEqual([applies(6)]);
   });
 
-  test("§5.3 the leader tells what is committed with its next message", () => {
+  test("§5.3 the next message carries the new commit index", () => {
     const node = settledLeader(2);
     expect(node.elapse(timing.heartbeatIntervalMs).effects).toEqual([
       opensRound(1),
@@ -131,7 +131,7 @@ describe('§5.3 "an entry is committed once the leader has replicated it on a ma
     ]);
   });
 
-  test("a single voter commits what its own disk holds", () => {
+  test("a single voter commits entries once they are durable", () => {
     const node = new MachineDriver({ voters: votersUpTo(1) });
     expect(node.persisted(1, 1).effects).toEqual([
       becomesLeader([1, 1]),
@@ -145,7 +145,7 @@ describe('§5.3 a leader "retries AppendEntries RPCs indefinitely"', () => {
   const probe = (round: number, commit = 0) =>
     appendEntriesRange({ term: 4, prev: [3, 3], range: [4, 4], commit, round });
 
-  test("§5.3 what is not acknowledged goes out again with every heartbeat", () => {
+  test("§5.3 unacknowledged entries are resent with every heartbeat", () => {
     const node = leaderOfTerm4();
     for (let beat = 1; beat <= 3; beat++) {
       expect(node.elapse(timing.heartbeatIntervalMs).effects).toEqual([
@@ -156,7 +156,7 @@ describe('§5.3 a leader "retries AppendEntries RPCs indefinitely"', () => {
     }
   });
 
-  test("ours: but not with every read, to a peer that takes nothing (its disk is full)", () => {
+  test("read rounds do not resend entries to a peer with a full disk", () => {
     const node = leaderOfTerm4();
     node.written(4);
     node.receive(2, accepted({ term: 4, match: 4 }));
@@ -174,7 +174,7 @@ describe('§5.3 a leader "retries AppendEntries RPCs indefinitely"', () => {
 });
 
 describe('§5.3 "if AppendEntries fails because of log inconsistency: decrement and retry"', () => {
-  test("§5.3 a refusal is answered at once, one conflicting term further back", () => {
+  test("§5.3 a rejection triggers an immediate probe before the conflicting term", () => {
     const node = leaderOfTerm4(2);
     expect(node.receive(2, rejected({ term: 4, prev: 3, conflict: [2, null] }))).toEqual({
       state: "leader.serving",
@@ -185,7 +185,7 @@ describe('§5.3 "if AppendEntries fails because of log inconsistency: decrement 
     ]);
   });
 
-  test("a refusal says nothing about what its sender holds", () => {
+  test("a rejection does not raise matchIndex", () => {
     const node = settledLeader();
     node.hear(proposed("a"));
     node.receive(2, rejected({ term: 4, prev: 4, conflict: [1, null] }));
@@ -193,7 +193,7 @@ describe('§5.3 "if AppendEntries fails because of log inconsistency: decrement 
     expect([...(node.context.leadership?.matchIndex.values() ?? [])].map(Number)).toEqual([4, 4]);
   });
 
-  test("a late acknowledgement takes nothing back", () => {
+  test("a delayed acknowledgement does not lower matchIndex", () => {
     const node = settledLeader();
     node.hear(proposed("a"));
     expect(node.receive(2, accepted({ term: 4, match: 2 }))).toEqual({
@@ -205,7 +205,7 @@ describe('§5.3 "if AppendEntries fails because of log inconsistency: decrement 
     expect(node.receive(3, accepted({ term: 4, match: 5 })).effects).toEqual([applies(5)]);
   });
 
-  test("an answer that claims more than there is stops the node", () => {
+  test("an acknowledgement beyond the end of the log stops the node", () => {
     const node = leaderOfTerm4();
     expect(() => node.receive(2, accepted({ term: 4, match: 9 }))).toThrow(
       "nobody matches more than there is",

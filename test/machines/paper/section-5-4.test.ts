@@ -50,7 +50,7 @@ describe('§5.4.1 "the voter denies its vote if its own log is more up-to-date"'
     });
   }
 
-  test("§5.4.1 what is not yet on disk counts too: the log is what was accepted", () => {
+  test("§5.4.1 the comparison includes entries that are not durable yet", () => {
     const node = new MachineDriver({ hardState: hardState(3), log: logOf(1, 1) });
     elect(node);
     node.receive(2, requestVoteReply(5, false));
@@ -91,7 +91,7 @@ describe("§5.4.2 only entries of the leader's current term “are committed by 
     expect(node.receive(3, accepted({ term: 4, match: 3 })).effects).toContainEqual(applies(3));
   });
 
-  test("no disk or proposal alone commits an earlier term's entry", () => {
+  test("a local sync or a proposal alone does not commit an earlier term's entry", () => {
     const node = leader();
     for (const peer of [2, 3]) node.receive(peer, accepted({ term: 4, match: 2 }));
     node.hear({ type: "client.proposed", commands: [command("a")] });

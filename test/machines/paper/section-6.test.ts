@@ -41,7 +41,7 @@ describe('§6 "a server always uses the latest configuration in its log, committ
     expect(inForce(node)).toEqual(boundUpTo(2));
   });
 
-  test("the one before is in force again when the entry is overwritten", () => {
+  test("the previous configuration applies again if the entry is overwritten", () => {
     const node = new MachineDriver({ voters: unbound, hardState: hardState(1), log: logOf(1) });
     const entries = [entryAt([2, 1], boundUpTo(2)), entryAt([3, 1], boundUpTo(3))];
     node.receive(2, appendEntries({ term: 1, prev: [1, 1], entries }));
@@ -52,7 +52,7 @@ describe('§6 "a server always uses the latest configuration in its log, committ
     expect(inForce(node)).toEqual(unbound);
   });
 
-  test("§6 a leader uses its own at once", () => {
+  test("§6 a leader uses a configuration as soon as it appends it", () => {
     const node = new MachineDriver({ voters: unbound });
     node.meet(2);
     elect(node);
@@ -78,14 +78,14 @@ describe("§6 a server that is not in the configuration", () => {
   });
 });
 
-describe("ours: the first entry of a cluster binds its founders to their disks", () => {
-  test("it binds those met so far, if they are a majority", () => {
+describe("binding founding members to their disks", () => {
+  test("the first entry binds the connected members if they are a majority", () => {
     const node = new MachineDriver({ voters: unbound });
     node.meet(2);
     expect(elect(node).effects).toContainEqual(appendsDrafts([1, 1], [bindingDraft(boundUpTo(2))]));
   });
 
-  test("it stays blank where fewer have been met, and where there are bindings already", () => {
+  test("the first entry is a no-op without a connected majority, or if bindings exist", () => {
     const lonely = new MachineDriver({ voters: unbound });
     expect(elect(lonely).effects).toContainEqual(appendsDrafts([1, 1], [noop]));
     const bound = new MachineDriver({ voters: boundUpTo(2) });
@@ -93,7 +93,7 @@ describe("ours: the first entry of a cluster binds its founders to their disks",
     expect(elect(bound).effects).toContainEqual(appendsDrafts([1, 1], [noop]));
   });
 
-  test("whoever has come or gone before stays so", () => {
+  test("the first entry preserves earlier additions and removals", () => {
     const removed = [{ id: nodeId(9), diskId: null }];
     const learners = [{ id: nodeId(4), peerAddress: "node-4:9080", diskId: null, stays: true }];
     const node = new MachineDriver({ voters: { ...unbound, learners, removed } });
@@ -102,7 +102,7 @@ describe("ours: the first entry of a cluster binds its founders to their disks",
     expect(inForce(node)).toEqual({ ...boundUpTo(2), learners, removed });
   });
 
-  test("it stays blank behind a change that is not committed yet", () => {
+  test("the first entry is a no-op while another change is uncommitted", () => {
     const removed = [{ id: nodeId(9), diskId: null }];
     const node = new MachineDriver({ voters: unbound });
     const changed = entryAt([1, 1], { ...unbound, removed });
@@ -112,7 +112,7 @@ describe("ours: the first entry of a cluster binds its founders to their disks",
     expect(elect(node).effects).toContainEqual(appendsDrafts([2, 2], [noop]));
   });
 
-  test("§6 a founder met later is bound, and counts as soon as that is appended", () => {
+  test("§6 a member that connects later counts as soon as its binding is appended", () => {
     const node = new MachineDriver({ voters: unbound });
     node.meet(2);
     elect(node);
@@ -123,7 +123,7 @@ describe("ours: the first entry of a cluster binds its founders to their disks",
     expect(node.written(2).effects).toEqual([applies(2)]);
   });
 
-  test("Thesis §4.1 several met later are bound one by one, so that majorities overlap", () => {
+  test("Thesis §4.1 members that connect later are bound one at a time", () => {
     const node = new MachineDriver({ voters: votersUpTo(5, (id) => id <= 3) });
     node.meet(4);
     node.meet(5);
@@ -136,7 +136,7 @@ describe("ours: the first entry of a cluster binds its founders to their disks",
     );
   });
 
-  test("one change at a time, and none before this term's first commit", () => {
+  test("bindings wait for pending changes and for the term's first commit", () => {
     const node = new MachineDriver({ voters: votersUpTo(5, (id) => id <= 3) });
     elect(node);
     expect(node.meet(4).effects).toEqual([]);
@@ -154,13 +154,13 @@ describe("ours: the first entry of a cluster binds its founders to their disks",
     );
   });
 
-  test("a follower binds nobody", () => {
+  test("a follower appends no bindings", () => {
     const node = new MachineDriver({ voters: unbound, log: logOf(1) });
     expect(node.meet(2)).toEqual({ state: "follower.awaiting", effects: [] });
   });
 });
 
-describe("ours: only the bound disk speaks for a member", () => {
+describe("disk bindings and quorums", () => {
   const wiped = { disk: diskId("disk-2-wiped") };
   const bound = { hardState: hardState(3), log: logOf(1, 2, 3) };
 
@@ -174,7 +174,7 @@ describe("ours: only the bound disk speaks for a member", () => {
     expect(node.receive(2, requestVoteReply(4, true)).state).toBe("leader.serving");
   });
 
-  test("its acknowledgements neither commit nor confirm a read", () => {
+  test("acknowledgements from another disk neither commit entries nor confirm reads", () => {
     const node = new MachineDriver(bound);
     elect(node);
     node.written(4);
@@ -187,7 +187,7 @@ describe("ours: only the bound disk speaks for a member", () => {
     );
   });
 
-  test("nor do those of a member that no committed entry has bound", () => {
+  test("acknowledgements from an unbound member do not count", () => {
     const node = new MachineDriver({ ...bound, voters: boundUpTo(2) });
     elect(node);
     node.written(4);
@@ -195,7 +195,7 @@ describe("ours: only the bound disk speaks for a member", () => {
     expect(node.receive(2, accepted({ term: 4, match: 4 })).effects).toEqual([applies(4)]);
   });
 
-  test("until a binding is committed this is plain Raft, and every voter counts", () => {
+  test("every voter counts until a binding is committed", () => {
     const node = new MachineDriver({ ...bound, voters: unbound });
     campaign(node);
     node.persisted(4, 1);

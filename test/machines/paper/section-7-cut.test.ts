@@ -12,7 +12,7 @@ const published = (snapshot: SnapshotInfo, baseIndex: number) => ({
 });
 const snapshot = snapshotAt([4, 2], { byteLength: 25 });
 
-describe("ours: the log is not cut under a peer that catches up", () => {
+describe("log retention for lagging peers", () => {
   /** Leads term 4 of three; 3 has all of it, 2 answers and holds the first two entries. */
   const leading = () => {
     const node = new MachineDriver({
@@ -26,7 +26,7 @@ describe("ours: the log is not cut under a peer that catches up", () => {
     return node;
   };
 
-  test("one that answers keeps what it needs next", () => {
+  test("keeps the entries that a responsive peer needs", () => {
     const node = leading();
     node.receive(2, accepted({ term: 4, match: 2 }));
     expect(node.hear(published(snapshot, 4)).effects).toEqual([cuts(2)]);
@@ -34,11 +34,11 @@ describe("ours: the log is not cut under a peer that catches up", () => {
     expect(node.hear(published(snapshotAt([5, 3]), 4)).effects).toEqual([cuts(4)]);
   });
 
-  test("one that is silent holds up nothing", () => {
+  test("keeps nothing for an unresponsive peer", () => {
     expect(leading().hear(published(snapshot, 4)).effects).toEqual([cuts(4)]);
   });
 
-  test("one that gets a snapshot keeps what follows it", () => {
+  test("keeps the entries after a snapshot that is being sent", () => {
     const node = leading();
     node.hear(published(snapshot, 3));
     node.receive(2, rejected({ term: 4, prev: 5, conflict: [1, null] }));
@@ -46,7 +46,7 @@ describe("ours: the log is not cut under a peer that catches up", () => {
     expect(node.hear(published(snapshotAt([6, 4]), 5)).effects).toEqual([cuts(4)]);
   });
 
-  test("one that is too far behind holds up nothing", () => {
+  test("keeps nothing for a peer beyond the retention limit", () => {
     const node = leading();
     node.receive(2, accepted({ term: 4, match: 2 }));
     const bulky = new Uint8Array(HELD_BYTES_MAX + 1);

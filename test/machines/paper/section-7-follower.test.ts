@@ -37,7 +37,7 @@ describe("§7 figure 13, step 1: a sender of an earlier term", () => {
   });
 });
 
-describe("§7 figure 13, steps 2 to 4: chunk by chunk", () => {
+describe("§7 figure 13, steps 2 to 4: receiving chunks", () => {
   test('§7 "create new snapshot file if first chunk", "reply and wait for more"', () => {
     const node = follower([1]);
     expect(node.receive(2, chunk(0, { round: 2 }))).toEqual({
@@ -55,7 +55,7 @@ describe("§7 figure 13, steps 2 to 4: chunk by chunk", () => {
     ]);
   });
 
-  test("a chunk before or behind the end is not taken: it says where to go on", () => {
+  test("rejects a chunk at the wrong offset and reports the expected one", () => {
     const node = follower([1]);
     expect(node.receive(2, chunk(10)).effects).toEqual([sends(2, received(0))]);
     expect(node.context.receiving).toBeNull();
@@ -67,7 +67,7 @@ describe("§7 figure 13, steps 2 to 4: chunk by chunk", () => {
     expect(node.receive(2, chunk(29, { size: 1 })).effects).toEqual([sends(2, received(30))]);
   });
 
-  test("an empty chunk, or one beyond the end, is nothing but a sign of life", () => {
+  test("treats an empty or out-of-range chunk as a heartbeat only", () => {
     const node = follower([1]);
     for (const malformed of [chunk(0, { size: 0 }), chunk(0, { size: 31 })]) {
       expect(node.receive(2, malformed)).toEqual({ state: "follower.leased", effects: [] });
@@ -75,7 +75,7 @@ describe("§7 figure 13, steps 2 to 4: chunk by chunk", () => {
     expect(node.context.receiving).toBeNull();
   });
 
-  test("it does not campaign while chunks come in, nor while heartbeats do", () => {
+  test("does not campaign while chunks or heartbeats arrive", () => {
     const node = follower([1]);
     for (const offset of [0, 10, 20]) {
       node.receive(2, chunk(offset));
@@ -92,7 +92,7 @@ describe("§7 figure 13, steps 2 to 4: chunk by chunk", () => {
     expect(node.receive(3, preVote(4, [9, 3])).effects).toEqual([]);
   });
 
-  test("§5.2 candidates recognise their leader by a chunk too", () => {
+  test("§5.2 a chunk turns a candidate into a follower", () => {
     const waiting = follower([1]);
     preCampaign(waiting);
     expect(waiting.receive(2, chunk(0))).toEqual({
@@ -108,8 +108,8 @@ describe("§7 figure 13, steps 2 to 4: chunk by chunk", () => {
   });
 });
 
-describe("a chunk from a stranger", () => {
-  test("I18 a stranger's chunk changes nothing", () => {
+describe("a chunk from an untrusted sender", () => {
+  test("is ignored", () => {
     const node = follower([1]);
     const stranger = { disk: diskId("another disk") };
     expect(node.receive(2, chunk(0), stranger)).toEqual({
@@ -121,10 +121,10 @@ describe("a chunk from a stranger", () => {
   });
 });
 
-describe("a stale snapshot is refused", () => {
+describe("a stale snapshot", () => {
   const node = () => follower([1, 2, 2, 2, 2, 2, 3], { commitIndex: 6 });
 
-  test("all of it is committed here: it is answered with what is held", () => {
+  test("is acknowledged without being stored", () => {
     const one = node();
     expect(one.receive(2, chunk(0, { round: 3 }))).toEqual({
       state: "follower.leased",
@@ -133,7 +133,7 @@ describe("a stale snapshot is refused", () => {
     expect(one.context).toMatchObject({ receiving: null, commitIndex: 6, verifiedIndex: 6 });
   });
 
-  test("a snapshot's receiver acknowledges no more than its disk holds", () => {
+  test("is acknowledged only up to the durable index", () => {
     const one = follower([1, 2, 2]);
     const entries = entriesFrom(4, 2, 2, 2);
     one.receive(2, appendEntries({ term: 3, prev: [3, 2], entries, commit: 6 }));
@@ -141,7 +141,7 @@ describe("a stale snapshot is refused", () => {
     expect(one.written(6).effects).toEqual([sends(2, accepted({ term: 3, match: 6 }))]);
   });
 
-  test("also by a candidate", () => {
+  test("is also skipped by a candidate", () => {
     const one = node();
     preCampaign(one);
     expect(one.receive(2, chunk(0))).toEqual({
@@ -150,7 +150,7 @@ describe("a stale snapshot is refused", () => {
     });
   });
 
-  test("the log comes as far by itself: what came in is of no use any more", () => {
+  test("is abandoned when the commit index reaches it during the transfer", () => {
     const one = follower([1]);
     one.receive(2, chunk(0));
     const entries = entriesFrom(2, 2, 2, 2, 2, 2);
@@ -175,7 +175,7 @@ describe('§7 figure 13, step 5: "discard any … snapshot with a smaller index"
     return node;
   };
 
-  test("a newer one takes its place, with its first chunk only", () => {
+  test("only the first chunk of a newer snapshot replaces the current one", () => {
     const node = receiving();
     expect(node.receive(2, chunk(10, { of: newer })).effects).toEqual([
       sends(2, received(0, { of: newer })),
@@ -188,7 +188,7 @@ describe('§7 figure 13, step 5: "discard any … snapshot with a smaller index"
     ]);
   });
 
-  test("so does another file of the same state", () => {
+  test("a different file with the same last index replaces the current one", () => {
     const other = snapshotAt([6, 2], { byteLength: 30, checksum: 8 });
     expect(receiving().receive(2, chunk(0, { of: other })).effects).toEqual([
       abandons(snapshot),
@@ -197,7 +197,7 @@ describe('§7 figure 13, step 5: "discard any … snapshot with a smaller index"
     ]);
   });
 
-  test("a late chunk of an older one does not", () => {
+  test("a delayed chunk of an older snapshot does not replace the current one", () => {
     const node = receiving();
     expect(node.receive(2, chunk(0, { of: older })).effects).toEqual([
       sends(2, received(0, { of: older })),
@@ -205,7 +205,7 @@ describe('§7 figure 13, step 5: "discard any … snapshot with a smaller index"
     expect(node.receive(2, chunk(10)).effects).toContainEqual(receivesChunk(snapshot, 10, 10));
   });
 
-  test("a later leader sends only the snapshot that it has", () => {
+  test("a later leader's snapshot replaces the current one even if it is older", () => {
     const node = receiving();
     expect(node.receive(3, chunk(0, { of: older, inTerm: 4 })).effects.slice(1)).toEqual([
       abandons(snapshot),
@@ -220,7 +220,7 @@ describe('§7 figure 13, step 5: "discard any … snapshot with a smaller index"
     expect(node.context.receiving).toMatchObject({ snapshot: older, inTerm: 5 });
   });
 
-  test("one that could not be used is forgotten, and begins anew", () => {
+  test("an unusable snapshot is discarded and the transfer restarts", () => {
     const node = receiveAll(follower([1]));
     expect(node.hear(failed(newer)).effects).toEqual([]);
     expect(node.context.receiving).toMatchObject({ receivedBytes: 30 });

@@ -30,8 +30,8 @@ import {
   snapshot,
 } from "../receiving-words";
 
-describe("§7 figure 13, steps 6 to 8: it is installed", () => {
-  test('§7 "discard the entire log" that does not reach it; "reset state machine"', () => {
+describe("§7 figure 13, steps 6 to 8: installing a snapshot", () => {
+  test("§7 discards a shorter log and resets the state machine", () => {
     const node = receiveAll(follower([1, 2]));
     expect(node.hear(loaded())).toEqual({
       state: "follower.leased",
@@ -64,7 +64,7 @@ describe("§7 figure 13, steps 6 to 8: it is installed", () => {
     });
   });
 
-  test("what follows it is acknowledged once it is verified and on disk", () => {
+  test("acknowledges later entries once they are verified and durable", () => {
     const node = receiveAll(follower([1, 2, 2]));
     const entries = entriesFrom(4, 2, 2, 2, 3);
     node.receive(2, appendEntries({ term: 3, prev: [3, 2], entries }));
@@ -77,7 +77,7 @@ describe("§7 figure 13, steps 6 to 8: it is installed", () => {
     expect(node.written(7).effects).toEqual([sends(2, accepted({ term: 3, match: 7 }))]);
   });
 
-  test("a conflicting suffix goes with the log", () => {
+  test("discards a conflicting suffix", () => {
     const node = receiveAll(follower([1, 1, 1, 1, 1, 1, 1, 1]));
     expect(node.hear(loaded()).effects[0]).toEqual(installs(snapshot, true));
     expect(node.context.log).toEqual(shapeBehind(snapshot));
@@ -87,7 +87,7 @@ describe("§7 figure 13, steps 6 to 8: it is installed", () => {
     ]);
   });
 
-  test("the disk's late word on the log it replaced is not believed", () => {
+  test("ignores write completions for the replaced log", () => {
     const node = follower([1]);
     node.receive(2, appendEntries({ term: 3, prev: [1, 1], entries: entriesFrom(2, 1, 1) }));
     receiveAll(node);
@@ -98,7 +98,7 @@ describe("§7 figure 13, steps 6 to 8: it is installed", () => {
     expect(node.written(8, 1).effects).toEqual([sends(2, accepted({ term: 3, match: 8 }))]);
   });
 
-  test("the configuration in force is the snapshot's, and what stands behind it", () => {
+  test("uses the snapshot's configuration and any later ones", () => {
     const at = (index: number, count: number) => ({
       index: logIndex(index),
       configuration: votersUpTo(count),
@@ -112,7 +112,7 @@ describe("§7 figure 13, steps 6 to 8: it is installed", () => {
     expect(replaced.context.configurations).toEqual([configuration]);
   });
 
-  test("entries that it stands for are known, whatever their terms were", () => {
+  test("treats entries covered by the snapshot as matching", () => {
     const node = receiveAll(follower([1]));
     node.hear(loaded());
     const entries = entriesFrom(3, 2, 2, 2, 2, 3);
@@ -124,7 +124,7 @@ describe("§7 figure 13, steps 6 to 8: it is installed", () => {
     ]);
   });
 
-  test("§5.4.1 it votes by the snapshot's end", () => {
+  test("§5.4.1 votes using the snapshot's last index and term", () => {
     const node = receiveAll(follower([1]));
     node.hear(loaded());
     node.elapse(timing.electionTimeoutMs);
@@ -133,7 +133,7 @@ describe("§7 figure 13, steps 6 to 8: it is installed", () => {
     expect(answer([6, 2])).toEqual([sends(3, preVoteReply(4, true))]);
   });
 
-  test("what was forgotten is back when it reaches as far, and only then", () => {
+  test("clears the lost-entries record only if the snapshot covers it", () => {
     const forgotten = (upTo: number) => ({ upTo: logIndex(upTo), inTerm: term(3) });
     const whole = receiveAll(follower([1], { forgotten: forgotten(6) }));
     expect(whole.hear(loaded()).effects).toEqual([
@@ -148,7 +148,7 @@ describe("§7 figure 13, steps 6 to 8: it is installed", () => {
     ]);
   });
 
-  test("another one is loaded than what comes in by now: nothing", () => {
+  test("ignores a loaded snapshot that was superseded", () => {
     const node = receiveAll(follower([1]));
     const newer = snapshotAt([8, 3], { byteLength: 30 });
     node.receive(2, chunk(0, { of: newer }));
@@ -159,8 +159,8 @@ describe("§7 figure 13, steps 6 to 8: it is installed", () => {
   });
 });
 
-describe("its leader is lost before it is loaded", () => {
-  test("it may be installed all the same: what is in it was committed", () => {
+describe("a snapshot that finishes loading after the leader is lost", () => {
+  test("is still installed", () => {
     const node = receiveAll(follower([1]));
     node.receive(3, requestVote(9, [9, 3], { transfer: true }));
     expect(node.context).toMatchObject({ currentTerm: 9, leaderId: null });
@@ -174,7 +174,7 @@ describe("its leader is lost before it is loaded", () => {
     ]);
   });
 
-  test("a campaign with the log that it replaces does not go on", () => {
+  test("aborts an election that used the replaced log", () => {
     for (const begin of [preCampaign, campaign]) {
       const node = receiveAll(follower([1, 1, 1, 1, 1, 1, 2]));
       begin(node);
@@ -186,7 +186,7 @@ describe("its leader is lost before it is loaded", () => {
     }
   });
 
-  test("a candidate hears nothing of another", () => {
+  test("is ignored by a candidate if it is not the expected one", () => {
     const node = receiveAll(follower([1]));
     preCampaign(node);
     const newer = snapshotAt([8, 3], { byteLength: 30 });
@@ -195,7 +195,7 @@ describe("its leader is lost before it is loaded", () => {
     expect(node.context.receiving).toBeNull();
   });
 
-  test("elected, it needs nobody's snapshot", () => {
+  test("is abandoned if the node becomes leader", () => {
     const node = receiveAll(follower([1, 2, 2, 2, 2, 2, 3], { commitIndex: 1 }));
     expect(elect(node).effects[0]).toEqual(abandons(snapshot));
     expect(node.context.receiving).toBeNull();
@@ -205,13 +205,13 @@ describe("its leader is lost before it is loaded", () => {
 });
 
 describe("a restart with a snapshot", () => {
-  test("what it stands for is committed, whatever the log was last told", () => {
+  test("raises commitIndex to the snapshot's last index", () => {
     const log = compact(logOf(1, 2, 2, 2, 2, 2, 3), logIndex(4));
     const node = new MachineDriver({ hardState: hardState(3), log, snapshot, commitIndex: 2 });
     expect(node.context).toMatchObject({ commitIndex: 6, durableIndex: 7, snapshot, log });
   });
 
-  test("a log that goes back less far than any snapshot is a broken promise", () => {
+  test("fails if there is a gap between the snapshot and the log", () => {
     const log = compact(logOf(1, 2, 2), logIndex(2));
     expect(() => new MachineDriver({ log }).elapse(0)).toThrow(
       "a snapshot stands for what the log lacks",

@@ -89,19 +89,19 @@ describe('§7 "each server takes snapshots independently"', () => {
     expect(follower.context).toMatchObject({ snapshot, log, generation: 0, durableIndex: 5 });
   });
 
-  test("never more than the snapshot stands for", () => {
+  test("never truncates the log beyond the snapshot", () => {
     const follower = node();
     expect(follower.hear(published(snapshotAt([3, 2]), 4)).effects).toEqual([cuts(3)]);
     expect(follower.context.log.baseIndex as number).toBe(3);
   });
 
-  test("a first one may leave the log whole", () => {
+  test("can keep the whole log after the first snapshot", () => {
     const follower = node();
     expect(follower.hear(published(snapshot, 0)).effects).toEqual([cuts(0)]);
     expect(follower.context.log).toEqual(logOf(1, 1, 2, 2, 3));
   });
 
-  test("in every role: a candidate", () => {
+  test("truncates the log on a candidate too", () => {
     const candidate = node();
     campaign(candidate);
     expect(candidate.hear(published(snapshot, 3))).toEqual({
@@ -110,14 +110,14 @@ describe('§7 "each server takes snapshots independently"', () => {
     });
   });
 
-  test("one that a newer has overtaken changes nothing", () => {
+  test("ignores a snapshot older than the current one", () => {
     const follower = node();
     follower.hear(published(snapshot, 3));
     expect(follower.hear(published(snapshotAt([3, 2]), 3)).effects).toEqual([]);
     expect(follower.context.snapshot).toEqual(snapshot);
   });
 
-  test("a snapshot of what is not committed stops the node", () => {
+  test("fails on a snapshot of uncommitted entries", () => {
     expect(() => node().hear(published(snapshotAt([5, 3]), 3))).toThrow("committed entries only");
   });
 
@@ -142,7 +142,7 @@ describe('§7 "each server takes snapshots independently"', () => {
     expect(follower.context.configurations).toEqual([at(3, 3)]);
   });
 
-  test("§5.4.1 it votes and campaigns by the log's end, compacted or not", () => {
+  test("§5.4.1 uses the last log index in elections even if that entry is compacted", () => {
     const follower = node();
     follower.hear(published(snapshot, 4));
     const deny = requestVoteReply(4, false);
@@ -160,7 +160,7 @@ describe('§7 "the leader must occasionally send snapshots to followers that lag
     expect(sendingTo(node)).toEqual([[nodeId(2), snapshot]]);
   });
 
-  test("a leader whose log is only the base sends its snapshot too", () => {
+  test("a leader with a fully compacted log sends its snapshot", () => {
     const node = new MachineDriver({ hardState: hardState(3), log: logOf(1, 2), commitIndex: 2 });
     const all = snapshotAt([2, 2]);
     node.hear(published(all, 2));
@@ -171,14 +171,14 @@ describe('§7 "the leader must occasionally send snapshots to followers that lag
     ]);
   });
 
-  test("the next chunks go out as the peer says how much it has", () => {
+  test("further chunks are sent as the peer acknowledges bytes", () => {
     const node = sendingLeader();
     expect(node.receive(2, received(10)).effects).toEqual([chunk(10, 10), chunk(20, 5)]);
     expect(node.receive(2, received(20)).effects).toEqual([]);
     expect(node.receive(2, received(25)).effects).toEqual([]);
   });
 
-  test("installed, it is led on by the log, and its file is let go", () => {
+  test("replication resumes from the log after installation, and the file is released", () => {
     const node = sendingLeader();
     node.receive(2, received(25));
     expect(node.receive(2, accepted({ term: 4, match: 4 })).effects).toEqual([
@@ -188,7 +188,7 @@ describe('§7 "the leader must occasionally send snapshots to followers that lag
     expect(node.context.leadership?.matchIndex.get(nodeId(2)) as number).toBe(4);
   });
 
-  test("new entries go to the others meanwhile, and heartbeats to all", () => {
+  test("other peers still receive entries, and all receive heartbeats", () => {
     const node = sendingLeader();
     const range = [7, 7] as const;
     const proposal = { type: "client.proposed" as const, commands: [command("a")] };
@@ -204,14 +204,14 @@ describe('§7 "the leader must occasionally send snapshots to followers that lag
     expect(node.receive(3, accepted({ term: 4, match: 7 })).effects).toEqual([applies(7)]);
   });
 
-  test("a newer one does not disturb the transfer under way", () => {
+  test("a newer snapshot does not interrupt a transfer", () => {
     const node = sendingLeader();
     expect(node.hear(published(snapshotAt([6, 4]), 4)).effects).toEqual([cuts(4)]);
     expect(sendingTo(node)).toEqual([[nodeId(2), snapshot]]);
     expect(node.receive(2, received(10)).effects).toEqual([chunk(10, 10), chunk(20, 5)]);
   });
 
-  test("an answer to a chunk shows that the peer follows, and confirms reads", () => {
+  test("a chunk reply counts as contact and confirms reads", () => {
     const node = sendingLeader();
     node.lose(3);
     const ask = { type: "client.readRequested" as const, read: 1 };
@@ -227,7 +227,7 @@ describe('§7 "the leader must occasionally send snapshots to followers that lag
     expect(node.context.leadership?.matchIndex.has(nodeId(2))).toBe(false);
   });
 
-  test("an answer from a disk that nobody counts confirms nothing", () => {
+  test("a chunk reply from an untrusted disk confirms nothing", () => {
     const node = new MachineDriver({
       hardState: hardState(3),
       voters: votersUpTo(3, (id) => id !== 3),
@@ -244,7 +244,7 @@ describe('§7 "the leader must occasionally send snapshots to followers that lag
     expect(node.context.leadership?.heard).toEqual(heard ?? new Set());
   });
 
-  test("it transfers leadership to no peer that it sends a snapshot", () => {
+  test("a peer that is receiving a snapshot is not a leadership transfer target", () => {
     const node = leaderWithSnapshot();
     node.receive(2, accepted({ term: 4, match: 6 }));
     node.lose(2);
@@ -259,7 +259,7 @@ describe('§7 "the leader must occasionally send snapshots to followers that lag
     expect(node.context.leadership?.transferTo).toEqual(nodeId(3));
   });
 
-  test("once it has stepped down it sends nothing more, whatever still comes in", () => {
+  test("a former leader sends no further chunks", () => {
     const node = sendingLeader();
     node.hear({ type: "client.readRequested", read: 1 });
     const effects: RaftEffect[] = [persists(5), declinesRead(1), stepsDown];
@@ -269,7 +269,7 @@ describe('§7 "the leader must occasionally send snapshots to followers that lag
     expect(node.receive(2, received(10)).effects).toEqual([]);
   });
 
-  test("§5.2 a chunk of its own term from another leader would be a broken promise", () => {
+  test("§5.2 a chunk from another leader of the same term stops the node", () => {
     const node = leaderWithSnapshot();
     const rival = installSnapshot({ term: 4, snapshot, offset: 0, size: 10 });
     expect(() => node.receive(3, rival)).toThrow("two leaders in term 4");

@@ -70,7 +70,7 @@ describe('Thesis §6.4 "the leader saves its commitIndex as readIndex"', () => {
     expect(node.receive(2, accepted({ term: 4, match: 4, round: 1 })).effects).toEqual([]);
   });
 
-  test("§6.4 of five voters two others must answer", () => {
+  test("§6.4 a cluster of five voters needs replies from two peers", () => {
     const node = leader(5);
     node.hear(readRequested(7));
     expect(node.receive(2, accepted({ term: 4, match: 4, round: 1 })).effects).toEqual([]);
@@ -81,7 +81,7 @@ describe('Thesis §6.4 "the leader saves its commitIndex as readIndex"', () => {
     ]);
   });
 
-  test("§6.4 the index is that of the request, not that of the answer", () => {
+  test("§6.4 the read index is the commit index at the time of the request", () => {
     const node = leader();
     node.hear(readRequested(7));
     node.hear({ type: "client.proposed", commands: [command("a")] });
@@ -93,7 +93,7 @@ describe('Thesis §6.4 "the leader saves its commitIndex as readIndex"', () => {
     ]);
   });
 
-  test("§6.4 a refusal confirms too: its sender still follows us", () => {
+  test("§6.4 a rejection also confirms leadership", () => {
     const node = leader();
     node.hear(readRequested(7));
     const refusal = rejected({ term: 4, prev: 4, conflict: [4, null], round: 1 });
@@ -115,7 +115,7 @@ describe('Thesis §6.4 "the leader saves its commitIndex as readIndex"', () => {
     ]);
   });
 
-  test("an answer given before the request confirms nothing", () => {
+  test("a reply to an earlier round does not confirm the read", () => {
     const node = leader();
     node.elapse(timing.heartbeatIntervalMs);
     node.hear(readRequested(7));
@@ -128,7 +128,7 @@ describe('Thesis §6.4 "the leader saves its commitIndex as readIndex"', () => {
     ]);
   });
 
-  test("each read has a round of its own; an earlier one's answers do not confirm it", () => {
+  test("each read needs replies to its own round", () => {
     const node = leader();
     node.hear(readRequested(7));
     expect(node.hear(readRequested(8)).effects).toEqual([opensRound(2), asks(2, 2), asks(3, 2)]);
@@ -143,7 +143,7 @@ describe('Thesis §6.4 "the leader saves its commitIndex as readIndex"', () => {
     ]);
   });
 
-  test("§6.4 an answer to a later round confirms all before it", () => {
+  test("§6.4 a reply to a later round confirms all earlier rounds", () => {
     const node = leader();
     node.hear(readRequested(7));
     node.hear(readRequested(8));
@@ -174,7 +174,7 @@ describe('Thesis §6.4 "it waits until it has" committed "an entry from its curr
     );
   });
 
-  test("a heartbeat answered before that commit does not confirm it", () => {
+  test("a heartbeat acknowledged before that commit does not confirm the read", () => {
     const node = newLeader();
     node.hear(readRequested(7));
     node.elapse(timing.heartbeatIntervalMs);
@@ -183,7 +183,7 @@ describe('Thesis §6.4 "it waits until it has" committed "an entry from its curr
     expect(node.written(4).effects.slice(0, 2)).toEqual([applies(4), opensRound(2)]);
   });
 
-  test("the leader's own disk may be what it waits for", () => {
+  test("a waiting read starts when the leader's own sync commits the entry", () => {
     const node = newLeader();
     node.hear(readRequested(7));
     node.receive(2, accepted({ term: 4, match: 4 }));
@@ -191,8 +191,8 @@ describe('Thesis §6.4 "it waits until it has" committed "an entry from its curr
   });
 });
 
-describe("ours: the leader's own copy is called fresh only once its term has a commit", () => {
-  test("a round answered before says nothing of it, one answered with it does", () => {
+describe("the leader's staleness bound", () => {
+  test("is confirmed only by rounds acknowledged once the term has a commit", () => {
     const node = newLeader();
     node.elapse(timing.heartbeatIntervalMs);
     expect(node.receive(2, accepted({ term: 4, match: 3, round: 1 })).effects).toEqual([]);
@@ -204,7 +204,7 @@ describe("ours: the leader's own copy is called fresh only once its term has a c
     ]);
   });
 
-  test("nor does a single voter's, whose rounds answer themselves", () => {
+  test("is not confirmed on a single voter before the term's first commit", () => {
     const node = new MachineDriver({ hardState: hardState(3), voters: votersUpTo(1) });
     node.persisted(4, 1);
     expect(node.elapse(timing.heartbeatIntervalMs).effects).toEqual([opensRound(1)]);
@@ -216,8 +216,8 @@ describe("ours: the leader's own copy is called fresh only once its term has a c
   });
 });
 
-describe("§8 reads elsewhere", () => {
-  test("§8 nobody but a leader answers: the others decline at once", () => {
+describe("§8 reads and non-leaders", () => {
+  test("§8 non-leaders decline reads immediately", () => {
     const follower = new MachineDriver({ log: logOf(1) });
     expect(follower.hear(readRequested(7))).toEqual({
       state: "follower.awaiting",
@@ -225,7 +225,7 @@ describe("§8 reads elsewhere", () => {
     });
   });
 
-  test("§8 a leader that steps down declines what still waits", () => {
+  test("§8 a leader that steps down declines pending reads", () => {
     const node = leader();
     node.hear(readRequested(7));
     node.hear(readRequested(8));
@@ -235,7 +235,7 @@ describe("§8 reads elsewhere", () => {
     });
   });
 
-  test("§8 a follower's answer names the latest round it was asked in", () => {
+  test("§8 a follower's reply carries the latest round that it received", () => {
     const node = new MachineDriver({ hardState: hardState(3), log: logOf(3) });
     expect(node.receive(2, appendEntries({ term: 3, prev: [1, 3], round: 41 })).effects).toEqual([
       sends(2, accepted({ term: 3, match: 1, round: 41 })),

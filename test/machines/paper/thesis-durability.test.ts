@@ -25,7 +25,7 @@ import {
 } from "../raft-words";
 
 describe('Thesis §10.2.1 "the leader can write to its disk in parallel with replicating"', () => {
-  test("§10.2.1 its sends go out in the same step as its own append", () => {
+  test("§10.2.1 the leader sends entries in the same step that appends them", () => {
     const node = new MachineDriver({ hardState: hardState(3), log: logOf(3) });
     elect(node);
     node.written(2);
@@ -46,7 +46,7 @@ describe('Thesis §10.2.1 "the leader can write to its disk in parallel with rep
     expect(node.written(4).effects).toEqual([sends(2, accepted({ term: 3, match: 4, round: 1 }))]);
   });
 
-  test("the same entries again, while the disk is at work: not acknowledged", () => {
+  test("duplicate entries are not acknowledged before they are durable", () => {
     const node = new MachineDriver({ hardState: hardState(3), log: logOf(3) });
     const message = appendEntries({ term: 3, prev: [1, 3], entries: entriesFrom(2, 3, 3) });
     node.receive(2, message);
@@ -55,7 +55,7 @@ describe('Thesis §10.2.1 "the leader can write to its disk in parallel with rep
     expect(node.receive(2, message).effects).toEqual([sends(2, accepted({ term: 3, match: 3 }))]);
   });
 
-  test("a heartbeat behind them, while the disk is at work: only what the disk holds", () => {
+  test("a heartbeat during a pending write acknowledges only durable entries", () => {
     const node = new MachineDriver({ hardState: hardState(3), log: logOf(3) });
     node.receive(2, appendEntries({ term: 3, prev: [1, 3], entries: entriesFrom(2, 3, 3) }));
     expect(node.receive(2, appendEntries({ term: 3, prev: [3, 3], round: 2 })).effects).toEqual([
@@ -63,7 +63,7 @@ describe('Thesis §10.2.1 "the leader can write to its disk in parallel with rep
     ]);
   });
 
-  test("what is durable but was never this leader's is not acknowledged to it", () => {
+  test("durable entries are not acknowledged until verified against this leader", () => {
     const node = new MachineDriver({ hardState: hardState(3), log: logOf(3, 3, 3) });
     expect(node.receive(2, appendEntries({ term: 4, prev: [1, 3] })).effects).toEqual([
       persists(4),
@@ -71,7 +71,7 @@ describe('Thesis §10.2.1 "the leader can write to its disk in parallel with rep
     ]);
   });
 
-  test("the disk's word is acknowledged to the leader of this term, or to nobody", () => {
+  test("a completed write is acknowledged only to the current term's leader", () => {
     const node = new MachineDriver({ hardState: hardState(3), log: logOf(3) });
     node.receive(2, appendEntries({ term: 3, prev: [1, 3], entries: entriesFrom(2, 3) }));
     node.receive(3, requestVoteReply(4, false));
@@ -82,7 +82,7 @@ describe('Thesis §10.2.1 "the leader can write to its disk in parallel with rep
     ]);
   });
 
-  test("a node that campaigns remembers the disk's word without answering anyone", () => {
+  test("a campaigning node records a completed write without sending a reply", () => {
     const node = new MachineDriver({ hardState: hardState(3), log: logOf(3) });
     node.receive(2, appendEntries({ term: 3, prev: [1, 3], entries: entriesFrom(2, 3) }));
     node.elapse(3 * timing.electionTimeoutMs);
@@ -94,7 +94,7 @@ describe('Thesis §10.2.1 "the leader can write to its disk in parallel with rep
   });
 });
 
-describe("whoever campaigns or leads: late word on overwritten entries is not believed", () => {
+describe("write completions for overwritten entries", () => {
   const overwritten = () => {
     const node = new MachineDriver({ hardState: hardState(3), log: logOf(1) });
     node.receive(2, appendEntries({ term: 3, prev: [1, 1], entries: entriesFrom(2, 3, 3) }));
@@ -102,7 +102,7 @@ describe("whoever campaigns or leads: late word on overwritten entries is not be
     return node;
   };
   for (const role of ["preCandidate", "candidate", "leader.serving"]) {
-    test(`${role}`, () => {
+    test(`are ignored in the role ${role}`, () => {
       const node = overwritten();
       while (node.state !== "preCandidate") node.timeOut();
       if (role !== "preCandidate") node.receive(2, preVoteReply(5, true));
@@ -118,13 +118,13 @@ describe("whoever campaigns or leads: late word on overwritten entries is not be
   }
 });
 
-describe("a node that has forgotten what it may have acknowledged", () => {
+describe("a node that lost entries it may have acknowledged", () => {
   /** In term 3 it may have acknowledged up to 5; the log it finds ends at 2. */
   const forgotten: Forgotten = { upTo: logIndex(5), inTerm: term(3) };
   const amnesiac = () =>
     new MachineDriver({ hardState: hardState(3), log: logOf(1, 3), forgotten });
 
-  test("it gives no vote and no pre-vote", () => {
+  test("grants no vote or pre-vote", () => {
     const node = amnesiac();
     expect(node.receive(2, preVote(4, [9, 3])).effects).toEqual([sends(2, preVoteReply(3, false))]);
     expect(node.receive(2, requestVote(4, [9, 3])).effects).toEqual([
@@ -133,7 +133,7 @@ describe("a node that has forgotten what it may have acknowledged", () => {
     ]);
   });
 
-  test("it does not campaign", () => {
+  test("does not campaign", () => {
     const node = amnesiac();
     expect(node.elapse(20 * timing.electionTimeoutMs)).toEqual({
       state: "follower.awaiting",
@@ -141,7 +141,7 @@ describe("a node that has forgotten what it may have acknowledged", () => {
     });
   });
 
-  test("it follows and says how far, but asks not to be counted", () => {
+  test("reports its progress to the leader with counts set to false", () => {
     const node = amnesiac();
     node.receive(2, appendEntries({ term: 3, prev: [2, 3], entries: entriesFrom(3, 3, 3) }));
     expect(node.written(4).effects).toEqual([
@@ -152,7 +152,7 @@ describe("a node that has forgotten what it may have acknowledged", () => {
     ]);
   });
 
-  test("it counts again when its disk holds as much as then", () => {
+  test("counts again once its durable log regains its former length", () => {
     const node = amnesiac();
     node.receive(2, appendEntries({ term: 3, prev: [2, 3], entries: entriesFrom(3, 3, 3, 3) }));
     expect(node.context.forgotten).toEqual(forgotten);
@@ -166,7 +166,7 @@ describe("a node that has forgotten what it may have acknowledged", () => {
     );
   });
 
-  test("or an entry of a later leader, whose log had all that was committed (§5.4.3)", () => {
+  test("counts again once it holds an entry from a later leader (§5.4.3)", () => {
     const node = amnesiac();
     node.receive(2, appendEntries({ term: 4, prev: [2, 3], entries: entriesFrom(3, 4) }));
     expect(node.written(3).effects).toEqual([
@@ -176,7 +176,7 @@ describe("a node that has forgotten what it may have acknowledged", () => {
     expect(node.context.forgotten).toBeNull();
   });
 
-  test("its disk is told once that nothing is forgotten any more, and a healthy one never", () => {
+  test("emits clearForgotten once, and a healthy node never does", () => {
     const node = amnesiac();
     node.receive(2, appendEntries({ term: 4, prev: [2, 3], entries: entriesFrom(3, 4) }));
     node.written(3);
@@ -189,7 +189,7 @@ describe("a node that has forgotten what it may have acknowledged", () => {
     }
   });
 
-  test("but not at a later leader's word alone, nor at older entries from it", () => {
+  test("does not count again after only a heartbeat or older entries from a later leader", () => {
     const node = amnesiac();
     expect(node.receive(2, appendEntries({ term: 4, prev: [2, 3] })).effects).toEqual([
       persists(4),
@@ -201,7 +201,7 @@ describe("a node that has forgotten what it may have acknowledged", () => {
     ]);
   });
 
-  test("the leader does not count it, but goes on replicating to it", () => {
+  test("is still replicated to, although the leader does not count it", () => {
     const node = new MachineDriver({ hardState: hardState(3), log: logOf(1, 3) });
     elect(node);
     node.written(3);

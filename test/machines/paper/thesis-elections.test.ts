@@ -23,7 +23,7 @@ const grown = { hardState: hardState(3), log: logOf(1, 2, 3) };
 const last = [3, 3] as const;
 
 describe('Thesis §9.6 a candidate "only increments its term" once it knows it can win', () => {
-  test("§9.6 a majority of pre-votes leads on to the election", () => {
+  test("§9.6 a majority of pre-votes starts the election", () => {
     const node = new MachineDriver({ ...grown, voters: votersUpTo(5) });
     preCampaign(node);
     expect(node.receive(2, preVoteReply(4, true))).toEqual({ state: "preCandidate", effects: [] });
@@ -32,7 +32,7 @@ describe('Thesis §9.6 a candidate "only increments its term" once it knows it c
     expect(node.receive(4, preVoteReply(4, true)).state).toBe("candidate");
   });
 
-  test("§9.6 without one no term is disturbed, however long it lasts", () => {
+  test("§9.6 the term never increases without a majority of pre-votes", () => {
     const node = new MachineDriver(grown);
     for (let round = 0; round < 20; round++) {
       expect(preCampaign(node).effects).toEqual([
@@ -43,7 +43,7 @@ describe('Thesis §9.6 a candidate "only increments its term" once it knows it c
     expect(node.context).toMatchObject({ currentTerm: 3, votedFor: null });
   });
 
-  test("§9.6 granting promises nothing: no term, no vote, no timer", () => {
+  test("§9.6 granting a pre-vote changes neither term, vote nor timer", () => {
     const granting = new MachineDriver(grown);
     const undisturbed = new MachineDriver(grown);
     granting.elapse(700);
@@ -61,7 +61,7 @@ describe('Thesis §9.6 a candidate "only increments its term" once it knows it c
     expect(granting.nowMs).toBe(undisturbed.nowMs);
   });
 
-  test("§9.6 a pre-candidate and a candidate grant each other theirs", () => {
+  test("§9.6 a pre-candidate and a candidate grant each other's pre-votes", () => {
     const node = new MachineDriver(grown);
     preCampaign(node);
     expect(node.receive(2, preVote(4, last)).effects).toEqual([sends(2, preVoteReply(4, true))]);
@@ -73,7 +73,7 @@ describe('Thesis §9.6 a candidate "only increments its term" once it knows it c
     });
   });
 
-  test("a term that is not ahead is denied with our own, which the asker then adopts", () => {
+  test("a pre-vote for an outdated term is denied with the current term, which the sender adopts", () => {
     const voter = new MachineDriver({ ...grown, hardState: hardState(7) });
     expect(voter.receive(2, preVote(7, last)).effects).toEqual([sends(2, preVoteReply(7, false))]);
     const asker = new MachineDriver(grown);
@@ -88,7 +88,7 @@ describe('Thesis §9.6 a candidate "only increments its term" once it knows it c
     ]);
   });
 
-  test("a long log in a low term meets a short one in a high term: the long one wins", () => {
+  test("a node with a longer log and lower term wins over one with a shorter log", () => {
     const long = new MachineDriver({ id: 1, hardState: hardState(3), log: logOf(1, 2, 3) });
     const short = new MachineDriver({ id: 2, hardState: hardState(8), log: logOf(1) });
     preCampaign(short);
@@ -102,7 +102,7 @@ describe('Thesis §9.6 a candidate "only increments its term" once it knows it c
     expect(long.receive(2, preVoteReply(9, true)).state).toBe("candidate");
   });
 
-  test("a pre-vote that comes late is no vote, nor does it count in a later round", () => {
+  test("a delayed pre-vote counts neither as a vote nor in a later round", () => {
     const node = new MachineDriver({ ...grown, voters: votersUpTo(5) });
     campaign(node);
     expect(node.receive(4, preVoteReply(4, true))).toEqual({ state: "candidate", effects: [] });
@@ -113,7 +113,7 @@ describe('Thesis §9.6 a candidate "only increments its term" once it knows it c
     expect(node.context.election?.granted.size).toBe(1);
   });
 
-  test("a leader and a follower take no notice of one", () => {
+  test("leaders and followers ignore pre-vote replies", () => {
     const leader = new MachineDriver(grown);
     elect(leader);
     expect(leader.receive(3, preVoteReply(5, true))).toEqual({
@@ -127,7 +127,7 @@ describe('Thesis §9.6 a candidate "only increments its term" once it knows it c
     });
   });
 
-  test("§9.6 a leader that speaks up ends the attempt, its log matching or not", () => {
+  test("§9.6 a message from a leader ends the pre-vote, even if the logs differ", () => {
     const node = new MachineDriver(grown);
     preCampaign(node);
     expect(node.receive(2, appendEntries({ term: 3, prev: last, round: 5 }))).toEqual({
@@ -143,10 +143,10 @@ describe('Thesis §9.6 a candidate "only increments its term" once it knows it c
   });
 });
 
-describe('Thesis §4.2.3 "within the minimum election timeout" of a leader no rival counts', () => {
+describe("Thesis §4.2.3 the leader lease", () => {
   const challenges = [preVote(4, last), requestVote(4, last)];
 
-  test("§4.2.3 a follower drops both challenges before any change of term", () => {
+  test("§4.2.3 makes a follower drop PreVote and RequestVote without changing its term", () => {
     const node = new MachineDriver(grown);
     node.receive(2, appendEntries({ term: 3, prev: last }));
     for (const challenge of challenges) {
@@ -155,7 +155,7 @@ describe('Thesis §4.2.3 "within the minimum election timeout" of a leader no ri
     expect(node.context.currentTerm as number).toBe(3);
   });
 
-  test("§4.2.3 and hears them again when the timeout has gone by", () => {
+  test("§4.2.3 expires after the minimum election timeout", () => {
     const node = new MachineDriver(grown);
     node.receive(2, appendEntries({ term: 3, prev: last }));
     expect(node.elapse(timing.electionTimeoutMs - 1).state).toBe("follower.leased");
@@ -168,14 +168,14 @@ describe('Thesis §4.2.3 "within the minimum election timeout" of a leader no ri
     ]);
   });
 
-  test("§4.2.3 the lease of a leader ends with its term", () => {
+  test("§4.2.3 ends when the term changes", () => {
     const node = new MachineDriver(grown);
     node.receive(2, appendEntries({ term: 3, prev: last }));
     expect(node.receive(3, requestVoteReply(4, false)).state).toBe("follower.awaiting");
     expect(node.receive(3, preVote(5, last)).effects).toEqual([sends(3, preVoteReply(5, true))]);
   });
 
-  test("§4.2.3 a leader is within its own lease", () => {
+  test("§4.2.3 also applies to the leader itself", () => {
     const node = new MachineDriver(grown);
     elect(node);
     for (const challenge of [preVote(9, last), requestVote(9, last)]) {
@@ -183,7 +183,7 @@ describe('Thesis §4.2.3 "within the minimum election timeout" of a leader no ri
     }
   });
 
-  test("§4.2.3 but not where the leader itself has asked for the election", () => {
+  test("§4.2.3 does not block an election for a leadership transfer", () => {
     const node = new MachineDriver(grown);
     node.receive(2, appendEntries({ term: 3, prev: last }));
     expect(node.receive(3, requestVote(4, last, { transfer: true }))).toEqual({
@@ -192,7 +192,7 @@ describe('Thesis §4.2.3 "within the minimum election timeout" of a leader no ri
     });
   });
 
-  test("a pre-candidate has forgotten its leader, and so hears its rivals", () => {
+  test("does not apply to a pre-candidate", () => {
     const node = new MachineDriver(grown);
     node.receive(2, appendEntries({ term: 3, prev: last }));
     preCampaign(node);
@@ -203,7 +203,7 @@ describe('Thesis §4.2.3 "within the minimum election timeout" of a leader no ri
 });
 
 describe('Thesis §6.2 a leader "steps down if an election timeout elapses" in silence', () => {
-  test("§6.2 nobody answers: it becomes a follower of no one, in the same term", () => {
+  test("§6.2 steps down in the same term if no peer replies", () => {
     const node = new MachineDriver(grown);
     elect(node);
     const { state, effects } = node.elapse(timing.electionTimeoutMs);
@@ -213,7 +213,7 @@ describe('Thesis §6.2 a leader "steps down if an election timeout elapses" in s
     expect(node.replicated).toEqual([]);
   });
 
-  test("§6.2 one of two peers answers: it remains, as long as that goes on", () => {
+  test("§6.2 remains leader while one of two peers replies", () => {
     const node = new MachineDriver(grown);
     elect(node);
     for (let check = 0; check < 5; check++) {
@@ -223,7 +223,7 @@ describe('Thesis §6.2 a leader "steps down if an election timeout elapses" in s
     expect(node.elapse(timing.electionTimeoutMs).state).toBe("follower.awaiting");
   });
 
-  test("§6.2 of five voters two peers must answer, and not one of them twice", () => {
+  test("§6.2 needs replies from two distinct peers with five voters", () => {
     const node = new MachineDriver({ ...grown, voters: votersUpTo(5) });
     elect(node);
     node.receive(2, accepted({ term: 4, match: 3 }));
@@ -246,7 +246,7 @@ describe('Thesis §6.2 a leader "steps down if an election timeout elapses" in s
     return node.elapse(timing.electionTimeoutMs).state;
   };
 
-  test("one whose own disk hangs is no part of its majority any more", () => {
+  test("stops counting itself while its disk hangs", () => {
     const node = new MachineDriver(grown);
     elect(node);
     for (let check = 0; check < STUCK_CHECKS_MAX; check++) {
@@ -255,7 +255,7 @@ describe('Thesis §6.2 a leader "steps down if an election timeout elapses" in s
     expect(answerAndWait(node)).toBe("follower.awaiting");
   });
 
-  test("a disk that gets anywhere at all is only slow", () => {
+  test("keeps counting itself while its disk makes any progress", () => {
     const node = new MachineDriver(grown);
     elect(node);
     const commands = ["a", "b", "c"].map(command);
@@ -266,7 +266,7 @@ describe('Thesis §6.2 a leader "steps down if an election timeout elapses" in s
     }
   });
 
-  test("with a majority besides itself it stays, whatever its disk does", () => {
+  test("remains leader with a hung disk if the followers form a majority", () => {
     const node = new MachineDriver(grown);
     elect(node);
     for (let check = 0; check < 3 * STUCK_CHECKS_MAX; check++) {

@@ -38,7 +38,7 @@ import {
 } from "../raft-words";
 
 describe("Thesis §4.1 a change takes effect as soon as it is appended", () => {
-  test("a new node is a learner: it gets the log at once, and has no say", () => {
+  test("a new node joins as a learner that receives the log and does not vote", () => {
     const node = leaderOf(three);
     const wanted = { ...three, learners: [learner(4, { bound: false })] };
     const { effects } = ask(node, adding(4));
@@ -50,7 +50,7 @@ describe("Thesis §4.1 a change takes effect as soon as it is appended", () => {
     expect(node.receive(2, accepted({ term: 1, match: 2 })).effects).toContainEqual(applies(2));
   });
 
-  test("a removed voter gets nothing more and counts no more", () => {
+  test("a removed voter receives no entries and no longer counts", () => {
     const node = leaderOf(votersUpTo(4));
     ask(node, removing(4));
     expect(node.replicated).toEqual([2, 3]);
@@ -61,7 +61,7 @@ describe("Thesis §4.1 a change takes effect as soon as it is appended", () => {
     expect([...(matchIndex?.keys() ?? [])].map(Number).sort()).toEqual([2, 3]);
   });
 
-  test("a follower goes by the latest entry in its log, and back when that is overwritten", () => {
+  test("a follower uses its latest configuration and reverts if that entry is overwritten", () => {
     const node = new MachineDriver({ id: 2, voters: three });
     const entry = entryAt([1, 1], votersUpTo(5));
     node.receive(1, appendEntries({ term: 1, prev: [0, 0], entries: [entry] }));
@@ -71,14 +71,14 @@ describe("Thesis §4.1 a change takes effect as soon as it is appended", () => {
   });
 });
 
-describe("Thesis §4.1, Ongaro 2015: one change at a time, after one of the leader's own", () => {
-  test("none before the term has committed one", () => {
+describe("Thesis §4.1, Ongaro 2015: a membership change is refused", () => {
+  test("before the leader has committed in its term", () => {
     const node = new MachineDriver({ voters: three });
     elect(node);
     expect(refusalOf(node, adding(4))).toEqual(declined("not_ready", "its own term"));
   });
 
-  test("none while another is not committed", () => {
+  test("while another change is uncommitted", () => {
     const node = leaderOf(three);
     ask(node, adding(4));
     expect(refusalOf(node, adding(5))).toEqual(declined("change_under_way", "entry 2"));
@@ -87,7 +87,7 @@ describe("Thesis §4.1, Ongaro 2015: one change at a time, after one of the lead
     expect(ask(node, adding(5)).effects).toContainEqual(appended(3));
   });
 
-  test("nobody but the leader makes any, nor does one that is handing over", () => {
+  test("on a non-leader and during a leadership transfer", () => {
     const follower = new MachineDriver({ voters: three });
     expect(refusalOf(follower, adding(4)).code).toBe("not_leader");
     const node = leaderOf(three);
@@ -98,14 +98,14 @@ describe("Thesis §4.1, Ongaro 2015: one change at a time, after one of the lead
 });
 
 describe("Thesis §4.2.1 a learner is promoted once it keeps up", () => {
-  test("a round that ends within an election timeout makes it a voter", () => {
+  test("a round that finishes within an election timeout promotes it", () => {
     const node = leaderOf(withLearner);
     check(node, { 2: 1, 4: 0 });
     const { effects } = check(node, { 2: 1, 4: 1 });
     expect(effects).toContainEqual(appendsDrafts([2, 1], [draft(votersUpTo(4))]));
   });
 
-  test("a longer one does not; the next may", () => {
+  test("a slower round does not promote it, but the next round can", () => {
     const node = leaderOf(withLearner);
     check(node, { 2: 1 });
     check(node, { 2: 1 });
@@ -115,7 +115,7 @@ describe("Thesis §4.2.1 a learner is promoted once it keeps up", () => {
     expect(node.context.log.lastIndex as number).toBe(2);
   });
 
-  test("one that is to stay a learner does, and can be promoted by hand when it keeps up", () => {
+  test("a permanent learner is promoted only manually, once it keeps up", () => {
     const stays = { ...three, learners: [learner(4, { stays: true })] };
     const node = leaderOf(stays);
     expect(refusalOf(node, promoting(4))).toEqual(declined("lags", "holds 0 of 1"));
@@ -126,7 +126,7 @@ describe("Thesis §4.2.1 a learner is promoted once it keeps up", () => {
     );
   });
 
-  test("one that nobody has met, or that is not heard now, is not promoted", () => {
+  test("a learner that never connected or is unresponsive is not promoted", () => {
     const unmet = leaderOf({ ...three, learners: [learner(4, { bound: false })] });
     for (let checks = 0; checks < 3; checks++) check(unmet, { 2: 1, 4: 1 });
     expect(unmet.context.log.lastIndex as number).toBe(1);
@@ -136,7 +136,7 @@ describe("Thesis §4.2.1 a learner is promoted once it keeps up", () => {
     expect(unheard.context.log.lastIndex as number).toBe(1);
   });
 
-  test("answers under another disk than its own are nobody's", () => {
+  test("replies from a different disk are ignored", () => {
     const node = leaderOf(withLearner);
     node.receive(4, accepted({ term: 1, match: 1 }), { disk: diskId("replaced") });
     expect(node.context.leadership?.matchIndex.has(nodeId(4))).toBe(false);
@@ -157,7 +157,7 @@ describe("Thesis §4.2.2 a leader that is removed", () => {
     expect(node.elapse(20 * timing.electionTimeoutMs).effects).toEqual([]);
   });
 
-  test("Deviation: takes no proposals meanwhile, so that its successor holds its whole log", () => {
+  test("declines proposals, so that its successor has the whole log", () => {
     const node = leaderOf(three);
     node.meet(2);
     const commands = [new Uint8Array(3)];
@@ -175,20 +175,20 @@ describe("Thesis §4.2.2 a leader that is removed", () => {
   });
 });
 
-describe("Thesis §4.1 servers need not know each other to elect and to follow", () => {
-  test("a candidate that our log does not know gets our vote", () => {
+describe("Thesis §4.1 nodes outside the local configuration", () => {
+  test("an unknown candidate can receive a vote", () => {
     const node = new MachineDriver({ voters: three, hardState: hardState(1) });
     expect(node.receive(7, requestVote(2, [3, 1])).effects).toContainEqual(
       sends(7, requestVoteReply(2, true)),
     );
   });
 
-  test("a leader that our log does not know is followed", () => {
+  test("an unknown leader is followed", () => {
     const node = new MachineDriver({ voters: three });
     expect(node.receive(7, appendEntries({ term: 1, prev: [0, 0] })).state).toBe("follower.leased");
   });
 
-  test("a learner that has not heard of its promotion votes for one who has", () => {
+  test("a learner votes for a candidate whose log contains its promotion", () => {
     const node = new MachineDriver({ id: 4, voters: withLearner });
     expect(node.receive(2, preVote(1, [3, 1], { voterDisk: diskOf(4) })).effects).toEqual([
       sends(2, preVoteReply(1, true)),
@@ -205,7 +205,7 @@ describe("Thesis §4.1 servers need not know each other to elect and to follow",
   });
 });
 
-test("a member that left and its answers are forgotten together", () => {
+test("removing a member discards its recorded replies", () => {
   const node = leaderOf(votersUpTo(4));
   expect(node.context.leadership?.matchIndex.has(nodeId(4))).toBe(true);
   ask(node, removing(4));
@@ -218,7 +218,7 @@ test("a member that left and its answers are forgotten together", () => {
   expect(node.context.leadership?.matchIndex.has(nodeId(4))).toBe(false);
 });
 
-test("an entry of another leader's is adopted by its voters alone", () => {
+test("only the voters of an inherited configuration count", () => {
   const node = new MachineDriver({ id: 3, voters: three });
   const gone: Configuration = { ...votersUpTo(2), removed: [{ id: nodeId(3), diskId: diskOf(3) }] };
   node.receive(

@@ -77,7 +77,7 @@ describe("Thesis §3.10 the leader's side", () => {
     ]);
   });
 
-  test("ours: it waits until all it has appended is committed, so that nobody is in doubt", () => {
+  test("waits until all entries are committed, so that no write has an unknown outcome", () => {
     const node = leader();
     expect(node.hear(proposed("b")).effects).toContainEqual(
       appendsDrafts([6, 4], [commandDraft("b")]),
@@ -87,7 +87,7 @@ describe("Thesis §3.10 the leader's side", () => {
     expect(node.written(6).effects).toEqual([applies(6), sends(2, timeoutNow(4))]);
   });
 
-  test("§3.10 a lost TimeoutNow is sent again with the next answer", () => {
+  test("§3.10 resends TimeoutNow after the next reply", () => {
     const node = leader();
     node.hear(transferTo(2));
     expect(node.receive(2, accepted({ term: 4, match: 5 })).effects).toEqual([
@@ -98,7 +98,7 @@ describe("Thesis §3.10 the leader's side", () => {
     ]);
   });
 
-  test("§3.10 without a wish it is the furthest of the peers that it hears from", () => {
+  test("§3.10 chooses the most up-to-date connected voter by default", () => {
     const node = leader();
     expect(node.hear(transferTo(null)).effects).toEqual([sends(2, timeoutNow(4))]);
     const without2 = leader();
@@ -107,7 +107,7 @@ describe("Thesis §3.10 the leader's side", () => {
     expect(without2.context.leadership?.transferTo as number | null).toBe(3);
   });
 
-  test("no transfer to who is no peer, out of reach, or of unknown progress", () => {
+  test("refuses a target that is not a peer, is unreachable or has unknown progress", () => {
     const node = leader();
     node.lose(3);
     for (const to of [1, 3, 9]) {
@@ -119,14 +119,14 @@ describe("Thesis §3.10 the leader's side", () => {
     expect(unanswered.hear(transferTo(null))).toEqual({ state: "leader.serving", effects: [] });
   });
 
-  test("§3.10 a second wish does not change the first", () => {
+  test("§3.10 ignores a second transfer request", () => {
     const node = leader();
     node.hear(transferTo(3));
     expect(node.hear(transferTo(2))).toEqual({ state: "leader.transferring", effects: [] });
     expect(node.context.leadership?.transferTo as number | null).toBe(3);
   });
 
-  test('§3.10 "if it does not complete after about an election timeout": it serves again', () => {
+  test("§3.10 resumes serving if the transfer times out", () => {
     const node = leader();
     node.hear(transferTo(3));
     node.elapse(timing.electionTimeoutMs / 2);
@@ -139,7 +139,7 @@ describe("Thesis §3.10 the leader's side", () => {
     expect(node.receive(3, accepted({ term: 4, match: 6 })).effects).toEqual([]);
   });
 
-  test("ours: a target that was told may campaign later: the leader takes that term itself", () => {
+  test("campaigns for the next term itself if the transfer times out after TimeoutNow", () => {
     const node = leader();
     node.hear(transferTo(2));
     const ask = requestVote(5, [5, 4], { transfer: true });
@@ -155,7 +155,7 @@ describe("Thesis §3.10 the leader's side", () => {
     });
   });
 
-  test("a target that goes away before it was told costs the leader no term", () => {
+  test("keeps its term if the target disconnects before TimeoutNow is sent", () => {
     const node = leader();
     node.hear(proposed("b"));
     node.receive(2, accepted({ term: 4, match: 6 }));
@@ -166,7 +166,7 @@ describe("Thesis §3.10 the leader's side", () => {
     expect(node.elapse(timing.electionTimeoutMs).state).toBe("leader.serving");
   });
 
-  test("§3.10 the target's campaign ends its leadership at once", () => {
+  test("§3.10 steps down when the target campaigns", () => {
     const node = leader();
     node.hear(transferTo(2));
     expect(node.receive(2, requestVote(5, [5, 4], { transfer: true }))).toEqual({
@@ -175,7 +175,7 @@ describe("Thesis §3.10 the leader's side", () => {
     });
   });
 
-  test("nobody but a leader can hand over", () => {
+  test("non-leaders ignore transfer requests", () => {
     const node = new MachineDriver({ log: logOf(1) });
     expect(node.hear(transferTo(2))).toEqual({ state: "follower.awaiting", effects: [] });
   });
@@ -196,7 +196,7 @@ describe("Thesis §3.10 the target's side", () => {
     expect(node.receive(2, requestVoteReply(4, true)).state).toBe("leader.serving");
   });
 
-  test("§4.2.3 only that campaign may break leases: the next one asks like any other", () => {
+  test("§4.2.3 only the first election after TimeoutNow bypasses leases", () => {
     const node = new MachineDriver(grown);
     node.receive(2, timeoutNow(3));
     node.timeOut();
@@ -206,7 +206,7 @@ describe("Thesis §3.10 the target's side", () => {
     expect(node.context.election?.transfer).toBe(false);
   });
 
-  test("§5.2 that candidate has forgotten its leader, and waits a whole election timeout", () => {
+  test("§5.2 the target clears its leader and waits a full election timeout", () => {
     const node = new MachineDriver(grown);
     node.receive(2, appendEntries({ term: 3, prev: [3, 3] }));
     node.receive(2, timeoutNow(3));
@@ -220,7 +220,7 @@ describe("Thesis §3.10 the target's side", () => {
     expect(node.receive(2, timeoutNow(3))).toEqual({ state: "follower.awaiting", effects: [] });
   });
 
-  test("who campaigns or leads already takes no notice", () => {
+  test("candidates and leaders ignore TimeoutNow", () => {
     const candidate = new MachineDriver(grown);
     elect(candidate);
     expect(candidate.receive(2, timeoutNow(4))).toEqual({ state: "leader.serving", effects: [] });
