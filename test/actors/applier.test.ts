@@ -17,7 +17,7 @@ const entryAt = (index: LogIndex, brokenIndex: number) => {
   return encodeEntry(draft, { index, term: term(1), timeMs: 0 });
 };
 
-/** An applier over a log without end, and what it told in order. */
+/** An applier over an unbounded log that records its callbacks in order. */
 function applying(limits: Partial<NodeLimits> = {}, entriesPerRead = 100, brokenIndex = 0) {
   const clock = new StillClock();
   const told: string[] = [];
@@ -52,7 +52,7 @@ describe("the applier", () => {
     expect(told).toEqual(["1: nothing", "2: set", "advanced to 2", "advanced to 7"]);
     expect(applier.appliedIndex).toBe(logIndex(7));
     expect(projection.stateHash).toBe(stateHash);
-    // The slice that was still due finds nothing to do.
+    // The slice that was already scheduled has no work left.
     clock.advance(1);
     applier.applyThrough(logIndex(8));
     expect(told.slice(4)).toEqual(["advanced to 7", "8: set", "advanced to 8"]);

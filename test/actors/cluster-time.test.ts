@@ -1,4 +1,4 @@
-/** What ages by the time in the log: neither clocks that are set nor outages may move it. */
+/** Wall clock changes and outages must not affect expiry by cluster time. */
 import { describe, expect, test } from "bun:test";
 import { ClusterTime } from "../../src/actors/leases/cluster-time";
 import { simulate } from "../../src/simulation";
@@ -92,7 +92,7 @@ describe("cluster time", () => {
     const { clock, time } = timeOf(1000);
     time.onTold(9000);
     time.onTold(3000);
-    // A follower does not count on.
+    // A follower does not advance the time.
     clock.now += 50;
     expect(time.timeMs).toBe(3000);
     time.begin(2000);

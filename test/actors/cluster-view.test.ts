@@ -21,7 +21,7 @@ const reportOf = (index: number): NodeReport => ({
 
 const statusOf = (view: ClusterView) => new Promise((done) => view.status(Infinity, done));
 
-/** What node 1 of three knows. */
+/** The cluster view of node 1 in a cluster of three. */
 function viewing(members: readonly NodeId[] = [ONE, TWO, THREE]) {
   const { world, parts } = waitingWorld();
   const links: LinkStatus[] = [];

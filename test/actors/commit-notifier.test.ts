@@ -5,7 +5,7 @@ import { keyOfText } from "../../src/model/key";
 import { NOBODY } from "../../src/model/types";
 import { simulate } from "../../src/simulation";
 
-/** So long that no heartbeat explains a prompt result. */
+/** Long enough that a heartbeat cannot explain a prompt result. */
 const HEARTBEAT_MS = 2000;
 
 /** Three nodes. `drops` selects commit notifications to lose, as if the leader sent none. */

@@ -11,7 +11,7 @@ import { helloOf } from "../codec/greeting-fixture";
 import { StillClock } from "../still-clock";
 import { founders, ManualClock } from "../store/store-rig";
 
-/** Node 1, what its peers may tell it, and the faults that have ended it. */
+/** Node 1, with its transport handlers and recorded failures. */
 async function nodeOne() {
   const failures: unknown[] = [];
   const told: { handlers: TransportHandlers | null } = { handlers: null };

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { DEADLINE_TICK_MS, type Deadline, Deadlines } from "../../src/actors/requests/deadlines";
 import { StillClock } from "../still-clock";
 
-/** Deadlines, and the names of those that expired, each with its time. */
+/** Creates deadlines that record their name and time when they expire. */
 function waiting() {
   const clock = new StillClock();
   const deadlines = new Deadlines(clock);

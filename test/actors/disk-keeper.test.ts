@@ -1,4 +1,4 @@
-/** What the log of a node tells while its disk fills and is cleared. */
+/** Log messages while a disk fills up and is freed. */
 import { expect, test } from "bun:test";
 import { DiskKeeper, type DiskKeeperOptions } from "../../src/actors/health/disk-keeper";
 import { defaultLimits } from "../../src/actors/limits";

@@ -29,7 +29,7 @@ const absentAt = (index: number) =>
     index: logIndex(index),
   }) as const;
 
-/** What each of these writes, applied one after the other, is remembered to have done. */
+/** Applies the writes in order and returns their recorded outcomes. */
 function outcomesOf(writes: readonly Write[]) {
   const outcomes = new EntryOutcomes();
   const projection = new KvProjection();

@@ -24,7 +24,7 @@ test.each([1, 3, 5])("the first write to %d nodes is in the history", (nodes) =>
   for (let on = 1; on <= nodes; on++) expectHistory(simulate({ seed: on, nodes }), on);
 });
 
-test("a founding member that never started does not delay the first write, and can join later", () => {
+test("an absent founding member does not delay the first write, and can join later", () => {
   const sim = simulate({ seed: "majority", nodes: 3 });
   sim.kill(3);
   expectHistory(sim, 1);

@@ -1,4 +1,4 @@
-/** Who may speak to this node. */
+/** Handshake validation. */
 
 import { describe, expect, test } from "bun:test";
 import { Gate, PROTOCOL_VERSION } from "../../src/actors/links/gate";
@@ -32,7 +32,7 @@ const here = {
   peerAddress: "127.0.0.1:9081",
 };
 
-/** Node 1's gate, and its chart. */
+/** Node 1's handshake validator and Raft machine. */
 function gateWith(voters: Configuration, level = 0) {
   const node = new MachineDriver({ voters, hardState: hardState(3), log: logOf(1, 3) });
   const identity = {
@@ -53,7 +53,7 @@ function gateWith(voters: Configuration, level = 0) {
   return { gate, node };
 }
 
-/** Node 2's greeting, on the disk that it is bound by. */
+/** Node 2's hello, from its bound disk. */
 const greeting = (differences: Partial<Hello> = {}) =>
   helloOf(2, { diskId: diskOf(2), ...differences });
 
@@ -139,7 +139,7 @@ describe("hello validation", () => {
 describe("disk validation", () => {
   test("accepts any disk for an unbound member", () => {
     const { gate } = gateWith(unbound);
-    // Starts are counted on each disk: a new one begins anew, and that is not for us to judge.
+    // Incarnations are counted per disk, so a new disk starts again at a low number.
     expect(gate.judge(greeting({ incarnation: incarnation(7) }))).toBeNull();
     const anew = greeting({ diskId: replaced, incarnation: incarnation(1) });
     expect(gate.judge(anew)).toBeNull();

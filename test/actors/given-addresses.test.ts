@@ -1,4 +1,4 @@
-/** Members that have all moved at once: where a node dials them, with a leader and without. */
+/** Operator-supplied addresses, for when all members have moved at once. */
 import { expect, test } from "bun:test";
 import type { LinkStatus, Peer } from "../../src/actors/links/transport";
 import { Membership } from "../../src/actors/members/membership";
@@ -10,7 +10,7 @@ import { MachineDriver } from "../machines/machine-driver";
 import { hardState, logOf, votersUpTo } from "../machines/raft-words";
 import { StillClock } from "../still-clock";
 
-/** Node 1 of three, told that 2 and 3 are at `new:2` and `new:3`. */
+/** Node 1 of three, configured to find nodes 2 and 3 at `new:2` and `new:3`. */
 function toldOfMoves() {
   const node = new MachineDriver({
     voters: votersUpTo(3),
@@ -45,7 +45,7 @@ function toldOfMoves() {
   return { dialled, membership, open };
 }
 
-test("a node uses operator-supplied addresses until it knows a leader, then those in the log", () => {
+test("a node uses operator-supplied addresses only until it knows a leader", () => {
   const { dialled, membership } = toldOfMoves();
   expect(dialled()).toEqual(["new:2", "new:3"]);
   membership.onRoleChanged({ leaderId: nodeId(2) });

@@ -1,4 +1,4 @@
-/** The leader forgets what exceeds the bounds of the history, by itself. */
+/** The leader automatically compacts history that exceeds its limits. */
 
 import { expect, test } from "bun:test";
 import type { HistorySettings } from "../../src/actors/history-compactor";

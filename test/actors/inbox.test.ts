@@ -1,4 +1,4 @@
-/** What arrives on a link: from whom it is taken, and whom it reaches. */
+/** Validation and routing of incoming peer messages. */
 import { describe, expect, test } from "bun:test";
 import { ClusterTime } from "../../src/actors/leases/cluster-time";
 import { Gate } from "../../src/actors/links/gate";
@@ -65,7 +65,7 @@ function listening() {
     listen: null,
     configured: null,
   };
-  /** Whom this reached, in order. */
+  /** The modules that were called, in order. */
   const reached: unknown[] = [];
   const sent: PeerMessage[] = [];
   const messages: RaftMessage[] = [];
@@ -120,10 +120,10 @@ function listening() {
     time,
     sent,
     state,
-    /** What the chart heard, message by message. */
+    /** The messages delivered to the Raft machine. */
     messages,
     pass: (ms: number) => virtual.step(virtual.nowMs + ms),
-    /** One message of node 2 on this disk, and whom it reached. */
+    /** Delivers a message from node 2 on the given disk, and returns the modules called. */
     hear(message: PeerMessage, disk: DiskId = diskOf(2)): readonly unknown[] {
       inbox.onMessage(helloOf(2, { diskId: disk }), encodePeerMessage(message));
       return reached.splice(0);
@@ -139,7 +139,7 @@ const raft = (message: RaftMessage, hasRoom = true): PeerMessage => ({
 const passed = ["heard 2", "chart"];
 
 describe("a peer whose disk contradicts its binding", () => {
-  /** It greeted us on this link before we learnt, from node 3, by which disk 2 is known. */
+  /** Node 2 completed the handshake before this node received its disk binding from node 3. */
   const learnt = () => {
     const listener = listening();
     const binding = [entryAt([3, 3], votersUpTo(3))];

@@ -1,4 +1,4 @@
-/** What a leader proposes by itself, and when it tells the operator that there is no way back. */
+/** Commands that a leader proposes automatically, and the downgrade warning. */
 
 import { describe, expect, test } from "bun:test";
 import { defaultHistory, HistoryCompactor } from "../../src/actors/history-compactor";
@@ -13,7 +13,7 @@ import { AppliedLog } from "../store/kv/applied-log";
 
 const SECOND_MS = 1000;
 
-/** Node 1 of a cluster of three, which leads; `isNew`: nothing was ever written. */
+/** Node 1 as leader of three. With `isNew`, the cluster has no data. */
 function leading({ history = defaultHistory, isNew = false, limits = {} } = {}) {
   const clock = new StillClock();
   const projection = new KvProjection();
@@ -47,12 +47,12 @@ function leading({ history = defaultHistory, isNew = false, limits = {} } = {}) 
     ...{ clock, lines, log, role, projection, proposed, start },
     levels: start(),
     compactor,
-    /** What it has proposed within a second, which is not decided yet. */
+    /** Returns the uncommitted commands proposed within a second. */
     proposals: () => {
       clock.advance(SECOND_MS + 1);
       return proposed.map(({ command }) => decodeCommand(command));
     },
-    /** Applies what it has proposed. */
+    /** Applies the proposed commands. */
     decide: () => {
       for (const { command, settle } of proposed.splice(0)) {
         settle(log.command(decodeCommand(command)));
@@ -76,18 +76,18 @@ describe("the command level is raised", () => {
     expect(proposals()).toEqual([]);
     levels.onPeerMet({ nodeId: 2, levelMax: LEVEL_MAX });
     expect(proposals()).toEqual([raised]);
-    // It waits for the answer.
+    // The leader waits for the result.
     expect(proposals()).toEqual([raised]);
   });
 
-  test("in a new cluster without waiting for absent members, unless a connected one is outdated", () => {
+  test("in a new cluster despite absent members, unless a connected one is outdated", () => {
     const { log, proposals, levels } = leading({ isNew: true });
     levels.onPeerMet({ nodeId: 2, levelMax: 0 });
     expect(levels.heldBackBy()).toEqual([2]);
     expect(proposals()).toEqual([]);
     levels.onPeerMet({ nodeId: 2, levelMax: LEVEL_MAX });
     expect(levels.heldBackBy()).toEqual([]);
-    // An answer that is remembered is data, too.
+    // A cached result also counts as data.
     log.delete("absent", { idempotencyKey: "once" });
     expect(levels.heldBackBy()).toEqual([3]);
   });
@@ -163,7 +163,7 @@ describe("history", () => {
   };
   const compactedTo = (revision) => ({ op: "compact", idempotencyKey: null, revision });
 
-  /** Writes until there is more history than there may be. */
+  /** Writes until the history exceeds its limit. */
   const fill = ({ log, projection }) => {
     while (projection.historyBytes <= 10_000) log.set("a", "x".repeat(200));
   };
@@ -217,7 +217,7 @@ describe("history", () => {
     clock.advance(10 * SECOND_MS);
     expect(proposals()).toEqual([compactedTo(2)]);
     proposed.pop().settle(null);
-    // What is too much goes first.
+    // The size limit applies first.
     for (let count = 0; count < 60; count++) log.set("a", "x".repeat(200));
     expect(proposals()[0].revision).toBeGreaterThan(3);
   });

@@ -1,4 +1,4 @@
-/** Writes whose answer is lost, with the link that it would come on or with the leader. */
+/** Writes whose response is lost because a link closes or the leader changes. */
 
 import { expect, test } from "bun:test";
 import type { CommandResult } from "../../src/model/command";
@@ -11,7 +11,7 @@ import { ledWithMuteDisks } from "./mute-disks";
 const TIMEOUT_MS = 5000;
 
 test("a write fails with an unknown outcome as soon as the link for its response closes", () => {
-  // The write reaches the leader, but no quorum: nothing can be answered yet.
+  // The write reaches the leader but no quorum, so there is no response yet.
   const { cluster, follower, leader } = ledWithMuteDisks("lost answer");
 
   const ends: (CommandResult | RequestError | string)[] = [];
@@ -30,14 +30,14 @@ test("a write fails with an unknown outcome as soon as the link for its response
   expect(end instanceof RequestError && end.code).toBe("outcome_unknown");
 });
 
-/** A write that a follower has forwarded to a leader which is cut off before it can answer. */
+/** Forwards a write to a leader that is partitioned before it can respond. */
 function forwardedInVain(options: { readonly idempotencyKey?: string } = {}) {
   const sim = simulate({ seed: "deposed", nodes: 3, streams: true });
   const leader = sim.leader();
   sim.run(1000);
   const [follower] = sim.others(leader);
   if (follower === undefined) throw new Error("three nodes");
-  // Its own disk holds the write, and nothing that it says arrives.
+  // The leader has stored the write, but none of its messages arrive.
   sim.cut(leader, follower);
   for (const other of sim.others(leader, follower)) sim.cut(leader, other);
   const written = sim.set("key", "text", { on: follower, timeoutMs: 60_000, ...options });

@@ -1,7 +1,7 @@
 import { SimulatedCluster } from "../../src/simulation/cluster";
 import type { NodeRecipe } from "../../src/simulation/node";
 
-/** Three nodes that agree on a leader; then no disk syncs any more: nothing can be decided. */
+/** Three nodes that elect a leader and then stop syncing, so nothing can commit. */
 export function ledWithMuteDisks(seed: string, recipe: Partial<Pick<NodeRecipe, "limits">> = {}) {
   const cluster = new SimulatedCluster({ seed, nodes: 3, ...recipe });
   cluster.boot();

@@ -1,4 +1,4 @@
-/** What clients ask of a cluster before all of its commands are in use. */
+/** Requests that arrive before a cluster has raised its command level. */
 import { expect, test } from "bun:test";
 import { keyOfText } from "../../src/model/key";
 import { leaseId, NO_LEASE } from "../../src/model/types";

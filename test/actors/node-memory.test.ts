@@ -1,4 +1,4 @@
-/** What a node holds on to for the whole of its life must not grow with its log. */
+/** A node's retained memory must not grow with its log. */
 
 import { heapStats } from "bun:jsc";
 import { expect, test } from "bun:test";
@@ -75,7 +75,7 @@ const stillClock = {
   defer: () => {},
 };
 
-/** Objects alive, once the stack of whoever made them is gone. */
+/** Counts live objects after the stack that created them has unwound. */
 async function objectCount(): Promise<number> {
   await new Promise(setImmediate);
   Bun.gc(true);
@@ -87,7 +87,7 @@ test("a node releases the recovered entry summaries after startup", async () => 
   const before = await objectCount();
   const nodes = disks.map(startNode);
   const grown = (await objectCount()) - before;
-  // Several, for the collector may take a trace on the stack for a use of the last one's.
+  // Use several, because the conservative collector may find the last one on the stack.
   expect(grown).toBeLessThan((NODES * ENTRIES) / 2);
   expect(nodes.map(({ appliedIndex }) => Number(appliedIndex))).toEqual(nodes.map(() => 0));
 });

@@ -5,7 +5,7 @@ import { nodeId } from "../../src/model/types";
 
 const LEADER = nodeId(2);
 
-/** An outbox and the numbers of the messages that left it. */
+/** An outbox that records the numbers of the messages it sends. */
 function sending(heldMessagesMax = defaultLimits.heldMessagesMax) {
   const sent: number[] = [];
   const send = (_: unknown, [number = -1]: Uint8Array) => sent.push(number) > 0;

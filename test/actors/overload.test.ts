@@ -1,4 +1,4 @@
-/** Nodes that have more to write than they take: who waits, who is told so, and when. */
+/** Queueing and rejection of writes on overloaded nodes. */
 
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
@@ -11,7 +11,7 @@ import { ledWithMuteDisks } from "./mute-disks";
 
 type End = CommandResult | RequestError | "refused" | "lost";
 
-/** Three nodes that take two writes each, and let others wait for 500 ms; no disk ever syncs. */
+/** Three nodes with two write slots each, a 500 ms admission wait, and disks that never sync. */
 function crowded() {
   const limits = { ...defaultLimits, proposalsMax: 2, admissionWaitMsMax: 500 };
   const { cluster, follower, leader } = ledWithMuteDisks("overload", { limits });

@@ -1,4 +1,4 @@
-/** What a node tells people of how it reaches the others. */
+/** Diagnostics about peer reachability. */
 import { expect, test } from "bun:test";
 import { simulate } from "../../src/simulation";
 import { executed } from "../simulation/awaited";

@@ -12,7 +12,7 @@ import { VirtualClock } from "../../src/simulation/virtual-clock";
 
 const LEADER = nodeId(2);
 
-/** Requests of one life, the ids they were sent under, and how they ended. */
+/** The peer requests of one process, with their ids and results. */
 function asking(life: number) {
   const virtual = new VirtualClock(new Seeded("requests"));
   const clock = virtual.clockOf(new Life(() => {}), () => 0);

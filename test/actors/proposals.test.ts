@@ -87,7 +87,7 @@ describe("writes on a leader", () => {
     world.route = LEADER;
     proposals.onEntryApplied(logIndex(1), term(2), resultAt(1, term(2)));
     proposals.onEntryApplied(logIndex(2), term(2), resultAt(2, term(2)));
-    // Whoever forwarded it asks the next leader.
+    // The forwarding node retries on the next leader.
     expect(ends).toEqual(["no_leader, not_applied"]);
     world.clock.advance(defaultLimits.retryDelayMs);
     expect(world.asked).toMatchObject([{ to: LEADER, request: { command: new Uint8Array([1]) } }]);
@@ -134,7 +134,7 @@ describe("writes on a leader", () => {
     refuseOffers();
     submit();
     submit({ origin: "peer" });
-    // Whoever declines leads no more: the machine has told so by the next turn.
+    // A machine that declines is no longer leader, which it reports by the next turn.
     world.clock.defer(() => {
       world.route = LEADER;
     });
@@ -194,7 +194,7 @@ describe("pending writes", () => {
     world.route = "here";
     submit();
     world.clock.settle();
-    // It hangs up, or what it says is no write.
+    // The client disconnects, or its request is not a write.
     proposals.admission.acquire(0, 5000, () => {});
     submit();
     proposals.onEntryApplied(logIndex(1), TERM, resultAt(1));

@@ -39,7 +39,7 @@ test("a failing effect stops the node, and later effects do not run", () => {
     onFailure: (error) => failures.push(error),
   });
   host.start();
-  // Whoever causes the step hears nothing of it: a link, say, would be closed for it.
+  // The error must not reach the caller, which might blame and close a link.
   clock.advance(10_000);
   host.step({ type: "client.proposed", commands: [] });
   expect(effects).toEqual(["send"]);

@@ -6,7 +6,7 @@ import { LEADER, OTHER, told, waitingWorld } from "./waiting-world";
 
 const TICK_MS = 10;
 
-/** Reads of a node, the rounds its own machine was asked for, and how each read ended. */
+/** A read queue that records the rounds it requests and the result of each read. */
 function reading(limits: Partial<NodeLimits> = {}) {
   const { world, parts } = waitingWorld(limits);
   const rounds: number[] = [];
@@ -23,7 +23,7 @@ function reading(limits: Partial<NodeLimits> = {}) {
     copy.appliedIndex = logIndex(index);
     reads.onApplied();
   };
-  /** The leader's answer to the round that is under way. */
+  /** Delivers the leader's response to the round in flight. */
   const confirm = (index: number) => world.answer({ type: "readIndex", index: logIndex(index) });
   return { world, reads, rounds, ends, ask, apply, confirm };
 }
@@ -163,7 +163,7 @@ describe("reads on a follower", () => {
     reads.onRoleChanged();
     world.clock.settle();
     expect(world.asked.map(({ to }) => to)).toEqual([LEADER, OTHER]);
-    // The old one's answer belongs to a round that was given up.
+    // The old leader's response belongs to an abandoned round.
     world.requests.onAnswer(LEADER, toOld?.id ?? 0, { type: "readIndex", index: logIndex(1) });
     expect(ends).toEqual([]);
     confirm(9);

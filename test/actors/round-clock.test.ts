@@ -1,4 +1,4 @@
-/** How old a copy is: what a leader measures, and what its followers may believe. */
+/** Staleness bounds on leaders and followers. */
 import { describe, expect, test } from "bun:test";
 import { RoundClock } from "../../src/actors/requests/round-clock";
 import { logIndex } from "../../src/model/types";
@@ -12,10 +12,10 @@ function started() {
   return {
     rounds,
     pass: (ms: number) => virtual.step(virtual.nowMs + ms),
-    /** A leader says that `ageMs` ago `commitIndex` was all; we have applied `applied`. */
+    /** The leader confirmed `commitIndex` `ageMs` ago, and this node has applied `applied`. */
     told: (ageMs: number | null, commitIndex: number, applied: number) =>
       rounds.onTold(ageMs, logIndex(commitIndex), logIndex(applied)),
-    /** A quorum has answered; we have committed, and applied, so much. */
+    /** A quorum acknowledged the round, at the given commit and applied indexes. */
     confirm: (round: number, commitIndex = 0, applied = commitIndex) =>
       rounds.onConfirmed(round, logIndex(commitIndex), logIndex(applied)),
     staleness: (applied: number) => rounds.stalenessMs(logIndex(applied)),
@@ -76,7 +76,7 @@ describe("staleness on a leader", () => {
     pass(50);
     rounds.onLeading();
     expect(rounds.confirmedAgeMs()).toBeNull();
-    // A round of the term before: nobody knows its answer now.
+    // Rounds of the previous term are discarded.
     confirm(2);
     expect(rounds.confirmedAgeMs()).toBeNull();
     expect(staleness(0)).toBe(50);
@@ -154,7 +154,7 @@ describe("staleness on a follower", () => {
       told(0, word, 0);
       pass(10);
     }
-    // The 63rd is 380 ms old; behind it only the last one was kept.
+    // The 63rd confirmation is 380 ms old. Of the later ones, only the last was kept.
     expect(staleness(63)).toBe(380);
     expect(staleness(99)).toBe(380);
     expect(staleness(100)).toBe(10);

@@ -13,7 +13,7 @@ import type { SimulatedNode } from "../../src/simulation/node";
 import { toCommand } from "../../src/simulation/write-call";
 import { memoryOf } from "../store/kv/memory-of";
 
-/** Members by id, each with a hash for some entries: `{ 1: "aab" }` is two and one of the first. */
+/** State hashes by member. `{ 1: "aab" }` gives member 1 the hashes a, a and b. */
 const marksOf = (members: Readonly<Record<number, string>>) =>
   new Map(
     Object.entries(members).map(([id, hashes]) => [
@@ -24,7 +24,7 @@ const marksOf = (members: Readonly<Record<number, string>>) =>
 
 const voters = (count: number): NodeId[] => Array.from({ length: count }, (_, i) => nodeId(i + 1));
 
-/** In words, the last comparison. */
+/** Describes the last comparison. */
 const lastOf = (members: Readonly<Record<number, string>>, votersCount: number) => {
   const last = compareStates(marksOf(members), voters(votersCount)).at(-1);
   return last === undefined ? null : describeComparison(last);
@@ -69,7 +69,7 @@ const setTo = (text: string): Command =>
 const wrong = (entry: LogEntry): LogEntry =>
   encodeEntry({ kind: "command", command: encodeCommand(setTo("wrong")) }, entry);
 
-/** A cluster in which some nodes apply the command of one entry wrongly in their first life. */
+/** A cluster in which some nodes apply one entry incorrectly until they restart. */
 function clusterWith(nodes: number, wrongNodes: readonly number[]) {
   const lines: string[] = [];
   let isOver = false;

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { simulate } from "../../src/simulation";
 import { trusted } from "../../src/simulation/asked";
 
-/** A follower that has been stopped, and the timers that it has set and not seen fire. */
+/** A stopped follower and its pending timers. */
 function stoppedFollower() {
   const timersOf = new Map();
   const sim = simulate({

@@ -3,7 +3,7 @@ import { SyncWatch, type SyncWatchOptions } from "../../src/actors/health/sync-w
 import { defaultLimits } from "../../src/actors/limits";
 import { StillClock } from "../still-clock";
 
-/** A disk that is watched, and the lines that were told of it. */
+/** A monitored disk and its log lines. */
 function watching(change: Partial<SyncWatchOptions["limits"]> = {}) {
   const clock = new StillClock();
   const told: string[] = [];
@@ -13,7 +13,7 @@ function watching(change: Partial<SyncWatchOptions["limits"]> = {}) {
     limits,
     logger: (level, message) => told.push(`${level}: ${message}`),
   });
-  /** So many syncs, far enough from each other that each is a sample. */
+  /** Runs syncs far enough apart that each is sampled. */
   const sync = (count: number, ms: number) => {
     for (let done = 0; done < count; done += 1) {
       const ended = watch.began();
@@ -64,7 +64,7 @@ describe("slow disk detection", () => {
     const { clock, told, watch } = watching({ slowSyncsToTell: 1 });
     for (let turn = 0; turn < 100; turn += 1) {
       const ended = watch.began();
-      // The timer is due by the end of this turn; in the next one the completion is there.
+      // The timer fires in this turn, and the completion arrives in the next.
       clock.defer(() => clock.defer(ended));
       clock.advance(200);
     }

@@ -1,4 +1,4 @@
-/** What is told of a transfer of leadership, and what becomes of it afterwards. */
+/** The reported and actual outcomes of leadership transfers. */
 import { describe, expect, test } from "bun:test";
 import type { RequestError } from "../../src/model/errors";
 import { simulate } from "../../src/simulation";

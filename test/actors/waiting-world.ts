@@ -10,14 +10,14 @@ import { StillClock } from "../still-clock";
 export const LEADER = nodeId(2);
 export const OTHER = nodeId(3);
 
-/** A request that has left this node. */
+/** A request sent to a peer. */
 interface Asked {
   readonly to: NodeId;
   readonly id: number;
   readonly request: PeerRequest;
 }
 
-/** What waiting rooms stand in: time, links, and a route that the test chooses. */
+/** The environment of a request queue: a clock, links, and a route that the test controls. */
 export function waitingWorld(limits: Partial<NodeLimits> = {}) {
   const clock = new StillClock();
   const deadlines = new Deadlines(clock);
@@ -42,7 +42,7 @@ export function waitingWorld(limits: Partial<NodeLimits> = {}) {
         },
       },
     }),
-    /** Answers what was asked last. */
+    /** Responds to the last request. */
     answer(answer: PeerAnswer): void {
       const last = asked.at(-1);
       if (last) world.requests.onAnswer(last.to, last.id, answer);
@@ -59,6 +59,6 @@ export function waitingWorld(limits: Partial<NodeLimits> = {}) {
   return { world, parts };
 }
 
-/** How a caller was told its end, in a word. */
+/** Summarizes a result or error as a short string. */
 export const told = <Result>(end: Result | RequestError): Result | string =>
   end instanceof RequestError ? `${end.code}, ${end.facts.outcome}` : end;

@@ -14,14 +14,14 @@ export const resultAt = (index: number, inTerm = TERM): CommandResult => ({
   index: logIndex(index),
 });
 
-/** Writes of a node, what it was asked to append or forward, and how each write ended. */
+/** A write queue that records what it appends or forwards, and the result of each write. */
 export function writing(limits: Partial<NodeLimits> = {}) {
   const { world, parts } = waitingWorld(limits);
   const offered: number[][] = [];
   const ends: (CommandResult | string)[] = [];
   const batch = { isUnderWay: false };
   const disk = { refusal: null as RequestError | null };
-  /** What the machine does with what it is offered. */
+  /** How the fake machine handles a proposed batch. */
   let decide: (count: number) => void = () => {};
   const proposals = new Proposals({
     ...parts,

@@ -1,7 +1,6 @@
 /**
- * Beyond the paper: a founder that holds nothing but what it was founded with. It may be one that
- * lost its disk, and a majority of such would found the cluster anew, with all that was committed
- * gone.
+ * An extension of the paper: a founding member with only its initial state may have lost its disk.
+ * A majority of such members could start the cluster over and lose all committed entries.
  */
 import { describe, expect, test } from "bun:test";
 import { shapeBehind } from "../../src/machines/raft/log-shape";
@@ -33,7 +32,7 @@ describe("a founding member with an empty log", () => {
     return node;
   };
 
-  /** It knows no voter's disk. */
+  /** The candidate has no disk bindings. */
   const asksBoth = (message: OutgoingRaftMessage): RaftEffect[] =>
     [2, 3].map((to) => ({ type: "send", to: nodeId(to), message }));
 
@@ -85,7 +84,7 @@ describe("a founding member with an empty log", () => {
     });
   });
 
-  test("does not count its own vote if a peer with a newer log connects during the election", () => {
+  test("does not count its own vote after a peer with a newer log connects", () => {
     const node = new MachineDriver({ voters: unbound });
     campaign(node);
     node.persisted(1, 1);

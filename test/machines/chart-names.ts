@@ -4,7 +4,7 @@ import { actionsIn, statesOf } from "./chart";
 
 const listed = (value: unknown): unknown[] => (Array.isArray(value) ? value : [value ?? []].flat());
 
-/** The guards that a composed guard asks; a plain one asks none. */
+/** Returns the operands of a composed guard, or none for a plain guard. */
 const askedBy = (guard: unknown): readonly unknown[] => {
   const { guards } = (guard ?? {}) as { readonly guards?: readonly unknown[] };
   return (guards ?? []).flatMap((inner) =>
@@ -29,7 +29,7 @@ export const unknownActors = (machine: AnyStateMachine): readonly string[] =>
       .map(({ id, src }) => `${node.id}: ${id} is an unknown ${src}`),
   );
 
-/** Implementations that nothing in the chart speaks of. */
+/** Returns implementations that the chart never references. */
 export function unusedNames(machine: AnyStateMachine): readonly string[] {
   const { actions, guards, delays } = machine.implementations;
   const used = { action: new Set<unknown>(), guard: new Set<unknown>(), delay: new Set<unknown>() };

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { createMachine } from "xstate";
 import { unhandledEvents, unknownNames } from "./chart";
 
-/** One mistake of every kind that XState itself keeps silent about. */
+/** Contains one of each mistake that XState does not report. */
 const careless = createMachine(
   {
     id: "careless",

@@ -14,7 +14,7 @@ export const eventsOf = ({ root }: AnyStateMachine): readonly string[] => [
 /** The names in an `entry`, `exit` or `actions`. */
 export const actionsIn = (value: unknown): readonly unknown[] => [value ?? []].flat();
 
-/** Everything in `machine`'s own configuration that is not a name it has an implementation for. */
+/** Returns references in the machine's configuration that have no named implementation. */
 export function unknownNames(machine: AnyStateMachine): readonly string[] {
   const { actions, guards, delays } = machine.implementations;
   const problems: string[] = [];
@@ -44,8 +44,8 @@ export function unknownNames(machine: AnyStateMachine): readonly string[] {
 }
 
 /**
- * State × event pairs of the leaves that nothing in the chart speaks of. Final states excepted. Of
- * regions side by side it is enough that one speaks of the event, wherever it is.
+ * Returns the pairs of non-final leaf state and event that the chart does not handle. In a parallel
+ * state, one region that handles the event in all its states is enough.
  */
 export function unhandledEvents(
   machine: AnyStateMachine,

@@ -1,4 +1,4 @@
-/** Drives one compaction machine by hand: each deed gives back what the host was asked for. */
+/** Drives a snapshot machine manually. Each method returns the emitted effects. */
 import { expect } from "bun:test";
 import { compactionMachine } from "../../src/machines/snapshots/compaction.machine";
 import type {
@@ -23,7 +23,7 @@ export const settings: CompactionInput = {
 type Begun = Extract<CompactionEffect, { type: "beginSnapshot" }>;
 type TakenAbout = Partial<Omit<TakenSnapshot, "index">>;
 
-/** A small one, not compressed, unless told otherwise. */
+/** A small, uncompressed snapshot by default. */
 export const taken = (index: number, about: TakenAbout = {}): TakenSnapshot => ({
   index: logIndex(index),
   bytes: 100,
@@ -49,12 +49,12 @@ export function start(input: Partial<CompactionInput> = {}) {
       return machine.state;
     },
     send,
-    /** How it was asked for a snapshot the last time. */
+    /** The last `beginSnapshot` effect. */
     get asked() {
       if (!asked) throw new Error("no snapshot was asked for");
       return asked;
     },
-    /** `lastIndex`: where the log ends; all of it is applied unless told otherwise. */
+    /** `lastIndex` is the end of the log. By default, all entries are applied. */
     apply: (appliedIndex: number, logBytes = 0, lastIndex = appliedIndex) =>
       send({
         type: "applied",
@@ -76,7 +76,7 @@ export function start(input: Partial<CompactionInput> = {}) {
 }
 export type Compaction = ReturnType<typeof start>;
 
-/** From the first slice to the cut log. */
+/** Runs a snapshot from its first slice to the log truncation. */
 export function finish(compaction: Compaction, index: number, about: TakenAbout = {}): void {
   compaction.written();
   compaction.sync();
@@ -85,7 +85,7 @@ export function finish(compaction: Compaction, index: number, about: TakenAbout 
   expect(compaction.state).toBe("idle");
 }
 
-/** On its way, and not published yet. */
+/** States in which a snapshot is in progress but not published. */
 export const onTheWay: readonly (readonly [string, () => Compaction])[] = [
   ["snapshotting", () => begun()],
   ["publishing, syncing", () => after(begun(), (one) => one.written())],

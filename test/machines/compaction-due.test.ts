@@ -1,4 +1,4 @@
-/** When a node's next snapshot is due: by entries, by bytes of log, by time. */
+/** Snapshot triggers: applied entries, log bytes and time. */
 import { describe, expect, test } from "bun:test";
 import {
   dueBytes,
@@ -27,7 +27,7 @@ describe("snapshot scheduling", () => {
       expect(spacing).toBeLessThan(parts * 2);
     }
     const compaction = start();
-    // The first is due as asked for, however many keys came in.
+    // The first snapshot uses the configured spacing, regardless of the key count.
     compaction.apply(100);
     finish(compaction, 100, { parts: 150 });
     expect(compaction.apply(199)).toEqual([]);
@@ -35,7 +35,7 @@ describe("snapshot scheduling", () => {
     finish(compaction, 200, { parts: 150 });
     expect(compaction.apply(399)).toEqual([]);
     expect(compaction.apply(400)).toEqual([...begins]);
-    // It is as it was once the state is small again.
+    // The spacing returns to the configured value when the state shrinks.
     finish(compaction, 400, { parts: 9 });
     expect(compaction.apply(500)).toEqual([...begins]);
   });
@@ -54,14 +54,14 @@ describe("snapshot scheduling", () => {
             index = dueIndexAfter(logIndex(index), spacing, { rank, of: 3 });
             parts = Math.min(index, keys);
             written += parts;
-            // Nodes keep apart.
+            // Nodes stay staggered.
             expect(index % spacing).toBe(Math.floor((rank * spacing) / 3));
           }
           return written;
         };
         expect(takeUpTo(keys) / index).toBeLessThanOrEqual(2);
         const filledIndex = index;
-        // The last wait may be half as long, as a node finds its place.
+        // The last interval may be halved while a node moves to its offset.
         const written = takeUpTo(filledIndex + entries) - keys / 2;
         expect(written / (index - filledIndex)).toBeLessThanOrEqual(1);
       }
@@ -88,7 +88,7 @@ describe("snapshot scheduling", () => {
       const distance = dueIndexAfter(logIndex(last), spacing, phase) - last;
       expect(distance).toBeGreaterThanOrEqual(Math.max(1, spacing / 2));
       expect(distance).toBeLessThan(Math.max(2, 1.5 * spacing));
-      // From then on it keeps its place.
+      // The offset is stable from then on.
       const due = last + distance;
       expect(dueIndexAfter(logIndex(due), spacing, phase) - due).toBe(spacing);
     }
@@ -108,7 +108,7 @@ describe("snapshot scheduling", () => {
     expect(compaction.apply(2, 1_000)).toEqual([...begins]);
     compaction.apply(3, 1_100);
     finish(compaction, 2, { bytes: 500 });
-    // Counted from where it began.
+    // Bytes are counted from the start of the last snapshot.
     expect(compaction.apply(4, 2_124)).toEqual([]);
     expect(compaction.apply(5, 2_125)).toEqual([...begins]);
   });
@@ -134,11 +134,11 @@ describe("snapshot scheduling", () => {
     const live = 1_000_000;
     for (let bytes = 0; bytes <= live; bytes += live / 10) {
       const snapshots = 3 * bytes;
-      // The last of the three is written while the third stretch of log is.
+      // The third snapshot is written while the third log range grows.
       const log = 3 * dueBytes(0, { bytes, stateBytes: live });
       expect(snapshots + log).toBeLessThanOrEqual(3.75 * live);
     }
-    // Of tiny values a file is longer than they are.
+    // With very small values, the file is larger than the data.
     expect(dueBytes(0, { bytes: 400, stateBytes: 100 })).toBe(100);
   });
 
@@ -147,7 +147,7 @@ describe("snapshot scheduling", () => {
     const restarted = start({ lastSnapshot, recoveredLogBytes: 1_000 });
     expect(restarted.apply(8, 99)).toEqual([]);
     expect(restarted.apply(9, 100)).toEqual([...begins]);
-    // It is the node's own place among the others, if it is later than the one by rank.
+    // The recovered log size replaces the rank offset if it is larger.
     const phase = { rank: 1, of: 2 };
     const early = start({ lastSnapshot, phase, recoveredLogBytes: 549 });
     expect(early.apply(8, 549)).toEqual([]);
@@ -165,7 +165,7 @@ describe("snapshot scheduling", () => {
     compaction.apply(2, 1_700);
     finish(compaction, 1, { bytes: 400 });
     expect(compaction.apply(3, 2_100, 5)).toEqual(["rollLog"]);
-    // What is logged until the cut is one with the log that turned counts, too.
+    // Bytes logged between the segment roll and the capture count too.
     expect(compaction.apply(5, 2_600, 8)).toEqual(["beginSnapshot", "writeSnapshot"]);
     expect(compaction.asked.logBytesMax).toBe(2_100 + 825);
     expect(compaction.asked.last).toEqual(taken(1, { bytes: 400 }));
@@ -184,19 +184,19 @@ describe("snapshot scheduling", () => {
       for (let index = 1; index <= 20_000; index++) {
         const entry = 1 + seeded.below(20);
         logged += entry;
-        // It grows at first, and then values take the place of others.
+        // The state grows at first, and then values are overwritten.
         if (index < 5_000) state += entry;
         if (compaction.apply(index, logged).includes("beginSnapshot")) {
           kept.push({ at: logged, bytes: Math.floor(state * share), stateBytes: state });
         }
         const files = kept.reduce((sum, { bytes }) => sum + bytes, 0);
         const directory = files + logged - (kept[0]?.at ?? 0);
-        // An entry is logged before anybody can do anything about it: as one ends, and one begins.
+        // Allow one extra entry at the end of a snapshot and one at the start of the next.
         expect(directory).toBeLessThanOrEqual(3.75 * state + 3 * (minimum + 2 * 20));
         if (index > 5_000) fullest = Math.max(fullest, directory / (3.75 * state + 3 * minimum));
         const last = kept.at(-1);
         if (compaction.state === "idle" || !last) continue;
-        // Written as late as it may be, and its sync takes what is left.
+        // Writing finishes as late as allowed, and the sync uses the rest of the budget.
         if (logged < last.at + ((compaction.asked.logBytesMax - last.at) * 4) / 3) continue;
         finish(compaction, index, last);
         if (kept.length > 2) kept.shift();
@@ -228,7 +228,7 @@ describe("snapshot scheduling", () => {
     compaction.apply(2);
     expect(compaction.elapse(59_999)).toEqual([]);
     expect(compaction.elapse(1)).toEqual([...begins]);
-    // With nothing to do it keeps its pace as well.
+    // An idle node keeps its schedule too.
     const idle = start({ phase: { rank: 1, of: 2 } });
     idle.elapse(45_000);
     idle.apply(1);

@@ -1,4 +1,4 @@
-/** When a node takes snapshots: each event in each state, and all it asks its host for. */
+/** The snapshot machine's transitions and effects. */
 import { describe, expect, test } from "bun:test";
 import { createActor } from "xstate";
 import { compactionMachine } from "../../src/machines/snapshots/compaction.machine";
@@ -28,7 +28,7 @@ describe("the snapshot life cycle", () => {
     expect(compaction.state).toEqual({ publishing: "syncing" });
     expect(compaction.sync()).toEqual(["publishSnapshot"]);
     expect(compaction.state).toEqual({ publishing: "naming" });
-    // The log grows on, and tells so.
+    // The log keeps growing.
     expect(compaction.sync()).toEqual([]);
     expect(compaction.publish(100)).toEqual([]);
     expect(compaction.state).toBe("truncating");
@@ -57,7 +57,7 @@ describe("the snapshot life cycle", () => {
     compaction.sync();
     compaction.apply(230);
     compaction.publish(100);
-    // It is late already: the next begins at once.
+    // The next snapshot is overdue and starts immediately.
     expect(compaction.cut()).toEqual(["finished published", ...begins]);
   });
 });
@@ -99,7 +99,7 @@ describe("installing the leader's snapshot", () => {
       "finished abandoned",
     ]);
     expect(compaction.state).toBe("idle");
-    // From there on the next one is counted.
+    // The next snapshot is scheduled from the installed one.
     expect(compaction.apply(599)).toEqual([]);
     expect(compaction.apply(600)).toEqual([...begins]);
   });

@@ -20,7 +20,7 @@ const t = defaultConnectionTimings;
 
 const start = () => runMachine(connectionMachine, { seed: 1, timings: defaultConnectionTimings });
 
-/** Through the greeting; its effects are taken. */
+/** Completes the handshake and discards its effects. */
 function opened() {
   const connection = start();
   connection.send({ type: "stream.opened" }, accepted);
@@ -77,7 +77,7 @@ describe("connecting", () => {
 });
 
 describe("reconnect backoff", () => {
-  /** Waits of `count` failures in a row. */
+  /** Returns the delays after `count` consecutive failures. */
   function waits(connection: ReturnType<typeof start>, count: number): number[] {
     return Array.from({ length: count }, () => {
       connection.send(closed);

@@ -1,4 +1,4 @@
-/** The log's shape against the obvious: an array of terms and sizes. */
+/** Compares `LogShape` with a simple model: an array of terms and sizes. */
 import { describe, expect, test } from "bun:test";
 import {
   bytesBetween,
@@ -37,7 +37,7 @@ class NaiveLog {
   }
 }
 
-/** A size mark may lie this far before the index asked for, with one entry on top. */
+/** Maximum size error: one mark spacing plus one entry. */
 const slackOf = (largestEntry: number) => SIZE_MARK_SPACING_BYTES + largestEntry;
 
 function expectSame(shape: LogShape, naive: NaiveLog): void {
@@ -72,7 +72,7 @@ function expectSizes(shape: LogShape, naive: NaiveLog, { below }: SeededRandom):
     const reached = lastIndexWithin(shape, logIndex(first), bytesMax) as number;
     expect(reached).toBeGreaterThanOrEqual(first);
     expect(reached).toBeLessThanOrEqual(length);
-    // At least one entry; beyond that never more than the limit by a mark's spacing.
+    // A batch has at least one entry, and otherwise exceeds the limit by at most one spacing.
     if (reached > first) {
       expect(naive.bytesBetween(first, reached)).toBeLessThanOrEqual(bytesMax + slack);
     }

@@ -1,6 +1,6 @@
 /**
- * Drives one Raft machine by hand: tell it an event, get back the state it is in and every effect
- * that left it. Time is virtual and stands still between steps.
+ * Drives one Raft machine manually. Each event returns the resulting state and effects. Time is
+ * virtual and does not advance between steps.
  */
 import {
   type Actor,
@@ -44,7 +44,7 @@ import {
 
 export interface NodeFacts {
   readonly id: number;
-  /** The one that its id is bound to, unless told otherwise. */
+  /** Defaults to the disk that its id is bound to. */
   readonly diskId: DiskId;
   readonly voters: Configuration;
   readonly log: LogShape;
@@ -52,14 +52,14 @@ export interface NodeFacts {
   readonly commitIndex: number;
   readonly forgotten: Forgotten | null;
   readonly snapshot: SnapshotInfo | null;
-  /** The founding one, with all voters, unless told otherwise. */
+  /** Defaults to the initial configuration with all voters. */
   readonly configurations: readonly ConfigurationEntry[];
   readonly window: WindowLimits;
   readonly peerAddress: string | null;
   readonly seed: string;
-  /** The chart, perhaps with other rules in it. */
+  /** The machine, possibly with overridden rules. */
   readonly machine: typeof raftMachine;
-  /** Sees what XState does. */
+  /** An XState inspector. */
   readonly inspect: (event: InspectionEvent) => void;
 }
 
@@ -67,13 +67,13 @@ interface Greeting {
   readonly disk?: DiskId;
   readonly last?: At;
   readonly life?: number;
-  /** Where it says that it is. */
+  /** The advertised peer address. */
   readonly address?: string | null;
 }
 
-/** What one event led to. */
+/** The result of one event. */
 export interface Step {
-  /** The role and what is inside it: `follower.leased`, `candidate`, `leader.serving`. */
+  /** The state path, such as `follower.leased`, `candidate` or `leader.serving`. */
   readonly state: string;
   readonly effects: readonly RaftEffect[];
 }
@@ -82,14 +82,14 @@ export const timing: RaftTiming = { electionTimeoutMs: 1_000, heartbeatIntervalM
 
 export class MachineDriver {
   readonly id: number;
-  /** What the start itself led to. */
+  /** The result of starting the machine. */
   readonly began: Step;
   readonly #clock = new StillClock();
   readonly #actor: Actor<typeof raftMachine>;
   #effects: RaftEffect[] = [];
   #failure: unknown = null;
 
-  /** Node 1 of three, blank, unless told otherwise. */
+  /** Defaults to node 1 of three, with an empty log. */
   constructor(facts: Partial<NodeFacts> = {}) {
     const { voters = votersUpTo(3), seed = "driver" } = facts;
     this.id = facts.id ?? 1;
@@ -136,7 +136,7 @@ export class MachineDriver {
     return [...(this.context.leadership?.progress.keys() ?? [])];
   }
 
-  /** One event. Throws what the machine threw. */
+  /** Sends one event, and rethrows any error from the machine. */
   hear(event: RaftEvent): Step {
     this.#actor.send(event);
     return this.#step();
@@ -156,29 +156,29 @@ export class MachineDriver {
     });
   }
 
-  /** The next timer fires. */
+  /** Fires the next timer. */
   timeOut(): Step {
     if (!this.#clock.fireNext()) throw new Error("no timer is set");
     return this.#step();
   }
 
-  /** `ms` go by, with every timer that is due in them. */
+  /** Advances time by `ms`, firing all due timers. */
   elapse(ms: number): Step {
     this.#clock.advance(ms);
     return this.#step();
   }
 
-  /** The disk says: this hard state is durable. */
+  /** Reports that this hard state is durable. */
   persisted(currentTerm: number, votedFor: number | null = null): Step {
     return this.hear({ type: "hardState.durable", hardState: hardState(currentTerm, votedFor) });
   }
 
-  /** The disk says: the log is durable up to `lastIndex`. */
+  /** Reports that the log is durable up to `lastIndex`. */
   written(lastIndex: number, generation = this.context.generation): Step {
     return this.hear({ type: "log.durable", lastIndex: logIndex(lastIndex), generation });
   }
 
-  /** A peer greets us; `last` is where its log ends. */
+  /** Reports a peer's handshake. `last` is the peer's last entry. */
   meet(
     peer: number,
     { disk = diskOf(peer), last = [0, 0], life = 1, address = null }: Greeting = {},
@@ -231,7 +231,7 @@ const supporters = (node: MachineDriver): readonly number[] => {
   return peers.slice(0, Math.floor(voters.length / 2));
 };
 
-/** A follower on to candidate: a majority would vote for it. */
+/** Makes a follower a candidate by granting it a majority of pre-votes. */
 export function campaign(node: MachineDriver): Step {
   const asked = node.context.currentTerm + 1;
   let step = preCampaign(node);
@@ -239,7 +239,7 @@ export function campaign(node: MachineDriver): Step {
   return step;
 }
 
-/** A follower on to leader: its vote is durable and a majority gives it theirs. */
+/** Makes a follower leader by persisting its own vote and granting it a majority. */
 export function elect(node: MachineDriver): Step {
   let step = campaign(node);
   const { currentTerm } = node.context;

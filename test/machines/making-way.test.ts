@@ -1,4 +1,4 @@
-/** A leader whose own disk is full, and voters that have room (Thesis §3.10). */
+/** Leadership transfer away from a full disk (Thesis §3.10). */
 
 import { describe, expect, test } from "bun:test";
 import { quorumHasRoom } from "../../src/machines/raft/context";
@@ -31,14 +31,14 @@ const asked = (to: number | null) => ({
 });
 const CHECK_MS = timing.electionTimeoutMs;
 
-/** TimeoutNow, among all else that a step may send. */
+/** Selects the TimeoutNow messages of a step. */
 const handedTo = (effects: readonly { readonly type: string }[]) =>
   effects.flatMap((effect) => {
     const sent = effect as { to?: number; message?: { readonly type: string } };
     return sent.message?.type === "TimeoutNow" ? [sent.to] : [];
   });
 
-/** Node 1 leads term 4 of so many, whose logs are all whole; `silent` have not answered it. */
+/** Node 1 leads term 4 and all logs are complete. The peers in `silent` have not replied. */
 function leader({ of = 3, silent = [] }: { of?: number; silent?: readonly number[] } = {}) {
   const voters = votersUpTo(of);
   const node = new MachineDriver({ voters, hardState: hardState(3), log: logOf(1, 2, 3) });
@@ -49,7 +49,7 @@ function leader({ of = 3, silent = [] }: { of?: number; silent?: readonly number
   return node;
 }
 
-/** Every peer answers, but those who are silent. */
+/** Sends a reply from every peer that is not silent. */
 function answer(node: MachineDriver, of = 3, silent: readonly number[] = []) {
   const { currentTerm: term, log } = node.context;
   for (let peer = 2; peer <= of; peer++) {
@@ -57,7 +57,7 @@ function answer(node: MachineDriver, of = 3, silent: readonly number[] = []) {
   }
 }
 
-/** One check of the quorum goes by, before which all but the silent were heard. */
+/** Runs one quorum check after replies from all peers that are not silent. */
 function check(node: MachineDriver, of = 3, silent: readonly number[] = []) {
   answer(node, of, silent);
   return node.elapse(CHECK_MS);
@@ -165,7 +165,7 @@ describe("a leader whose own disk is full", () => {
 });
 
 describe("a failed full-disk transfer", () => {
-  /** Waits in vain until the transfer is given up, and leads the next term. */
+  /** Lets the transfer time out and wins the next term. */
   function giveUp(node: MachineDriver) {
     answer(node);
     expect(node.elapse(CHECK_MS).state).toBe("candidate");
@@ -175,14 +175,14 @@ describe("a failed full-disk transfer", () => {
     node.written(node.context.log.lastIndex);
     answer(node);
   }
-  /** Handed over in vain to node 2, and serves again. */
+  /** A leader that is serving again after a failed transfer to node 2. */
   function inVain() {
     const node = leader();
     node.hear(filled(1));
     giveUp(node);
     return node;
   }
-  /** From its next term as leader until it tries again. */
+  /** Runs from the re-election until the next transfer attempt. */
   const checksUntilNext = (node: MachineDriver) => {
     let checks = 1;
     while (check(node).state === "leader.serving" && checks < 100) checks++;
@@ -267,7 +267,7 @@ describe("a full disk", () => {
 describe("a follower whose disk is full", () => {
   const follower = () =>
     new MachineDriver({ hardState: hardState(3), log: logOf(1, 2, 3), seed: "full" });
-  /** How long it waits, after the leader's last word, until it asks for an election. */
+  /** Returns the time from the leader's last message to the pre-vote. */
   const waitedMs = (node: MachineDriver) => {
     node.receive(2, appendEntries({ term: 3, prev: [3, 3] }));
     const beganMs = node.nowMs;

@@ -1,4 +1,4 @@
-/** Leaders that leave or hand over, and what they no longer change of their own accord. */
+/** Automatic membership changes stop while a leader is removed or transfers leadership. */
 import { expect, test } from "bun:test";
 import { nodeId } from "../../src/model/types";
 import { timing } from "./machine-driver";
@@ -9,7 +9,7 @@ test("a removed leader makes no automatic changes and transfers leadership", () 
   const node = leaderOf({ ...three, learners: [learner(4, { bound: false })] });
   node.meet(2);
   ask(node, removing(1), [1, 2, 3]);
-  node.meet(4); // waits: a change is under way
+  node.meet(4); // Not bound yet, because a change is pending.
   node.written(2);
   node.receive(2, accepted({ term: 1, match: 2 }));
   const { effects } = node.receive(3, accepted({ term: 1, match: 2 }));

@@ -1,4 +1,4 @@
-/** Words for tests of membership: clusters, wishes and what becomes of them. */
+/** Helpers for membership tests: clusters, change requests and their effects. */
 import { expect } from "bun:test";
 import type { ChangeRefusal } from "../../src/machines/raft/types";
 import {
@@ -43,7 +43,7 @@ export const moving = (id: number, peerAddress: string): MembershipChange => ({
   peerAddress,
 });
 
-/** Asks for a change while these are reachable. */
+/** Requests a change with the given members reachable. */
 export const ask = (node: MachineDriver, change: MembershipChange, reachable = [1, 2, 3, 4, 5]) =>
   node.hear({
     type: "member.changeRequested",
@@ -75,7 +75,7 @@ export function leaderOf(voters: Configuration, id = 1): MachineDriver {
   }
   return node;
 }
-/** One check of the quorum passes, with everyone heard. */
+/** Runs one quorum check after all peers have replied. */
 export function check(node: MachineDriver, match: Readonly<Record<number, number>>) {
   for (const [peer, index] of Object.entries(match)) {
     node.receive(Number(peer), accepted({ term: 1, match: index }));

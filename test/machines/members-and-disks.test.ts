@@ -1,6 +1,7 @@
 /**
- * Beyond the paper: a member is an id bound to the disk that remembers its promises. Whose votes
- * and answers count, whose messages are ignored, and what a node may do that does not count.
+ * An extension of the paper: each member id is bound to the disk that stores its votes and log.
+ * These tests cover which votes and replies count, which messages are ignored, and what an unbound
+ * node may do.
  */
 import { describe, expect, test } from "bun:test";
 import { becomeLeader } from "../../src/machines/raft/leadership";
@@ -29,7 +30,7 @@ import {
 
 const unbound = votersUpTo(3, () => false);
 const boundUpTo = (last: number) => votersUpTo(3, (id) => id <= last);
-/** Under this greeting a member comes back whose disk was replaced. */
+/** The identity of a member that returns with a replaced disk. */
 const wiped = { disk: diskId("replaced") };
 
 /** A follower of node 2 in term 1, whose log binds `bound` in its only entry, not yet committed. */
@@ -96,7 +97,7 @@ describe("a peer whose disk contradicts a committed binding", () => {
       const before = node.context;
       expect(node.receive(3, message, wiped)).toEqual({ state: "follower.awaiting", effects: [] });
       expect(node.context).toEqual(before);
-      // The member itself is heard.
+      // The member's bound disk is still accepted.
       const { state, effects } = node.receive(3, message);
       expect(state !== "follower.awaiting" || effects.length > 0).toBe(true);
     });
@@ -221,7 +222,7 @@ describe("the quorum check (Thesis §6.2)", () => {
 });
 
 describe("a voter that has not received its own binding yet", () => {
-  /** Knows that nodes 2 and 3 are bound, committed; of its own binding it knows nothing. */
+  /** Has committed bindings for nodes 2 and 3, but has not received its own. */
   const unaware = () => {
     const node = new MachineDriver({ id: 1, voters: unbound });
     const bound = votersUpTo(3, (id) => id > 1);

@@ -1,4 +1,4 @@
-/** Where a leader looks next after a rejection, in a whole log and in a compacted one. */
+/** The next index to probe after a rejection, in complete and compacted logs. */
 import { describe, expect, test } from "bun:test";
 import { compact, nextIndexToProbe, shapeBehind } from "../../src/machines/raft/log-shape";
 import { logIndex, term } from "../../src/model/types";

@@ -1,4 +1,4 @@
-/** What XState keeps silent about, and what a chart can forget: walked over Raft's own charts. */
+/** Checks the Raft charts for mistakes and omissions that XState does not report. */
 import { describe, expect, test } from "bun:test";
 import { type AnyStateMachine, and, createMachine, not } from "xstate";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
@@ -44,7 +44,7 @@ describe("the Raft chart", () => {
   });
 });
 
-/** One mistake of each kind that only these walks find. */
+/** Contains one of each mistake that only these checks find. */
 const careless = createMachine(
   {
     id: "careless",

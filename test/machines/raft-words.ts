@@ -1,4 +1,4 @@
-/** Short words for tests of the Raft machine: logs, messages and effects, in plain numbers. */
+/** Builders for logs, messages and effects in Raft machine tests. */
 import { append, emptyLogShape, type LogShape } from "../../src/machines/raft/log-shape";
 import type { RaftEffect } from "../../src/machines/raft/types";
 import type { OutgoingRaftMessage, RaftMessage } from "../../src/model/messages";
@@ -17,7 +17,7 @@ import {
   term,
 } from "../../src/model/types";
 
-/** The log with entries of one term behind its last one. */
+/** Appends entries of one term to a log. */
 export const appendRun = (
   shape: LogShape,
   run: { readonly term: Term; readonly byteLengths: readonly number[] },
@@ -30,13 +30,13 @@ export const appendRun = (
 /** Index and term of an entry, as in "the entry at 4, of term 2". */
 export type At = readonly [index: number, term: number];
 
-/** Units: bytes. What every entry of a test weighs. */
+/** The size of every test entry. */
 export const ENTRY_BYTES = 10;
 const RECORD = new Uint8Array(ENTRY_BYTES);
 
 export const diskOf = (id: number): DiskId => diskId(`disk-${id}`);
 
-/** Voters 1…`count`, each bound to its disk unless told otherwise. */
+/** Voters 1 to `count`, each bound to its disk by default. */
 export const votersUpTo = (count: number, isBound: (id: number) => boolean = () => true) =>
   foundedBy(
     Array.from({ length: count }, (_, at) => ({
@@ -78,7 +78,7 @@ export const entriesFrom = (firstIndex: number, ...terms: readonly number[]): Lo
   terms.map((of, offset) => entryAt([firstIndex + offset, of]));
 
 interface Candidacy {
-  /** By which the candidate knows the voter; none unless told otherwise. */
+  /** The voter's disk in the candidate's configuration. Defaults to none. */
   readonly voterDisk?: DiskId | null;
 }
 export const preVote = (of: number, last: At, { voterDisk = null }: Candidacy = {}) =>
@@ -135,7 +135,7 @@ export const appendEntries = (
   entries: facts.entries ?? [],
   confirmedAgeMs: null,
 });
-/** As a leader asks for it: the host fills in the entries of `range`. */
+/** An outgoing AppendEntries, before the host attaches the entries of `range`. */
 export const appendEntriesRange = (
   facts: AppendEntriesFacts & { readonly range?: readonly [first: number, last: number] },
 ): OutgoingRaftMessage => ({
@@ -174,7 +174,7 @@ export const rejected = (facts: {
   conflictIndex: logIndex(facts.conflict[0]),
 });
 
-/** The snapshot that stands for everything up to this entry; 100 bytes unless told otherwise. */
+/** A snapshot that ends at this entry. Its size defaults to 100 bytes. */
 export const snapshotAt = (
   [lastIndex, of]: At,
   { byteLength = 100, checksum = 7 } = {},
@@ -197,7 +197,7 @@ export const installSnapshot = (facts: ChunkFacts & { readonly size: number }): 
   ...chunkHeader(facts),
   bytes: new Uint8Array(facts.size).fill(1),
 });
-/** As a leader asks for it: the host fills in the bytes. */
+/** An outgoing InstallSnapshot, before the host attaches the bytes. */
 export const installSnapshotRange = (
   facts: ChunkFacts & { readonly size: number },
 ): OutgoingRaftMessage => ({ ...chunkHeader(facts), byteLength: facts.size });
@@ -242,7 +242,7 @@ export const persists = (currentTerm: number, votedFor: number | null = null): R
   type: "persistHardState",
   hardState: hardState(currentTerm, votedFor),
 });
-/** A candidate's message names the disk by which it knows the voter: that of `diskOf`. */
+/** Sets the voter's disk in a candidate's message to `diskOf(voter)`. */
 export const sends = (to: number, message: OutgoingRaftMessage | RaftMessage): RaftEffect => ({
   type: "send",
   to: nodeId(to),

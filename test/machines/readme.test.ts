@@ -1,4 +1,4 @@
-/** The machines' own page: its charts are the machines', its tables leave nothing out. */
+/** Checks that the README's charts are current and its tables complete. */
 import { describe, expect, test } from "bun:test";
 import { createMachine } from "xstate";
 import { readmePath, withCharts } from "../../scripts/chart";
@@ -67,7 +67,7 @@ describe("src/machines/README.md", () => {
   });
 });
 
-/** One of everything that a drawing must tell apart. */
+/** Contains one of each construct that the renderer distinguishes. */
 const sample = createMachine({
   id: "sample",
   initial: "box",

@@ -1,4 +1,4 @@
-/** What the tests of §7 share: a follower, a snapshot on its way to it, and its end. */
+/** Shared fixtures for the §7 tests: a follower that receives a snapshot. */
 import { expect } from "bun:test";
 import { type ConfigurationEntry, logIndex, type SnapshotInfo } from "../../src/model/types";
 import { MachineDriver, type NodeFacts } from "./machine-driver";
@@ -35,7 +35,7 @@ export const failed = (of: SnapshotInfo = snapshot) => ({
 export const follower = (terms: readonly number[], facts: Partial<NodeFacts> = {}) =>
   new MachineDriver({ hardState: hardState(3), log: logOf(...terms), ...facts });
 
-/** Everything has come in, and is being loaded. */
+/** A follower that has received all chunks and is loading the snapshot. */
 export function receiveAll(node: MachineDriver, of = snapshot): MachineDriver {
   for (let offset = 0; offset < of.byteLength; offset += 10) {
     node.receive(2, chunk(offset, { of }));

@@ -1,4 +1,4 @@
-/** A node that was recovered alone, and others of its cluster that live on unbeknown to it. */
+/** A node that was recovered alone while other members of its old cluster keep running. */
 import { expect, test } from "bun:test";
 import { logIndex, nodeId } from "../../src/model/types";
 import { MachineDriver } from "./machine-driver";

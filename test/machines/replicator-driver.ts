@@ -1,4 +1,4 @@
-/** Drives the progress of one peer, with what its leader has beside it. */
+/** Drives the replicator for one peer against a fake leader context. */
 
 import {
   emptyLogShape,
@@ -16,7 +16,7 @@ import type { RaftContext, RaftEffect } from "../../src/machines/raft/types";
 import { logIndex, nodeId, type SnapshotInfo, term } from "../../src/model/types";
 import { appendRun } from "./raft-words";
 
-/** An AppendEntries: behind which index, and with which entries (null: none). */
+/** An AppendEntries as its previous index and entry range, which is null if it is empty. */
 type SentEntries = readonly [prevLogIndex: number, range: readonly [number, number] | null];
 type SentChunk = readonly ["chunk", offset: number, byteLength: number];
 export type Sent = SentEntries | SentChunk;
@@ -39,7 +39,7 @@ export const logOfMarks = (count: number): LogShape =>
 
 export class ReplicatorDriver {
   readonly window: WindowLimits;
-  /** The leader's newest. */
+  /** The leader's newest snapshot. */
   snapshot: SnapshotInfo | null;
   progress: Progress;
   #log: LogShape;
@@ -60,7 +60,7 @@ export class ReplicatorDriver {
     return this.progress.state;
   }
 
-  /** One event, and what is sent for it. */
+  /** Sends one event and returns the resulting messages. */
   hear<Type extends keyof ProgressEvents>(type: Type, event: ProgressEvents[Type]) {
     const { peer } = this.progress;
     const leadership = { round: 0, progress: new Map([[peer, this.progress]]) };

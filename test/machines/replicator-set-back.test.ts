@@ -1,4 +1,4 @@
-/** A transfer whose peer says that it holds less than it had said before (Raft §7). */
+/** Snapshot transfers in which the peer reports fewer bytes than before (Raft §7). */
 import { describe, expect, test } from "bun:test";
 import { compact } from "../../src/machines/raft/log-shape";
 import { logIndex } from "../../src/model/types";
@@ -7,7 +7,7 @@ import { ReplicatorDriver, type Sent } from "./replicator-driver";
 
 const snapshot = snapshotAt([5, 1], { byteLength: 95 });
 
-/** Chunks of ten bytes are on their way, three at once, to a peer that lacks what is compacted. */
+/** A transfer with three ten-byte chunks in flight. */
 function streaming(): ReplicatorDriver {
   const log = compact(logOf(1, 1, 1, 1, 1, 1, 1, 1), logIndex(4));
   const window = { snapshotChunkBytes: 10, snapshotChunksMax: 3 };
@@ -37,7 +37,7 @@ describe("a snapshot transfer after the peer loses data", () => {
     const driver = streaming();
     driver.receive(snapshot, 40);
     for (let beats = 0; beats < 10; beats++) {
-      // Of what was under way each chunk is answered, be it with what it would have come to.
+      // The peer replies to every chunk that was in flight.
       for (const received of [0, 0, 10, 0]) {
         expect(driver.receive(snapshot, received).sent).toEqual([]);
       }
@@ -55,7 +55,7 @@ describe("a snapshot transfer after the peer loses data", () => {
     const newer = snapshotAt([8, 1], { byteLength: 20 });
     driver.snapshot = newer;
     expect(driver.beat().sent).toEqual(beginsAnew);
-    // Late word of the damaged one.
+    // A delayed reply about the damaged snapshot.
     expect(driver.receive(snapshot, 0).sent).toEqual([]);
     expect(driver.receive(newer, 10).sent).toEqual([["chunk", 10, 10]]);
   });

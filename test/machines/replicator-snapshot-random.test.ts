@@ -1,6 +1,6 @@
 /**
- * A snapshot over a bad network: chunks and answers are lost, doubled and late, links break, the
- * peer forgets what it had. Whatever happens, once it ends the peer has the whole, in order.
+ * Sends a snapshot over a faulty network: messages are lost, duplicated and delayed, links break,
+ * and the peer loses data. Once the faults stop, the peer must have the whole file in order.
  */
 import { expect, test } from "bun:test";
 import { compact } from "../../src/machines/raft/log-shape";
@@ -30,7 +30,7 @@ class Transfer {
   readonly snapshot;
   readonly #driver: ReplicatorDriver;
   readonly #seeded: SeededRandom;
-  /** On their way, in either direction. */
+  /** Messages in flight in either direction. */
   #sent: Sent[] = [];
   #answers: (() => readonly Sent[])[] = [];
 
@@ -47,7 +47,7 @@ class Transfer {
     return this.#driver.state === "replicate";
   }
 
-  /** One heartbeat, and what it brings about; `isBad` while the network may do as it likes. */
+  /** Runs one heartbeat and its consequences. `isBad` enables network faults. */
   beat({ isBad }: { readonly isBad: boolean }): void {
     const { below } = this.#seeded;
     if (isBad && below(20) === 0) this.peer.receivedBytes = 0;

@@ -1,4 +1,4 @@
-/** A peer that lacks what the log no longer holds: it is sent a snapshot (Raft §7). */
+/** Sending a snapshot to a peer that needs compacted entries (Raft §7). */
 import { describe, expect, test } from "bun:test";
 import { compact, type LogShape, shapeBehind } from "../../src/machines/raft/log-shape";
 import { QUIET_BEATS_MAX, SILENT_BEATS_MAX } from "../../src/machines/raft/snapshot-transfer";
@@ -19,7 +19,7 @@ const begins: ReturnType<ReplicatorDriver["beat"]> = {
   sent: [["chunk", 0, 10]],
 };
 
-/** A log of eight whose first four are gone, and a peer whose own ends at 2. */
+/** A log of eight entries with four compacted, and a peer whose log ends at 2. */
 function probing(log = compactedLog(8, 4)): ReplicatorDriver {
   const driver = new ReplicatorDriver(log, window, snapshot);
   driver.beat();
@@ -27,7 +27,7 @@ function probing(log = compactedLog(8, 4)): ReplicatorDriver {
   return driver;
 }
 
-/** …and has three more on their way. */
+/** The same transfer with three more chunks in flight. */
 function streaming(log?: LogShape): ReplicatorDriver {
   const driver = probing(log);
   expect(driver.receive(snapshot, 10)).toEqual({
@@ -37,7 +37,7 @@ function streaming(log?: LogShape): ReplicatorDriver {
   return driver;
 }
 
-/** Until no more chunks are sent; each beat still asks for a sign of life at the log's base. */
+/** Runs heartbeats until chunks stop. Each heartbeat probes the log's base. */
 function fallSilent(driver: ReplicatorDriver): void {
   for (let beat = 0; beat <= QUIET_BEATS_MAX; beat++) {
     expect(driver.state).not.toBe("snapshot.silent");
@@ -72,7 +72,7 @@ describe("starting a snapshot transfer", () => {
   });
 
   test("probes the log's base first if the peer may have that entry", () => {
-    // The peer's last word was 1; the log has been compacted up to 4 since.
+    // The peer last reported index 1, and the log has since been compacted up to 4.
     const driver = new ReplicatorDriver(logOf(1), window, snapshot);
     driver.beat();
     driver.accept(1);
@@ -116,7 +116,7 @@ describe("snapshot chunks", () => {
       ["chunk", 70, 10],
       ["chunk", 80, 10],
     ]);
-    // The last one is what is left.
+    // The last chunk is shorter.
     expect(driver.receive(snapshot, 70).sent).toEqual([["chunk", 90, 5]]);
     expect(driver.receive(snapshot, 95)).toEqual({ state: "snapshot.streaming", sent: [] });
   });
@@ -202,11 +202,11 @@ describe("a snapshot transfer with lost chunks", () => {
       state: "snapshot.probing",
       sent: [["chunk", 94, 1]],
     });
-    // It is still being loaded there.
+    // The peer is still loading the snapshot.
     expect(driver.receive(snapshot, 95)).toEqual({ state: "snapshot.streaming", sent: [] });
     fallSilent(driver);
     driver.reject(4, [3, null]);
-    // It could not be used: the file may be damaged, so it gets the newest there is by now.
+    // The file may be damaged, so the peer gets the newest snapshot.
     expect(driver.receive(snapshot, 0)).toEqual({ state: "snapshot.setBack", sent: [] });
     driver.snapshot = snapshotAt([8, 1], { byteLength: 7 });
     expect(driver.beat()).toEqual({

@@ -1,4 +1,4 @@
-/** A peer's replication progress: each event in each state, and all it asks its leader to send. */
+/** The replicator's transitions and the messages that it sends. */
 import { describe, expect, test } from "bun:test";
 import {
   emptyLogShape,
@@ -183,7 +183,7 @@ describe("the replicator in replicate", () => {
     driver.grow(logOf(1, 1, 1, 1));
     expect(driver.accept(1)).toEqual({ state: "replicate", sent: [] });
     expect(driver.progress).toMatchObject({ matchIndex: 2, nextIndex: 5 });
-    // Rejected: what was acknowledged since, or a message that was never sent from here.
+    // These rejections refer to entries since acknowledged, or to a message never sent.
     expect(driver.reject(1, [1, null])).toEqual({ state: "replicate", sent: [] });
     expect(driver.reject(5, [1, null])).toEqual({ state: "replicate", sent: [] });
     expect(driver.progress).toMatchObject({ matchIndex: 2, nextIndex: 5 });

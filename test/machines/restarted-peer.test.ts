@@ -1,14 +1,14 @@
 /**
- * Why a leader may go on counting what a peer acknowledged before the peer's restart (I16).
+ * Shows why a leader may keep counting entries that a peer acknowledged before restarting.
  *
- * `matchIndex` outlives the peer's life, though the peer may come back with its tail cut off. Then
- * its log ends below its durable mark: it has `forgotten`, and until it holds as much as then it
- * votes for nobody. For elections that is as good as holding the entries, for whoever lacks them is
- * not elected by it either way: every majority still meets a voter that refuses.
+ * `matchIndex` survives the restart, although the peer may return with a truncated log. Its log
+ * then ends below its durable mark, so it records the loss and grants no vote until it has
+ * recovered. For elections this is equivalent to holding the entries: every majority still includes
+ * a voter that denies a candidate without them.
  *
- *   leader 1   1 2 3 4 4   5 is acknowledged by 2, and not yet on the leader's own disk
- *   peer 2     1 2         restarts, may have acknowledged up to 5 in term 4
- *   peer 3     1 2 3       has heard nothing of term 4's entries
+ *   leader 1   1 2 3 4 4   index 5 is acknowledged by 2, but not durable on the leader
+ *   peer 2     1 2         restarts, and may have acknowledged up to 5 in term 4
+ *   peer 3     1 2 3       has no entries of term 4
  */
 import { describe, expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
@@ -62,7 +62,7 @@ function leaderWithAnAcknowledgement(): MachineDriver {
   return node;
 }
 
-/** What the store finds: an end at 2, below the mark at 5. */
+/** The recovered state: the log ends at 2, below the durable mark at 5. */
 function restartedPeer(
   forgotten: Forgotten | null = { upTo: logIndex(5), inTerm: term(4) },
 ): MachineDriver {
@@ -147,7 +147,7 @@ describe("a peer that restarts with a truncated log", () => {
 });
 
 describe("recovery from a truncated log on disk", () => {
-  /** Eight entries and a mark at the last of them; a restart then finds but six. */
+  /** Eight entries with the durable mark at the last. Only six survive the restart. */
   function cutShort() {
     const rig = new StoreRig(roomy);
     const opened = rig.open();
@@ -183,7 +183,7 @@ describe("recovery from a truncated log on disk", () => {
 
   test("counts again after catching up, including after another restart", () => {
     const { node, rig, store } = cutShort();
-    // A later leader's log is shorter than what was forgotten, and yet holds all that counts.
+    // A later leader's log is shorter than the lost range, but contains all committed entries.
     node.receive(2, appendEntries({ term: 2, prev: [6, 1], entries: entriesFrom(7, 2) }));
     expect(startOn(store).context.forgotten).toEqual({ upTo: logIndex(8), inTerm: term(1) });
     expect(node.written(7).effects).toEqual([

@@ -7,7 +7,7 @@ import { MachineDriver } from "./machine-driver";
 import { snapshotAt } from "./raft-words";
 import { chunk } from "./receiving-words";
 
-/** The node has all that this snapshot stands for: it follows, refuses and acknowledges. */
+/** A stale snapshot, which runs three actions: follow, refuse and acknowledge. */
 const stale = chunk(0, { of: snapshotAt([0, 0]), inTerm: 0, round: 5 });
 const driverOf = (machine: typeof raftMachine) => new MachineDriver({ machine });
 type Provided = Parameters<typeof raftMachine.provide>[0];

@@ -1,7 +1,7 @@
 import { type ActorOptions, type AnyStateMachine, createActor, type EmittedFrom } from "xstate";
 import { StillClock } from "../still-clock";
 
-/** Runs a machine by hand: each event, and each wait, gives back the effects that followed. */
+/** Runs a machine manually. Each event and each wait returns the resulting effects. */
 export function runMachine<Machine extends AnyStateMachine>(machine: Machine, input: unknown) {
   const clock = new StillClock();
   const actor = createActor(machine, { id: machine.id, clock, input } as ActorOptions<Machine>);

@@ -1,4 +1,4 @@
-/** Every way out of `leader`, with answers pending that arrive after it. */
+/** Every transition out of `leader`, with replies that arrive afterwards. */
 import { describe, expect, test } from "bun:test";
 import type { RaftEffect } from "../../src/machines/raft/types";
 import type { RaftMessage } from "../../src/model/messages";
@@ -89,7 +89,7 @@ const ways: readonly Way[] = [
   },
 ];
 
-/** What was on its way to the leader when it left: all of it comes in the very next steps. */
+/** Messages that were in flight to the leader and arrive right after it steps down. */
 const late: readonly ((node: MachineDriver) => Step)[] = [
   (node) => node.receive(2, accepted({ term: 4, match: 6, round: 1 })),
   (node) => node.receive(3, rejected({ term: 4, prev: 3, conflict: [1, null], round: 1 })),
@@ -110,7 +110,7 @@ describe("stepping down", () => {
       for (const hear of late) {
         const { state, effects } = hear(node);
         expect(state).toBe(leads.state);
-        // Only a new leader's follower has something to say: to that leader, of its disk.
+        // Only a follower of a new leader sends anything: an acknowledgement of its durable log.
         expect(effects.every((effect) => effect.type === "send" && effect.to === 2)).toBe(true);
       }
       expect(node.context).toMatchObject({ currentTerm, commitIndex });

@@ -1,4 +1,4 @@
-/** How a story tells of messages and entries. */
+/** Formats messages and entries for traces. */
 import type { RaftMessage } from "../../src/model/messages";
 import type { LogEntry } from "../../src/model/types";
 

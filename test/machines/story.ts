@@ -1,6 +1,6 @@
 /**
- * A few Raft machines and what is said between them, told as text. Messages wait in one queue until
- * the script delivers or loses them; disks are done at once. Nothing here is random.
+ * Runs several Raft machines and records their messages as a text trace. Messages wait in one queue
+ * until the script delivers or drops them. Writes are durable immediately, and nothing is random.
  */
 import { SIZE_MARK_SPACING_BYTES } from "../../src/machines/raft/log-shape";
 import { defaultWindow } from "../../src/machines/raft/progress";
@@ -11,7 +11,7 @@ import { MachineDriver, preCampaign, type Step, timing } from "./machine-driver"
 import { command, entryAt, hardState, logOfEntries, votersUpTo } from "./raft-words";
 import { describeMessage, type Names, termsOf } from "./story-words";
 
-/** A member: what its disk holds, and its machine while it is up. */
+/** A member's durable state, and its machine while it is running. */
 interface Member {
   readonly name: string;
   machine: MachineDriver | null;
@@ -58,7 +58,7 @@ export class Story {
     for (const member of this.#members) this.#start(member);
   }
 
-  /** What has been told since it was last taken. */
+  /** The trace lines recorded since the last call. */
   takeText(): string {
     return `${this.#lines.splice(0).join("\n")}\n`;
   }
@@ -119,7 +119,7 @@ export class Story {
     this.#start(this.#member(name));
   }
 
-  /** Delivers what waits, and what that brings about, up to the first that is to wait. */
+  /** Delivers queued messages and their consequences, up to the first one that is held back. */
   deliver({ isLost = never, waits = never }: Deliveries = {}): void {
     for (let letter = this.#queue[0]; letter && !waits(letter); letter = this.#queue[0]) {
       this.#queue.shift();
@@ -164,7 +164,7 @@ export class Story {
     });
   }
 
-  /** One step, its effects carried out, and then what the disks have to say of them. */
+  /** Runs one step, executes its effects, and reports the completed writes. */
   #tell(member: Member, take: (machine: MachineDriver) => Step): void {
     const { machine } = member;
     if (machine === null) throw new Error(`${member.name} is down`);

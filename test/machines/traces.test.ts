@@ -1,6 +1,6 @@
 /**
- * Figures 7 and 8 of the Raft paper, played by the machines and kept as text in `traces/`.
- * `UPDATE_TRACES=1 bun test test/machines/traces.test.ts` writes them anew: read the difference.
+ * Replays figures 7 and 8 of the Raft paper and compares the result with the files in `traces/`. To
+ * regenerate them, run `UPDATE_TRACES=1 bun test test/machines/traces.test.ts` and review the diff.
  */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
@@ -64,8 +64,8 @@ test("figure 7: followers whose logs lack entries, have extra ones or both conve
 });
 
 /**
- * The figure's (a) to (c). In the figure S4 lacks 2/2 at (c). Here it gets it too, or S1 would know
- * of no majority to be tempted by: from S2 it would hear only once S2 has taken 3/4.
+ * Steps (a) to (c) of the figure. Unlike in the paper, S4 also receives entry 2/2 at (c). Otherwise
+ * S1 would not see it on a majority, because S2 replies only after it has accepted 3/4.
  */
 function untilC(): Story {
   const logs = { S1: [1], S2: [1], S3: [1], S4: [1], S5: [1] };
@@ -108,7 +108,7 @@ function untilC(): Story {
   return story;
 }
 
-/** The figure's (d): S5 may still be elected, and overwrite it. */
+/** Step (d) of the figure: S5 can still be elected and overwrite the entry. */
 function untilD(story: Story): Story {
   story.say(
     "(d) S1 crashes, S5 restarts. S2, S3 and S4 elect it for term 5, for its log ends in 3.",
@@ -129,7 +129,7 @@ function untilD(story: Story): Story {
   return story;
 }
 
-/** The figure's (e): with an entry of its own term S1 commits both, for good. */
+/** Step (e) of the figure: an entry of its own term lets S1 commit both permanently. */
 function untilE(story: Story): Story {
   story.takeText();
   story.say("(e) Again from (c): S1 gets 3/4 to S2 and S3 before it crashes. Both are committed.");

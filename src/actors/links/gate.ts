@@ -88,8 +88,8 @@ export class Gate {
     }
     if (!isSameCluster(hello.clusterId, clusterId)) {
       const detail =
-        `${peer} belongs to cluster ${hello.clusterId}, node ${nodeId} to ${clusterId}: they were ` +
-        "not founded with the same --cluster, --cluster-token and backup";
+        `${peer} belongs to cluster ${hello.clusterId}, node ${nodeId} to ${clusterId}: ` +
+        "they were not founded with the same --cluster, --cluster-token and backup";
       return { code: "foreign_cluster", detail };
     }
     if (hello.nodeId === nodeId) {

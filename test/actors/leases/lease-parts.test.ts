@@ -1,4 +1,4 @@
-/** How a leader ends leases, and how renewals are gathered: by the parts alone. */
+/** Unit tests for lease expiry and renewal batching. */
 import { describe, expect, test } from "bun:test";
 import { LeaseExpiry } from "../../../src/actors/leases/lease-expiry";
 import { Renewals } from "../../../src/actors/leases/renewals";
@@ -12,7 +12,7 @@ import { AppliedLog } from "../../store/kv/applied-log";
 
 const TTL_MS = 2000;
 
-/** A leader with leases of so many keys each, whose time is up. */
+/** A leader with expired leases that have the given numbers of keys. */
 function expiring(keysOfEach, limits = {}) {
   const clock = new StillClock();
   const projection = new KvProjection();
@@ -51,7 +51,7 @@ function expiring(keysOfEach, limits = {}) {
   pass(TTL_MS + 500);
   return {
     ...{ expiry, leases, role, pass, projection, proposed },
-    /** The leases that the next entry is to end. */
+    /** The leases that the next entry revokes. */
     next: () => proposed.map(({ command }) => command.leases),
     decide: () => {
       const { command, settle } = proposed.shift();

@@ -1,4 +1,4 @@
-/** Leases through a whole cluster: who counts their time, and when they end. */
+/** Lease expiry in a simulated cluster. */
 import { describe, expect, test } from "bun:test";
 import { keyOfText } from "../../../src/model/key";
 import { simulate } from "../../../src/simulation";
@@ -6,12 +6,12 @@ import { trusted } from "../../../src/simulation/asked";
 
 const MINUTE_MS = 60_000;
 
-/** A cluster that has leases, and what its clients do with them. */
+/** A cluster with helpers for lease operations. */
 function leasing(seed) {
   const sim = simulate({ seed, nodes: 3 });
   sim.leader();
   sim.until(() => sim.nodes.every(({ running }) => running.projection.level >= 2));
-  /** The answer to a request of a node, which is there within a second. */
+  /** Sends a request to a node and returns the response, which must arrive within a second. */
   const ask = (node, begin) => {
     const ends = [];
     begin(node.running.actor.parts, (end) => ends.push(end));
@@ -22,7 +22,7 @@ function leasing(seed) {
     ask(node, (parts, settle) => parts.proposals.propose(command, trusted(1000), settle));
   return {
     sim,
-    /** Grants a lease of so many ms, and sets a key with it. */
+    /** Grants a lease with the given TTL and attaches a key. */
     hold(key, ttlMs) {
       const { lease } = submit({ op: "grant", idempotencyKey: null, lease: 0, ttlMs });
       const value = { kind: "text", text: "held" };
@@ -33,7 +33,7 @@ function leasing(seed) {
     },
     renew: (lease, node = sim.leader()) =>
       ask(node, (parts, settle) => parts.renewals.renew([lease], { timeoutMs: 1000 }, settle))[0],
-    /** How long it takes until the key is gone. Units: ms. */
+    /** Returns the milliseconds until the key is deleted. */
     lifeOf(key) {
       const startMs = sim.nowMs;
       sim.until(() => sim.textAt(sim.leader(), key) === null, 2 * MINUTE_MS);

@@ -51,7 +51,7 @@ describe("connections before the handshake", () => {
     clock.settle();
     expect(strangers.map(({ heard }) => heard.closed)).toEqual(["", "", "connection reset"]);
     expect(two.diary).toEqual(["fault: more than 3 connections at a time"]);
-    // One that leaves makes room.
+    // Closing one connection frees a slot.
     strangers[0]?.stream.terminate();
     clock.settle();
     const next = stranger(network, 2);
@@ -61,7 +61,7 @@ describe("connections before the handshake", () => {
 });
 
 describe("an established inbound link", () => {
-  /** A raw stream of node 3 to node 2, greeted. */
+  /** A raw stream from node 3 to node 2 that has completed the handshake. */
   async function greeted() {
     const meeting = await pair();
     const raw = stranger(meeting.network, 2);

@@ -50,7 +50,7 @@ describe("handshakes", () => {
     expect(one.link(2)).toMatchObject({ state: "open", reason: null, refusal: null });
   });
 
-  test("the connecting side validates the hello too, without reporting a refusal by the peer", async () => {
+  test("the connecting side also validates the hello and reports its own refusal", async () => {
     const shared = world();
     const one = new Node(shared, 1, [2]);
     one.judge = () => ({ code: "wiped", detail: "node 2 has lost its disk" });
@@ -83,12 +83,12 @@ describe("handshakes", () => {
     clock.settle();
     expect(two.diary).toContain("met 1.2");
     expect(one.diary).toEqual(["lost 2: connection reset"]);
-    // Once: the old link's own end comes after and says nothing new.
+    // Reported once, although the old link closes afterwards.
     expect(two.unheard).toEqual([1]);
     again.send(2, "new");
     clock.advance(5_000);
     expect(two.received).toEqual(["1: new"]);
-    // The old process goes on dialling and is told why it may not come back.
+    // The old process keeps reconnecting and is refused with a reason.
     expect(one.link(2)).toMatchObject({
       refusal: {
         code: "old_incarnation",
@@ -99,7 +99,7 @@ describe("handshakes", () => {
     });
   });
 
-  test("a second process with the same incarnation is refused, unless it has no start id", async () => {
+  test("a duplicate process is refused, unless it sends no start id", async () => {
     const { clock, network, one } = await pair();
     const copy = new Node({ clock, network }, 3, [2]);
     copy.hello = helloOf(1, { startId: startId(2) });

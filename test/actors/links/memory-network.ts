@@ -7,22 +7,22 @@ import type {
 } from "../../../src/actors/links/stream";
 import { randomFrom, type SeededRandom } from "../../seeded-random";
 
-/** How a line of memory behaves. */
+/** Settings for an in-memory connection. */
 export interface LineBehaviour {
-  /** Bytes a line holds before it says "full". */
+  /** Buffer size before writes are refused. */
   readonly capacity: number;
-  /** Largest piece a write may take, and largest chunk that arrives; random up to it. */
+  /** Upper bound for the random size of each write and delivered chunk. */
   readonly pieceMax: number;
 }
 
 type Accept = (stream: ByteStream) => StreamHandlers;
 
-/** TCP in memory: random chunks, partial writes, refusals, silence, resets. Seeded. */
+/** A seeded in-memory TCP model with random chunks, partial writes, refusals, stalls and resets. */
 export class MemoryNetwork implements StreamNetwork {
   readonly lines: MemoryLine[] = [];
   readonly dials: string[] = [];
   behaviour: LineBehaviour = { capacity: 64 * 1024, pieceMax: 4 * 1024 };
-  /** Dials go nowhere: neither accepted nor refused. */
+  /** Connection attempts hang. */
   swallowsDials = false;
   private readonly listeners = new Map<string, Accept>();
   private readonly random: SeededRandom;
@@ -56,12 +56,12 @@ export class MemoryNetwork implements StreamNetwork {
   }
 }
 
-/** One connection: two ends, and bytes under way in both directions. */
+/** A connection with two ends and data in flight in both directions. */
 export class MemoryLine {
   readonly dialler = new MemoryEnd(this, "dialler");
   readonly acceptor = new MemoryEnd(this, "acceptor");
   dead = false;
-  /** Nothing arrives any more, not even the news that the other end is gone. */
+  /** Nothing is delivered, including the close notification. */
   mute = false;
 
   constructor(
@@ -74,7 +74,7 @@ export class MemoryLine {
     return end === this.dialler ? this.acceptor : this.dialler;
   }
 
-  /** The connection ends for both, whatever is under way. */
+  /** Closes both ends and discards data in flight. */
   breakOff(reason: string, except?: MemoryEnd): void {
     if (this.dead) return;
     this.dead = true;
@@ -88,7 +88,7 @@ export class MemoryLine {
 class MemoryEnd implements ByteStream {
   remote = "memory";
   handlers: StreamHandlers | null = null;
-  /** On its way to the other end. */
+  /** Data in flight to the other end. */
   private underWay: Uint8Array[] = [];
   private bytesUnderWay = 0;
   private wantsDrain = false;

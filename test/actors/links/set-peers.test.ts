@@ -1,4 +1,4 @@
-/** Whom a node dials: told anew each time the configuration or an address changes. */
+/** `setPeers` is called whenever the configuration or an address changes. */
 import { describe, expect, test } from "bun:test";
 import type { StreamHandlers } from "../../../src/actors/links/stream";
 import type { Refusal } from "../../../src/model/messages";
@@ -10,7 +10,7 @@ const elsewhere = addressOf(7);
 const narrow: LineBehaviour = { capacity: 10, pieceMax: 10 };
 const deaf: StreamHandlers = { onOpen() {}, onData() {}, onDrain() {}, onClose() {} };
 
-/** Node 2 where it lives now, taking greetings and dialling nobody. */
+/** Node 2 at its new address. It accepts connections and opens none. */
 async function movedTwo(shared: ReturnType<typeof world>): Promise<Node> {
   const two = new Node(shared, 7, []);
   two.hello = helloOf(2);
@@ -18,7 +18,7 @@ async function movedTwo(shared: ReturnType<typeof world>): Promise<Node> {
   return two;
 }
 
-/** Whoever dials node 2 from now on is taken, and never greeted. */
+/** Makes node 2 accept connections without completing the handshake. */
 const silenceTwo = (network: MemoryNetwork) => network.listen(addressOf(2), () => deaf);
 
 describe("a transport", () => {
@@ -103,7 +103,7 @@ describe("a peer removed with setPeers", () => {
     clock.settle();
     expect(one.received).toEqual(["2: still here"]);
     expect([one.unheard, two.diary]).toEqual([[], []]);
-    // It may also greet anew, and is not dialled back for it.
+    // The peer can also reconnect, which does not cause an outbound connection.
     one.links.disconnect(one.hello.nodeId, "nobody");
     one.links.disconnect(two.hello.nodeId, "a test");
     clock.advance(1_000);
@@ -125,7 +125,7 @@ describe("a peer removed with setPeers", () => {
     one.dials();
     expect(shared.clock.pending).toBe(0);
     const before = shared.network.dials.length;
-    // Neither time nor its coming back brings it to mind.
+    // Neither a timer nor an inbound connection restores the peer.
     const two = new Node(shared, 2, [1]);
     await two.start();
     shared.clock.advance(10_000);
@@ -193,14 +193,14 @@ describe("a peer at another address", () => {
       expect(two.received).toEqual(["1: there you are"]);
       expect(old.received).toEqual([]);
       expect(one.diary).toHaveLength(lost.length + 1);
-      // Nobody looks for it where it was.
+      // The old address gets no further connections.
       expect(network.dials.slice(before)).toEqual([elsewhere]);
     });
   }
 });
 
 describe("a peer added again while its old link is closing", () => {
-  /** What node 1 has queued cannot leave, so that its old link takes its whole time. */
+  /** Node 1 cannot flush its queue, so its old link stays open for the full timeout. */
   async function stuck() {
     const meeting = await pair();
     const { clock, network, one } = meeting;
@@ -241,7 +241,7 @@ describe("a peer added again while its old link is closing", () => {
     one.onLost = () => one.dials(2);
     one.dials(3);
     clock.settle();
-    // What was asked for last counts, and nothing of what was asked before.
+    // Only the last `setPeers` call applies.
     expect(one.links.links()).toMatchObject([{ peer: 2, state: "open" }]);
   });
 

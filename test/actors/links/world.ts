@@ -16,7 +16,7 @@ export const addressOf = (id: number) => `node-${id}:9080`;
 export const bytesOf = (text: string) => new Uint8Array(Buffer.from(text));
 const textOf = (bytes: Uint8Array) => Buffer.from(bytes).toString();
 
-/** One node's transport with a diary of all that it was told. */
+/** One node's transport, with a record of all handler calls. */
 export class Node {
   readonly links: PeerLinks;
   readonly diary: string[] = [];
@@ -25,7 +25,7 @@ export class Node {
   readonly unheard: number[] = [];
   hello: Hello;
   judge: (hello: Hello) => Refusal | null = () => null;
-  /** What else it does when it meets a peer, and when it loses one. */
+  /** Optional hooks for when a peer connects or disconnects. */
   onMet: () => void = () => {};
   onLost: () => void = () => {};
   onMessage: (text: string) => void = (text) => this.received.push(text);
@@ -66,12 +66,12 @@ export class Node {
     this.dials(...this.peers);
   }
 
-  /** Whom it dials from now on, at their own addresses. */
+  /** Sets the peers, at their default addresses. */
   dials(...peers: readonly number[]): void {
     this.links.setPeers(peers.map((id) => ({ id: nodeId(id), address: addressOf(id) })));
   }
 
-  /** From now on it dials one peer alone, at another address than its own. */
+  /** Sets a single peer, at a different address. */
   dialsAt(peer: number, address: string): void {
     this.links.setPeers([{ id: nodeId(peer), address }]);
   }
@@ -90,7 +90,7 @@ export function world() {
   return { clock, network: new MemoryNetwork(clock, below(2 ** 31)) };
 }
 
-/** Two nodes that have met, their diaries empty. */
+/** Two connected nodes with empty records. */
 export async function pair(limits: Partial<LinkLimits> = {}) {
   const shared = world();
   const one = new Node(shared, 1, [2], limits);
@@ -104,7 +104,7 @@ export async function pair(limits: Partial<LinkLimits> = {}) {
   return { ...shared, one, two };
 }
 
-/** Someone with a raw stream to node `id`, and what it hears. */
+/** Opens a raw stream to node `id` and records what it receives. */
 export function stranger(network: MemoryNetwork, id: number) {
   const heard = { bytes: 0, closed: "" };
   const handlers: StreamHandlers = {
@@ -121,7 +121,7 @@ export function stranger(network: MemoryNetwork, id: number) {
   return { stream, heard };
 }
 
-/** Writes all of `bytes`, though a line may take them in pieces, and lets them arrive. */
+/** Writes all of `bytes`, in pieces if necessary, and delivers them. */
 export function say(clock: StillClock, stream: ByteStream | undefined, bytes: Uint8Array): void {
   for (let at = 0; stream && at < bytes.length; clock.settle()) {
     const taken = stream.write(bytes.subarray(at));

@@ -17,7 +17,7 @@ const infoOf = (lastIndex: number): SnapshotInfo => ({
   checksum: lastIndex,
 });
 
-/** Of three slices, each snapshot; what was done to which of them, in order. */
+/** A store whose snapshots have three slices each. It records every operation in order. */
 function compacting({ entries = 10, isDurable = true, snapshotEntries = 1000 } = {}) {
   const clock = new StillClock();
   const projection = foldOf(entries);
@@ -118,7 +118,7 @@ describe("the snapshotter", () => {
   test("starts a new snapshot after an aborted one, without running its leftover slices", () => {
     const { clock, compaction, projection, told } = compacting();
     compaction.request(() => {});
-    // The leader's comes in while the first slice is due, and a client asks again at once.
+    // The leader's snapshot arrives before the first slice, and a client requests another.
     projection.adopt(foldOf(20));
     compaction.onInstalled(infoOf(20), projection);
     projection.adopt(foldOf(30));

@@ -1,4 +1,4 @@
-/** Watches share the loop with everything else, and a client that goes disturbs no other. */
+/** Watches yield to the event loop, and closing one does not affect the others. */
 import { describe, expect, test } from "bun:test";
 import { WatchIndex } from "../../../src/actors/watches/watch-index";
 import { keyOfText } from "../../../src/model/key";
@@ -10,7 +10,7 @@ const fill = (log, count, value = "x") => {
   for (let at = 0; at < count; at++) log.set("a", value);
 };
 
-/** Sets all of them at one revision. */
+/** Sets all keys in one revision. */
 function putAll(names) {
   const put = { op: "put", value: { kind: "text", text: "" }, lease: 0, wantsPrevious: false };
   const success = names.map((name) => ({ ...put, key: keyOfText(name) }));

@@ -1,9 +1,9 @@
-/** Watches through a whole cluster: where they begin, and that any node tells the same. */
+/** Watches in a simulated cluster: start revisions and consistency between nodes. */
 import { expect, test } from "bun:test";
 import { simulate } from "../../../src/simulation";
 import { below, inWords, one } from "./watching";
 
-/** Asks a node to watch, and gathers what it tells and how it began. */
+/** Starts a watch on a node and collects its messages. */
 function watchOn(node, spans, from = null) {
   const told = [];
   const began = [];

@@ -163,7 +163,7 @@ function modelled(log) {
 const isIn = (key, { end, key: start }) =>
   end === null ? key === start : key >= start && (end === "" || key < end);
 
-test("delivers every change once and in order despite backpressure, compaction and snapshots", () => {
+test("delivers each change once and in order under backpressure and compaction", () => {
   const seeds = seededRandom("watches");
   for (let round = 0; round < 8; round++) {
     const { below: upTo, pick } = randomFrom(seeds.below(2 ** 31));
@@ -198,7 +198,7 @@ test("delivers every change once and in order despite backpressure, compaction a
       const heard = told.filter(({ kind }) => kind === "changes");
       const isOver = last.kind === "end";
       if (isOver) expect(last.reason).toBe("compacted");
-      // Where a watch was ended only the last whole revision is sure.
+      // For a closed watch, only complete revisions are guaranteed.
       const until = isOver ? (heard.findLast(({ more }) => !more)?.revision ?? 0) : last.revision;
       const whole = new Map();
       for (const message of heard) {

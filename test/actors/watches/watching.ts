@@ -1,4 +1,4 @@
-/** Watches over a state that a test changes, and what each of them was told. */
+/** Test helpers that change a store and record the messages of each watch. */
 import { defaultLimits, type NodeLimits } from "../../../src/actors/limits";
 import { Watches } from "../../../src/actors/watches/watches";
 import { keyOfText } from "../../../src/model/key";
@@ -15,7 +15,7 @@ export const below = (prefix: string): KeySpan => spanOfPrefix(keyOfText(prefix)
 const textOf = (item: { readonly value: unknown } | null) =>
   (item?.value as { readonly text: string } | undefined)?.text ?? null;
 
-/** `7 a=1 b=null`: a revision and what became of its keys; `+` where more of it follows. */
+/** Formats a message as `7 a=1 b=null`: the revision and its changes, with `+` if more follow. */
 export function inWords(message: WatchMessage): string {
   if (message.kind === "progress") return `progress ${message.revision}`;
   if (message.kind === "end") {
@@ -60,12 +60,12 @@ export function watching(limits: Partial<NodeLimits> = {}) {
     return {
       told,
       cancel: started.cancel,
-      /** Takes so many more messages. */
+      /** Lets the sink accept this many more messages. */
       take: (count: number) => {
         sink.room = count;
         started.resume();
       },
-      /** What was told since the last call. */
+      /** Returns the messages received since the last call. */
       heard: () => {
         clock.settle();
         return told.splice(0).map(inWords);

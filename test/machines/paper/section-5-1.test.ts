@@ -1,4 +1,4 @@
-/** Raft §5.1, "Raft basics": terms as a logical clock, and who may speak at all. */
+/** Raft §5.1, "Raft basics": terms as a logical clock, and sender validation. */
 import { describe, expect, test } from "bun:test";
 import type { RaftMessage } from "../../../src/model/messages";
 import { nodeId } from "../../../src/model/types";
@@ -24,7 +24,7 @@ const inTerm = (currentTerm: number) => ({
   log: logOf(1, 1),
 });
 
-/** One message of each kind, from `term`; none of them is granted or accepted by anyone. */
+/** One message of each type from `term`. None is granted or accepted. */
 const everyMessage = (term: number): readonly RaftMessage[] => [
   preVoteReply(term, false),
   requestVote(term, [0, 0], { transfer: true }),
@@ -41,7 +41,7 @@ describe('§5.1 "if a server receives a request with a stale term number, it rej
     const before = node.context;
     expect(node.receive(2, appendEntries({ term: 4, prev: [2, 1], commit: 2, round: 9 }))).toEqual({
       state: "follower.awaiting",
-      // Its round is of term 4: whoever sent it may lead term 5 by the time it is answered.
+      // The round is from term 4, and its sender may lead term 5 when the reply arrives.
       effects: [sends(2, rejected({ term: 5, prev: 2, conflict: [2, null], round: 0 }))],
     });
     expect(node.context).toEqual(before);
@@ -81,7 +81,7 @@ describe('§5.1 "if a server receives a request with a stale term number, it rej
   });
 });
 
-/** What a node in term 7 makes of the message once it is a follower. */
+/** The effects of the message on a follower in term 7. */
 const answerAsFollower = (message: RaftMessage): Step => {
   switch (message.type) {
     case "RequestVote":
@@ -142,7 +142,7 @@ describe("§5.1 a message with the current term", () => {
       effects: [sends(2, accepted({ term: 6, match: 2 }))],
     });
     expect(node.context.votedFor).toEqual(node.context.id);
-    // A rival of that term gets nothing from us, even when the leader's lease has run out.
+    // Another candidate of that term is denied, even after the lease expires.
     node.elapse(1_000);
     expect(node.receive(3, requestVote(6, [2, 1])).effects).toEqual([
       sends(3, requestVoteReply(6, false)),

@@ -1,4 +1,4 @@
-/** Raft §5.3, "Log replication": what a follower makes of AppendEntries. */
+/** Raft §5.3, "Log replication": how a follower handles AppendEntries. */
 import { describe, expect, test } from "bun:test";
 import { shapeBehind } from "../../../src/machines/raft/log-shape";
 import { logIndex } from "../../../src/model/types";
@@ -185,7 +185,7 @@ describe('§5.3 "a follower learns that an entry is committed" (figure 2, step 5
   });
 
   test("commits nothing beyond what this leader's messages have verified", () => {
-    // Entries 2 and 3 are a deposed leader's; the new one has others there, and committed them.
+    // Entries 2 and 3 are from a deposed leader. The new leader committed different ones.
     const node = inTerm3(1, 2, 2);
     expect(node.receive(2, appendEntries({ term: 3, prev: [1, 1], commit: 3 })).effects).toEqual([
       applies(1),

@@ -24,7 +24,7 @@ const proposed = (...texts: readonly string[]) => ({
   commands: texts.map(command),
 });
 
-/** A leader of term 4 whose own first entry is at 4, behind three of earlier terms. */
+/** A leader of term 4 whose first entry is at index 4, after three from earlier terms. */
 function leaderOfTerm4(voters = 3): MachineDriver {
   const node = new MachineDriver({
     hardState: hardState(3),
@@ -35,7 +35,7 @@ function leaderOfTerm4(voters = 3): MachineDriver {
   return node;
 }
 
-/** …whose followers hold all of its log, and it knows. */
+/** The same leader, after all followers have acknowledged its whole log. */
 function settledLeader(voters = 3): MachineDriver {
   const node = leaderOfTerm4(voters);
   node.written(4);

@@ -1,4 +1,4 @@
-/** Raft §5.4, "Safety": who may be elected, and what may be committed. */
+/** Raft §5.4, "Safety": the election restriction and the commit rule. */
 import { describe, expect, test } from "bun:test";
 import { elect, MachineDriver } from "../machine-driver";
 import {
@@ -18,7 +18,7 @@ import {
 } from "../raft-words";
 
 describe('§5.4.1 "the voter denies its vote if its own log is more up-to-date"', () => {
-  /** Of a voter whose log ends at index 3 in term 2. */
+  /** The voter's log ends at index 3 in term 2. */
   const candidates: readonly (readonly [why: string, last: At, isGranted: boolean])[] = [
     ["the same end", [3, 2], true],
     ["the same last term, a longer log", [4, 2], true],

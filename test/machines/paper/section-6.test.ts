@@ -1,4 +1,4 @@
-/** Raft §6, "Cluster membership changes", as far as it exists: configurations that bind disks. */
+/** Raft §6, "Cluster membership changes": configurations and disk bindings. */
 import { describe, expect, test } from "bun:test";
 import { type Configuration, diskId, type EntryDraft, nodeId } from "../../../src/model/types";
 import { campaign, elect, MachineDriver, preCampaign, timing } from "../machine-driver";

@@ -1,4 +1,4 @@
-/** Raft §7, and what is ours of it: how much of the log a leader cuts off. */
+/** An extension of Raft §7: how much log a leader retains after a snapshot. */
 import { describe, expect, test } from "bun:test";
 import { HELD_BYTES_MAX } from "../../../src/machines/raft/snapshots";
 import { logIndex, nodeId, type SnapshotInfo } from "../../../src/model/types";
@@ -13,7 +13,7 @@ const published = (snapshot: SnapshotInfo, baseIndex: number) => ({
 const snapshot = snapshotAt([4, 2], { byteLength: 25 });
 
 describe("log retention for lagging peers", () => {
-  /** Leads term 4 of three; 3 has all of it, 2 answers and holds the first two entries. */
+  /** Leads term 4. Node 3 has the whole log, and node 2 is responsive with two entries. */
   const leading = () => {
     const node = new MachineDriver({
       hardState: hardState(3),

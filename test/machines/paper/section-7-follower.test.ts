@@ -1,4 +1,4 @@
-/** Raft §7, figure 13: what a follower makes of InstallSnapshot. */
+/** Raft §7, figure 13: how a follower handles InstallSnapshot. */
 import { describe, expect, test } from "bun:test";
 import { diskId, nodeId } from "../../../src/model/types";
 import { campaign, preCampaign, timing } from "../machine-driver";
@@ -30,7 +30,7 @@ describe("§7 figure 13, step 1: a sender of an earlier term", () => {
     const node = follower([1]);
     expect(node.receive(2, chunk(0, { inTerm: 2, round: 4 }))).toEqual({
       state: "follower.awaiting",
-      // Its round is of term 2: an answer to it confirms nothing in ours.
+      // The round is from term 2, so the reply must not confirm it in this term.
       effects: [sends(2, received(0, { round: 0 }))],
     });
     expect(node.context).toMatchObject({ leaderId: null, receiving: null });
@@ -81,7 +81,7 @@ describe("§7 figure 13, steps 2 to 4: receiving chunks", () => {
       node.receive(2, chunk(offset));
       expect(node.elapse(timing.electionTimeoutMs - 1).state).toBe("follower.leased");
     }
-    // While it is loaded the log is still behind the leader's, and says so.
+    // While the snapshot loads, the follower still reports its short log.
     for (let beat = 0; beat < 3; beat++) {
       expect(node.receive(2, appendEntries({ term: 3, prev: [6, 2] }))).toEqual({
         state: "follower.leased",
@@ -212,7 +212,7 @@ describe('§7 figure 13, step 5: "discard any … snapshot with a smaller index"
       receivesChunk(older, 0, 10),
       sends(3, received(10, { of: older, inTerm: 4 })),
     ]);
-    // That it goes on with the same file is as good.
+    // The later leader can also resume the same file.
     expect(node.receive(2, chunk(10, { of: older, inTerm: 5 })).effects.slice(1)).toEqual([
       receivesChunk(older, 10, 10),
       sends(2, received(20, { of: older, inTerm: 5 })),

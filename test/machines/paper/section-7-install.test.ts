@@ -1,4 +1,4 @@
-/** Raft §7, figure 13: what has come in whole is loaded and takes the place of the state. */
+/** Raft §7, figure 13: loading a received snapshot and replacing the state. */
 import { describe, expect, test } from "bun:test";
 import { compact, shapeBehind } from "../../../src/machines/raft/log-shape";
 import { logIndex, term } from "../../../src/model/types";
@@ -68,7 +68,7 @@ describe("§7 figure 13, steps 6 to 8: installing a snapshot", () => {
     const node = receiveAll(follower([1, 2, 2]));
     const entries = entriesFrom(4, 2, 2, 2, 3);
     node.receive(2, appendEntries({ term: 3, prev: [3, 2], entries }));
-    // The snapshot is durable, and stands for entries that the log's disk does not hold yet.
+    // The snapshot is durable and covers entries that the log has not synced yet.
     expect(node.hear(loaded()).effects).toEqual([
       installs(snapshot, false),
       sends(2, accepted({ term: 3, match: 6 })),
@@ -153,7 +153,7 @@ describe("§7 figure 13, steps 6 to 8: installing a snapshot", () => {
     const newer = snapshotAt([8, 3], { byteLength: 30 });
     node.receive(2, chunk(0, { of: newer }));
     expect(node.hear(loaded()).effects).toEqual([]);
-    // Nor one of which not all has come in.
+    // An incomplete snapshot is not installed either.
     expect(node.hear(loaded(newer)).effects).toEqual([]);
     expect(node.context).toMatchObject({ commitIndex: 0, receiving: { snapshot: newer } });
   });
@@ -168,7 +168,7 @@ describe("a snapshot that finishes loading after the leader is lost", () => {
       state: "follower.awaiting",
       effects: [installs(snapshot, true)],
     });
-    // The next leader has all of it too.
+    // The next leader also has these entries.
     expect(node.receive(3, appendEntries({ term: 9, prev: [6, 2], commit: 6 })).effects).toEqual([
       sends(3, accepted({ term: 9, match: 6 })),
     ]);

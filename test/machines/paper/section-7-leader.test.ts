@@ -1,4 +1,4 @@
-/** Raft §7, "Log compaction": at the node that takes a snapshot, and the leader that sends it. */
+/** Raft §7, "Log compaction": taking a snapshot and sending it from the leader. */
 import { describe, expect, test } from "bun:test";
 import { compact } from "../../../src/machines/raft/log-shape";
 import { defaultWindow } from "../../../src/machines/raft/progress";
@@ -62,7 +62,7 @@ function leaderWithSnapshot(): MachineDriver {
   return node;
 }
 
-/** …and sends it to 2, whose log is empty. */
+/** The same leader, sending its snapshot to node 2, whose log is empty. */
 function sendingLeader(): MachineDriver {
   const node = leaderWithSnapshot();
   const refusal = rejected({ term: 4, prev: 5, conflict: [1, null] });
@@ -137,7 +137,7 @@ describe('§7 "each server takes snapshots independently"', () => {
     expect(follower.context.configurations).toEqual([at(2, 4), at(3, 3), at(5, 4)]);
     follower.hear(published(snapshot, 4));
     expect(follower.context.configurations).toEqual([at(3, 3), at(5, 4)]);
-    // What is behind the base still goes with its entry.
+    // A configuration after the base is still removed with its entry.
     follower.receive(2, appendEntries({ term: 4, prev: [4, 2], entries: entriesFrom(5, 4) }));
     expect(follower.context.configurations).toEqual([at(3, 3)]);
   });
@@ -223,7 +223,7 @@ describe('§7 "the leader must occasionally send snapshots to followers that lag
       chunk(20, 5, 1),
     ]);
     expect([...(node.context.leadership?.heard ?? [])]).toContain(nodeId(2));
-    // …and nothing of what it holds.
+    // The reply does not change `matchIndex`.
     expect(node.context.leadership?.matchIndex.has(nodeId(2))).toBe(false);
   });
 
@@ -249,7 +249,7 @@ describe('§7 "the leader must occasionally send snapshots to followers that lag
     node.receive(2, accepted({ term: 4, match: 6 }));
     node.lose(2);
     node.meet(2, { life: 2 });
-    // It has lost what it had, and is far behind.
+    // The peer has lost its log and lags far behind.
     const life = { life: 2 };
     node.elapse(timing.heartbeatIntervalMs);
     node.receive(2, rejected({ term: 4, prev: 6, conflict: [1, null] }), life);

@@ -37,7 +37,7 @@ function newLeader(voters = 3): MachineDriver {
   return node;
 }
 
-/** …and now it is. */
+/** The same leader, after its first entry is committed. */
 function leader(voters = 3): MachineDriver {
   const node = newLeader(voters);
   node.written(4);
@@ -240,11 +240,11 @@ describe("§8 reads and non-leaders", () => {
     expect(node.receive(2, appendEntries({ term: 3, prev: [1, 3], round: 41 })).effects).toEqual([
       sends(2, accepted({ term: 3, match: 1, round: 41 })),
     ]);
-    // A message that comes late takes nothing back: it has heard the later round.
+    // A delayed message does not lower the round.
     expect(node.receive(2, appendEntries({ term: 3, prev: [1, 3], round: 40 })).effects).toEqual([
       sends(2, accepted({ term: 3, match: 1, round: 41 })),
     ]);
-    // A new leader's rounds begin anew: the old one's number is not carried over.
+    // Round numbers restart with a new leader.
     expect(node.receive(3, appendEntries({ term: 4, prev: [1, 3], round: 1 })).effects).toEqual([
       persists(4),
       sends(3, accepted({ term: 4, match: 1, round: 1 })),

@@ -1,4 +1,4 @@
-/** Thesis §10.2.1 on writing in parallel, and what a node may still say that has forgotten. */
+/** Thesis §10.2.1 on parallel writes, and nodes that lost acknowledged entries. */
 import { describe, expect, test } from "bun:test";
 import type { Forgotten } from "../../../src/machines/raft/types";
 import { logIndex, term } from "../../../src/model/types";
@@ -41,7 +41,7 @@ describe('Thesis §10.2.1 "the leader can write to its disk in parallel with rep
     const entries = entriesFrom(2, 3, 3, 3);
     const message = appendEntries({ term: 3, prev: [1, 3], entries, round: 1 });
     expect(node.receive(2, message).effects).toEqual([appends(entries)]);
-    // The disk may take the batch in parts.
+    // The batch may become durable in parts.
     expect(node.written(3).effects).toEqual([sends(2, accepted({ term: 3, match: 3, round: 1 }))]);
     expect(node.written(4).effects).toEqual([sends(2, accepted({ term: 3, match: 4, round: 1 }))]);
   });
@@ -119,7 +119,7 @@ describe("write completions for overwritten entries", () => {
 });
 
 describe("a node that lost entries it may have acknowledged", () => {
-  /** In term 3 it may have acknowledged up to 5; the log it finds ends at 2. */
+  /** The node may have acknowledged up to index 5 in term 3, but its log ends at 2. */
   const forgotten: Forgotten = { upTo: logIndex(5), inTerm: term(3) };
   const amnesiac = () =>
     new MachineDriver({ hardState: hardState(3), log: logOf(1, 3), forgotten });

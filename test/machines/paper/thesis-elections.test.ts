@@ -73,7 +73,7 @@ describe('Thesis §9.6 a candidate "only increments its term" once it knows it c
     });
   });
 
-  test("a pre-vote for an outdated term is denied with the current term, which the sender adopts", () => {
+  test("an outdated pre-vote is denied with the current term, which the sender adopts", () => {
     const voter = new MachineDriver({ ...grown, hardState: hardState(7) });
     expect(voter.receive(2, preVote(7, last)).effects).toEqual([sends(2, preVoteReply(7, false))]);
     const asker = new MachineDriver(grown);

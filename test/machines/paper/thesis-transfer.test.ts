@@ -28,7 +28,7 @@ const proposed = (text: string) => ({
   type: "client.proposed" as const,
   commands: [command(text)],
 });
-/** What matters here of a step: all but the entries on their way. */
+/** Returns a step's effects without the entries being sent. */
 const besidesReplication = (effects: readonly { readonly type: string }[]) =>
   effects.filter((effect) => {
     const { message } = effect as { message?: { readonly type: string } };
