@@ -71,7 +71,7 @@ export class Applier implements Module {
   /** Replaces the whole state: "Reset state machine using snapshot contents" (Raft figure 13). */
   adopt(state: KvProjection): void {
     const { onApplied, projection } = this.#options;
-    assert(state.appliedIndex >= this.#appliedIndex, "a snapshot never takes the state back");
+    assert(state.appliedIndex >= this.#appliedIndex, "a snapshot is never older than the state");
     projection.adopt(state);
     // Read the index from the projection, because `adopt` empties `state`.
     this.#appliedIndex = projection.appliedIndex;

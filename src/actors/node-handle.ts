@@ -228,7 +228,9 @@ export class NodeHandle {
       return;
     }
     const deadline = deadlines.add(clock.nowMs() + timeoutMs, () =>
-      done(timedOut("the snapshot is still being taken; it goes on", "unknown")),
+      done(
+        timedOut("the snapshot is still being taken; it continues in the background", "unknown"),
+      ),
     );
     snapshotter.request((result) => {
       if (deadlines.cancel(deadline)) done(result);

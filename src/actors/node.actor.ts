@@ -194,7 +194,7 @@ export class NodeActor {
     const { nodeId } = this.#options.identity;
     const message =
       `another process has run as node ${nodeId} on a copy of this data directory ` +
-      `(${this.#duplicateReport}). Neither knows what the other has promised: keep only the copy ` +
+      `(${this.#duplicateReport}). Their votes and logs can conflict: keep only the copy ` +
       "that the other nodes accept. If there is no other, because this one was set back to an " +
       "earlier state, do not start it again: remove the node and add a new one under a new id";
     this.#fail(new StartupError("copied", message));
@@ -222,7 +222,7 @@ export class NodeActor {
     const { host } = this.parts;
     const isLedByAnother = () => host.isLed && host.standing.leaderId !== peer;
     const leave = () => {
-      if (!isLedByAnother()) this.#leave(`node ${peer} says so`);
+      if (!isLedByAnother()) this.#leave(`reported by node ${peer}`);
     };
     if (isLedByAnother()) clock.setTimeout(leave, timing.electionTimeoutMs);
     else leave();
@@ -234,7 +234,7 @@ export class NodeActor {
     this.#hasLeft = true;
     const { nodeId } = this.#options.identity;
     this.#options.onRemoved(
-      `node ${nodeId} was removed from the cluster (${why}): its data directory is of no use any ` +
+      `node ${nodeId} was removed from the cluster (${why}): its data directory is not needed any ` +
         "more, and its id is never used again",
     );
   }

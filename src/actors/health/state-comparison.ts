@@ -168,7 +168,7 @@ export class StateComparison implements Module {
     onFailure(
       new FatalError("state_diverged", reason, {
         nextStep:
-          "start the node again: it discards its state and log, and gets those of the others",
+          "start the node again: it discards its state and log, and recovers them from its peers",
       }),
     );
   }
@@ -211,6 +211,6 @@ export function describeComparison({ agreed, groups, index }: Comparison): strin
   const others = groups.filter((group) => group !== agreed).flat();
   return agreed === null
     ? `after entry ${index}, ${members} have different states, and no majority agrees: some of ` +
-        "them answer wrongly"
+        "them return wrong data"
     : `after entry ${index}, ${formatNodes(others)} had another state than the majority`;
 }

@@ -144,7 +144,7 @@ export class MemberChanges extends LeaderRequests<ChangeRequest, ChangeAnswer> {
       return;
     }
     this.tryAgain(pending);
-    if (refusal.code === "not_leader") this.rejectLeaderOnly("this node does not lead now");
+    if (refusal.code === "not_leader") this.rejectLeaderOnly("this node is not the leader");
   }
 
   #take(request: number): Pending<ChangeRequest> | undefined {

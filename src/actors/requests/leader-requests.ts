@@ -45,7 +45,7 @@ export abstract class LeaderRequests<
   #onNoResponse(pending: Pending<Request>): void {
     pending.isInDoubt = true;
     if (this.isRepeatable(pending.request)) this.tryAgain(pending);
-    else this.settle(pending, outcomeUnknown("the leader was lost before it answered"));
+    else this.settle(pending, outcomeUnknown("the leader was lost before it responded"));
   }
 
   #onFailed(pending: Pending<Request>, failure: Extract<PeerAnswer, { type: "failed" }>): void {

@@ -42,7 +42,7 @@ export interface ProposalsOptions extends QueueParts {
 }
 
 /** An earlier attempt may have been applied before the permission was revoked. */
-const LATE_REFUSAL = outcomeUnknown("the right to do this ended while it was under way");
+const LATE_REFUSAL = outcomeUnknown("the permission was revoked during the request");
 const isForbidden = (result: CommandResult | RequestError): boolean =>
   "kind" in result && result.kind === "refused" && result.reason === "forbidden";
 
@@ -67,7 +67,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
       limits: options.limits,
       freeSlots: () => this.free,
       noSlot: this.overloaded,
-      noMemoryDetail: "too many large writes are under way on this node",
+      noMemoryDetail: "too many large writes are in flight on this node",
     });
   }
 
@@ -126,7 +126,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   onDeclined(): void {
     for (const write of this.#offered) this.putBack(write);
     this.#offered = [];
-    this.rejectLeaderOnly("this node does not lead now");
+    this.rejectLeaderOnly("this node is not the leader");
   }
 
   onEntryApplied(index: LogIndex, term: Term, result: CommandResult): void {
@@ -142,13 +142,13 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
    * are committed, but their results are unknown.
    */
   onInstalled(index: LogIndex): void {
-    const result = outcomeUnknown("this node took over a snapshot before it had applied this");
+    const result = outcomeUnknown("this node installed a snapshot before it applied the write");
     this.#settleAppended(result, (at) => at <= index);
   }
 
   /** The next leader may or may not have the entries that are not committed. */
   onSteppedDown(commitIndex: LogIndex): void {
-    const result = outcomeUnknown("the leader stepped down after it had appended this");
+    const result = outcomeUnknown("the leader stepped down after it had appended the write");
     this.#settleAppended(result, (at) => at > commitIndex);
   }
 
@@ -178,8 +178,8 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
 
   protected timeoutError(write: Pending<Proposal>): RequestError {
     return this.waiting.has(write)
-      ? this.notSentError("the write was still waiting for its turn at the timeout")
-      : timedOut("no decision within the timeout", "unknown");
+      ? this.notSentError("the write timed out in the queue")
+      : timedOut("the write was not committed within the timeout", "unknown");
   }
 
   /** Wakes the admission queue when a full queue gains its first free slot. */
@@ -240,7 +240,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
    */
   #onReplaced(write: Pending<Proposal>): void {
     if (write.request.origin === "client") this.tryAgain(write);
-    else this.settle(write, noLeader("another leader's entry took the place of this"));
+    else this.settle(write, noLeader("another leader's entry replaced the write"));
   }
 
   #settleAppended(result: RequestError, isLost: (index: LogIndex) => boolean): void {

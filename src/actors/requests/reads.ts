@@ -68,7 +68,7 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
       freeSlots: () => Number.POSITIVE_INFINITY,
       noSlot: this.overloaded,
       noMemoryDetail:
-        "this node is still sending other large answers: ask another, or later, or for fewer keys",
+        "this node is sending other large responses: retry, use another node or read fewer keys",
     });
   }
 
@@ -156,7 +156,7 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
 
   protected timeoutError(pending: Pending<ReadRequest>): RequestError {
     return this.#confirmed.has(pending)
-      ? timedOut("this node has not applied yet what the read must see", null)
+      ? timedOut("this node did not catch up within the timeout", null)
       : this.notSentError("no quorum confirmed the read within the timeout");
   }
 

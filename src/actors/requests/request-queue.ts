@@ -91,7 +91,7 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
     this.parts = parts;
     this.#unsentOutcome = unsentOutcome;
     this.#pendingMax = pendingMax;
-    this.overloaded = overloaded(`${pendingMax} ${noun} are under way on this node`, unsentOutcome);
+    this.overloaded = overloaded(`${pendingMax} ${noun} are in flight on this node`, unsentOutcome);
     this.batcher = new Batcher({
       clock: parts.clock,
       delayMsMax: parts.limits.batchDelayMsMax,
@@ -153,7 +153,7 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
       const hadNoEffect = this.#unsentOutcome === null || this.waiting.has(pending);
       const result = hadNoEffect
         ? shuttingDown(this.#unsentOutcome)
-        : outcomeUnknown("the node stopped before this was decided");
+        : outcomeUnknown("the node stopped before the request completed");
       this.settle(pending, result);
     }
   }

@@ -33,7 +33,7 @@ export interface SnapshotInstallerOptions {
   onInstalled(info: SnapshotInfo, loaded: LoadedSnapshot): void;
 }
 
-const NO_SPACE = "the disk has no room for it";
+const NO_SPACE = "not enough disk space";
 
 interface Incoming {
   readonly receiving: SnapshotReceiving;
@@ -80,7 +80,7 @@ export class SnapshotInstaller implements Module {
     const { log, logger, onInstalled } = this.#options;
     const incoming = this.#incoming;
     if (!incoming?.loaded || !isSameSnapshot(incoming.receiving.info, snapshot)) {
-      throw new FatalError("machine_failed", "a snapshot is installed that was never loaded", {
+      throw new FatalError("machine_failed", "a snapshot was installed before it was loaded", {
         nextStep: "keep the data directory and report this; the other nodes carry on",
       });
     }
@@ -120,7 +120,7 @@ export class SnapshotInstaller implements Module {
       return;
     }
     if (!log.prepareReset()) {
-      this.#fail(incoming, "the disk has no room for the log that would go on behind it");
+      this.#fail(incoming, "not enough disk space for a new log segment");
       return;
     }
     const { configuration } = incoming.loaded.head;

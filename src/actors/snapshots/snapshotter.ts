@@ -322,9 +322,9 @@ export class Snapshotter implements Module {
   }
 
   #toResult(outcome: CompactionOutcome): SnapshotEnd {
-    if (outcome === "noRoom") return outOfSpace("the disk of this node has no room for a snapshot");
+    if (outcome === "noRoom") return outOfSpace("this node lacks the disk space for a snapshot");
     const [newest] = this.#options.snapshots.published;
-    return newest ?? noLeader("nothing is committed yet that a snapshot could hold");
+    return newest ?? noLeader("there are no committed entries to snapshot yet");
   }
 
   #abandon(): void {

@@ -43,7 +43,7 @@ export const declineChange = (_: RaftContext, { request }: ChangeRequested): Raf
     {
       type: "declineChange",
       request,
-      refusal: refuse("not_leader", "this node does not lead, or is handing over"),
+      refusal: refuse("not_leader", "this node is not the leader, or is stepping down"),
     },
   ],
 });

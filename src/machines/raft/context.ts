@@ -16,7 +16,7 @@ import type { RaftContext, RaftEffect, RaftEvent, RaftInput, RaftUpdate } from "
 export function initialContext({ input }: { input: RaftInput }): RaftContext {
   assert(input.configurations.length > 0, "a node starts with a configuration");
   const snapshotIndex = input.snapshot?.lastIndex ?? 0;
-  assert(input.log.baseIndex <= snapshotIndex, "a snapshot stands for what the log lacks");
+  assert(input.log.baseIndex <= snapshotIndex, "a snapshot covers the compacted entries");
   // Everything in a snapshot is committed, even if the stored commit index is lower.
   const commitIndex = logIndex(Math.max(input.commitIndex, snapshotIndex));
   assert(commitIndex <= input.log.lastIndex, "commitIndex <= lastIndex");

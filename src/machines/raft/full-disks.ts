@@ -72,7 +72,7 @@ export function leaveFullDisk(
 ): RaftUpdate {
   const { leadership } = context;
   const [to] = successorsAt(context, event);
-  assert(leadership !== null && to !== undefined, "a leader hands over to somebody");
+  assert(leadership !== null && to !== undefined, "a transfer has a leader and a target");
   return {
     context: { leadership: { ...leadership, transferTo: to }, lastHandOver: { to, checks: 0 } },
   };

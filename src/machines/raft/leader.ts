@@ -71,7 +71,7 @@ function recordReply(context: RaftContext, event: On<"AppendEntriesReply">): Raf
 function recordContact(context: RaftContext, { message, sender }: Reply): Leadership | null {
   const { leadership } = context;
   const { diskId, from } = sender;
-  assert(leadership !== null, "only a leader hears replies");
+  assert(leadership !== null, "only a leader handles replies");
   if (!isTrusted(context, from, diskId)) return null;
   const heard = leadership.heard.has(from) ? leadership.heard : new Set(leadership.heard).add(from);
   const answeredRound = raise(leadership.answeredRound, from, message.round);
@@ -171,7 +171,7 @@ export const notifyCommit = (
 
 function openRound(context: RaftContext, type: "heartbeat.due" | "round.opened"): RaftUpdate {
   const { leadership } = context;
-  assert(leadership !== null, "only a leader opens a round");
+  assert(leadership !== null, "only a leader starts a round");
   const round = leadership.round + 1;
   return inOrder(
     context,

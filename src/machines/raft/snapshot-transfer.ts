@@ -21,7 +21,7 @@ export interface Receipt {
 }
 
 function activeTransfer({ transfer }: Progress): Transfer {
-  assert(transfer !== null, "a snapshot is on its way");
+  assert(transfer !== null, "a snapshot transfer is in progress");
   return transfer;
 }
 
@@ -49,7 +49,7 @@ export const isGone = (progress: Progress) =>
  * the leader has already discarded the next log entry that it needs to send to a follower" (§7).
  */
 export function beginTransfer(_: Progress, { snapshot }: Leader): Next {
-  assert(snapshot !== null, "a snapshot stands for what the log no longer holds");
+  assert(snapshot !== null, "a snapshot covers the compacted entries");
   assert(snapshot.byteLength > 0, "a snapshot's file is never empty");
   return {
     progress: { transfer: { snapshot, acknowledgedBytes: 0, sentBytes: 0, quietBeats: 0 } },

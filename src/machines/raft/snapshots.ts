@@ -154,8 +154,8 @@ export function abandonOvertaken(context: RaftContext): RaftUpdate {
 export function installSnapshot(context: RaftContext, event: On<"snapshot.loaded">): RaftUpdate {
   const { configuration, snapshot } = event;
   const { lastIndex, lastTerm } = snapshot;
-  assert(lastIndex > context.commitIndex, "a snapshot never takes a node back");
-  assert(configuration.index <= lastIndex, "a snapshot knows its own configuration");
+  assert(lastIndex > context.commitIndex, "a snapshot is ahead of the commit index");
+  assert(configuration.index <= lastIndex, "a snapshot covers its configuration entry");
   const replacesLog = termAt(context.log, lastIndex) !== lastTerm;
   const kept = replacesLog ? withoutLog(context, snapshot) : context;
   const later = kept.configurations.filter((entry) => entry.index > lastIndex);
