@@ -234,7 +234,7 @@ export class NodeActor {
     this.#hasLeft = true;
     const { nodeId } = this.#options.identity;
     this.#options.onRemoved(
-      `node ${nodeId} was removed from the cluster (${why}): its data directory is not needed any ` +
+      `node ${nodeId} was removed from the cluster (${why}): its data directory is of no use any ` +
         "more, and its id is never used again",
     );
   }

@@ -214,7 +214,7 @@ describe("a restart with a snapshot", () => {
   test("fails if there is a gap between the snapshot and the log", () => {
     const log = compact(logOf(1, 2, 2), logIndex(2));
     expect(() => new MachineDriver({ log }).elapse(0)).toThrow(
-      "a snapshot stands for what the log lacks",
+      "a snapshot covers the compacted entries",
     );
     const beyond = { log: logOf(1, 2, 2), snapshot };
     expect(() => new MachineDriver(beyond).elapse(0)).toThrow("commitIndex <= lastIndex");
