@@ -72,7 +72,7 @@ export class FrameWriter {
   }
 
   /** Queues a copy of one frame. Returns false if that would exceed a limit. */
-  append(type: FrameType, body: Uint8Array = noBody): boolean {
+  append(type: FrameType, body: Uint8Array = EMPTY_BODY): boolean {
     const frameBytes = frameHeaderBytes + body.length;
     if (body.length > this.limits.frameBytesMax) return false;
     const reserve = type === "message" ? 0 : controlBytesReserve;
@@ -202,4 +202,4 @@ function deliver(header: FrameHeader, bytes: Uint8Array, onFrame: FrameListener)
   return onFrame(header.type, bytes.subarray(frameHeaderBytes, end));
 }
 
-const noBody = new Uint8Array(0);
+const EMPTY_BODY = new Uint8Array(0);

@@ -38,14 +38,14 @@ const commands = [
 
 describe("command encoding", () => {
   test.each(commands.map((command) => [command.success[0].key, command] as const))(
-    "%p comes back as it went",
+    "round-trips %p",
     (_key, command) => {
       expect(decodeCommand(encodeCommand(command))).toEqual(command);
     },
   );
 
   test.each(commands.map((command) => [command.success[0].key, command] as const))(
-    "%p is the same with its value in place",
+    "decodes %p without copying its value",
     (_key, command) => {
       // Decode at an offset, as in an entry's record.
       const bytes = new Uint8Array([1, 2, 3, ...encodeCommand(command)]);

@@ -143,7 +143,7 @@ export const REPLACE_THIS_NODE =
   "keep this data directory for analysis, remove the node from the cluster and add a new one " +
   "under a new id: the other nodes have all acknowledged writes";
 
-const FIX_PERMISSIONS = "give the node's user read and write permission";
+const FIX_PERMISSIONS = "let the node's user read and write it";
 const USE_DIRECTORY = "name a folder with --data, not a file";
 const LOCKS_UNSUPPORTED =
   "its file system cannot lock files: name a --data directory on a local disk, or mount with locks";

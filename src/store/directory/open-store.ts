@@ -97,13 +97,11 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
   const limits = { ...defaultStoreLimits, ...options.limits };
   removeTemporaryFiles(fileSystem);
   const stored = establishIdentity(fileSystem, options, limits);
-  // Any background failure stops the whole store.
   const onFatal = (error: FatalError) => store.fail(error);
   const releaseReserve = () => reserve.release();
   const hardState = HardStateFile.open(fileSystem, onFatal, releaseReserve);
   const dropReserve = () => Reserve.drop(fileSystem);
-  // Sync the mark before changing anything, so that recovery decides the same after a power
-  // failure.
+  // Sync the mark first, so that recovery decides the same after a power failure.
   withReserve(dropReserve, () => hardState.syncMark());
   const discarded = options.keepsDistrusted ? null : discardDistrusted(fileSystem, hardState);
   const makeProjection = options.makeProjection ?? (() => new KvProjection());
@@ -111,8 +109,7 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
   const { snapshotsKept } = limits;
   const { mark } = hardState.slot;
   const recovering = { mark, clusterId, makeProjection, snapshotsKept };
-  // Resetting the log needs a new segment, which may not fit on a full disk. Recovery tolerates an
-  // interruption at any point, so it is safe to retry.
+  // A log reset needs disk space. Recovery is crash-safe, so it can be retried.
   const found = withReserve(dropReserve, () => recoverState(fileSystem, recovering));
   const { ends, positions } = found.log.log;
   const forgottenUpTo = computeForgottenUpTo(hardState, found);
@@ -149,13 +146,8 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
   });
   const { projection } = found;
   const identity = { ...stored, incarnation: hardState.slot.incarnation };
-  return {
-    store,
-    snapshots,
-    projection,
-    identity,
-    recovered: toRecovered(found, hardState, discarded),
-  };
+  const recovered = toRecovered(found, hardState, discarded);
+  return { store, snapshots, projection, identity, recovered };
 }
 
 /** Summarizes the recovery for the Raft state machine. */
@@ -240,14 +232,14 @@ function restore(
 function checkBackup(stored: StoredIdentity, backup: SnapshotSource, directory: string): void {
   if (stored.restoredFrom === null) {
     const message =
-      `${directory} already contains cluster data: --restore creates a new cluster, so it needs ` +
+      `${directory} already has cluster data: --restore creates a new cluster, so it needs ` +
       "an empty --data directory";
     throw new StartupError("bad_flag", message);
   }
   if (!isAnotherBackup(backup, stored.restoredFrom)) return;
   throw new StartupError(
     "wrong_cluster",
-    `${directory} belongs to a cluster that was restored from a backup other than ${backup.path}: ` +
+    `${directory} belongs to a cluster restored from a backup other than ${backup.path}: ` +
       "pass the original backup, omit --restore, or use another --data directory",
   );
 }

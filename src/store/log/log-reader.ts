@@ -76,7 +76,7 @@ export class LogReader {
     const file = this.#parts.segments.get(position.segment).path;
     return new FatalError(
       "log_corrupted",
-      `${file}: the record at byte ${position.offset} is damaged, although it was intact when written`,
+      `${file}: the record at byte ${position.offset} is damaged, but was intact when written`,
       { file, offset: position.offset, nextStep: REPLACE_THIS_NODE },
     );
   }

@@ -31,7 +31,7 @@ function loaded(bytes: Uint8Array): { state: KvProjection; slicesUs: readonly nu
 
 describe("key order in StateBuilder", () => {
   test.each([0, 1, RUN_KEYS - 1, RUN_KEYS, RUN_KEYS + 1, 2 * RUN_KEYS + 17])(
-    "of %d keys is whole, and goes on as one that grew",
+    "is complete for %d keys and accepts further writes",
     (count) => {
       const grown = filled(count);
       const { state } = loaded(snapshotOf(grown, {}, 4096).bytes);

@@ -26,7 +26,7 @@ describe("a full disk on which overwrites and syncs fail", () => {
   };
 
   test.each([["write"], ["sync"]] as const)(
-    "a %s: the reserve is spent before any other step",
+    "releases the reserve first when a %s fails",
     (kind) => {
       const rig = new StoreRig();
       const opened = rig.open();
@@ -81,22 +81,19 @@ describe("a full disk on which overwrites and syncs fail", () => {
     expect(Number(rig.open().store.lastIndex)).toBe(5);
   });
 
-  test.each([["write"], ["sync"]] as const)(
-    "a vote whose %s finds no room is cast later",
-    (kind) => {
-      const rig = new StoreRig();
-      const opened = rig.open();
-      fullFor(rig, [kind]);
-      rig.vote(opened, 2);
-      rig.clock.run();
-      expect(rig.fatal).toEqual([]);
-      rig.disk.onOperation = () => null;
-      opened.store.repeatMark();
-      rig.clock.run();
-      rig.disk.crash(() => 0);
-      expect(Number(rig.open().recovered.hardState.votedFor)).toBe(2);
-    },
-  );
+  test.each([["write"], ["sync"]] as const)("retries a vote whose %s fails", (kind) => {
+    const rig = new StoreRig();
+    const opened = rig.open();
+    fullFor(rig, [kind]);
+    rig.vote(opened, 2);
+    rig.clock.run();
+    expect(rig.fatal).toEqual([]);
+    rig.disk.onOperation = () => null;
+    opened.store.repeatMark();
+    rig.clock.run();
+    rig.disk.crash(() => 0);
+    expect(Number(rig.open().recovered.hardState.votedFor)).toBe(2);
+  });
 
   test("does not prevent closing or reopening the store", () => {
     const rig = new StoreRig();

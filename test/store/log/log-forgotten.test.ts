@@ -28,16 +28,13 @@ describe("a log that ends below its durable mark", () => {
     [40, 0],
     [10, 0],
     [0, 0],
-  ])(
-    "cut off behind byte %d: comes back with %d entries, and says what it forgot",
-    (size, last) => {
-      const rig = closed();
-      rig.disk.cut(SEGMENT, size);
-      const { recovered, store } = rig.open();
-      expect(store.lastIndex).toBe(logIndex(last));
-      expect(recovered.forgottenUpTo).toBe(logIndex(8));
-    },
-  );
+  ])("recovers after truncation at byte %d with %d entries and reports the loss", (size, last) => {
+    const rig = closed();
+    rig.disk.cut(SEGMENT, size);
+    const { recovered, store } = rig.open();
+    expect(store.lastIndex).toBe(logIndex(last));
+    expect(recovered.forgottenUpTo).toBe(logIndex(8));
+  });
 
   test("is detected after truncation at any byte, even within a record header", () => {
     for (let size = 0; size < LOG_BYTES; size++) {

@@ -167,7 +167,7 @@ describe("a torn tail above the durable mark", () => {
 describe("corruption at or below the durable mark", () => {
   // The header of batch 4 records batch 3 as durable, which covers every byte before 690.
   test.each([0, 12, 20, 40, 52, 102, 192, 267, 332, 482, 532, 689])(
-    "stops the node: byte %d, by a mark behind the damage",
+    "stops the node if a later mark covers the corrupt byte %d",
     (byte) => {
       const rig = fourBatches();
       rig.disk.flipBit(SEGMENT, byte);

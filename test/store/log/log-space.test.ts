@@ -215,23 +215,20 @@ describe("a partial write", () => {
   });
 
   // The partial write includes all of entry 2. It was rejected, so it must never reappear.
-  test.each(["that then fails leaves nothing that could reappear (%s)", "lost"])(
-    "and then fails leaves nothing that could come back (%s)",
-    (fate) => {
-      const rig = new StoreRig();
-      const opened = rig.open();
-      rig.append(opened, 1);
-      rig.clock.run();
-      let writes = 0;
-      rig.disk.onOperation = ({ kind }) =>
-        kind === "write" && [1, 3].includes(++writes) ? { kind: "noSpace", bytesTaken: 150 } : null;
-      expect(refused(() => rig.append(opened, 2))).toBe(true);
-      expect(rig.fatal).toEqual([]);
-      rig.disk.onOperation = () => null;
-      rig.disk.crash(() => (fate === "kept" ? 0.3 : 0));
-      expect(Number(rig.open().store.lastIndex)).toBe(1);
-    },
-  );
+  test.each(["kept", "lost"])("that then fails leaves nothing that could reappear (%s)", (fate) => {
+    const rig = new StoreRig();
+    const opened = rig.open();
+    rig.append(opened, 1);
+    rig.clock.run();
+    let writes = 0;
+    rig.disk.onOperation = ({ kind }) =>
+      kind === "write" && [1, 3].includes(++writes) ? { kind: "noSpace", bytesTaken: 150 } : null;
+    expect(refused(() => rig.append(opened, 2))).toBe(true);
+    expect(rig.fatal).toEqual([]);
+    rig.disk.onOperation = () => null;
+    rig.disk.crash(() => (fate === "kept" ? 0.3 : 0));
+    expect(Number(rig.open().store.lastIndex)).toBe(1);
+  });
 
   test("is retried at the same offset after the reserve is released", () => {
     const rig = new StoreRig();
