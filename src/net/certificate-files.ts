@@ -174,7 +174,7 @@ export class CertificateFiles implements CertificateTerm {
     }
     this.#warnedMs = Number.NEGATIVE_INFINITY;
     const until = new Date(this.expiryMs).toISOString();
-    this.options.logger("info", `uses a new certificate for the ${this.#port}`, { until });
+    this.options.logger("info", `loaded a new certificate for the ${this.#port}`, { until });
     return null;
   }
 

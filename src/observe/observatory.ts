@@ -178,23 +178,23 @@ export class Observatory {
 
   why(): { readonly why: Why } & Pick<Situation, "id" | "nowMs" | "wallMs"> {
     const evidence = this.#evidence();
-    const { id, nowMs, wallMs } = evidence.situation;
+    const { id, nowMs, wallMs } = evidence.diagnostics;
     return { id, nowMs, wallMs, why: explain(evidence) };
   }
 
   #evidence(): Evidence {
     const { look, reach } = this.#options;
-    const situation = look();
+    const diagnostics = look();
     const { inStateMs, path } = this.#recorder.raftState;
     return {
-      situation,
+      diagnostics,
       state: path,
       inStateMs,
       certificates: this.certificates,
       lastElection: this.#recorder.lastElection,
       clockAnomaly: this.#stallDetector.clockAnomaly,
-      exposure: reach ? describeExposure(reach, situation.needsAccounts) : null,
-      stalledForMs: (what) => this.#stallDetector.stalledForMs(what, situation.nowMs),
+      exposure: reach ? describeExposure(reach, diagnostics.needsAccounts) : null,
+      stalledForMs: (what) => this.#stallDetector.stalledForMs(what, diagnostics.nowMs),
     };
   }
 }

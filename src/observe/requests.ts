@@ -66,7 +66,7 @@ export class RequestMetrics implements RequestTallies {
       prefix: "balsa",
       resultLabel: "code",
       totalHelp: "Requests of all APIs, by kind and error code.",
-      durationHelp: "Time that the service took for a request.",
+      durationHelp: "Request duration in the service layer.",
     });
   }
 }

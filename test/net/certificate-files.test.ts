@@ -57,7 +57,7 @@ describe("certificate files", () => {
     files.poll();
     files.poll();
     expect([files.credentials, renewals]).toEqual([loaded(renewed), 1]);
-    expect(log).toEqual(["info uses a new certificate for the peer port "]);
+    expect(log).toEqual(["info loaded a new certificate for the peer port "]);
   });
 
   const old = lasting(30);

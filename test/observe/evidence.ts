@@ -8,10 +8,10 @@ import { stillContext, stillSituation } from "./still-situation";
 
 /** Evidence for a healthy follower, with overrides. */
 export const evidence = (
-  situation: Partial<Situation>,
+  diagnostics: Partial<Situation>,
   change: Partial<Evidence> = {},
 ): Evidence => ({
-  situation: stillSituation(situation),
+  diagnostics: stillSituation(diagnostics),
   state: "follower.leased",
   inStateMs: 3_000,
   lastElection: null,

@@ -194,8 +194,8 @@ const SNAPSHOT_DESCRIPTION =
   "The node writes its state to disk, then deletes the log entries that the previous snapshot " +
   "contains. Reads and writes continue.";
 const TRANSFER_DESCRIPTION =
-  "The leader pauses writes, sends the new leader what its log lacks, and tells it to start an " +
-  "election. Writes wait for some milliseconds.";
+  "The leader pauses writes, brings the log of the new leader up to date, and triggers an " +
+  "election. Writes are delayed by a few milliseconds.";
 
 /** Buttons to take a snapshot and to transfer leadership. */
 function NodeActions({ node }: { node: NodeView }) {

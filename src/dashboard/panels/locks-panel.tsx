@@ -86,7 +86,7 @@ function LocksPanel({ names, turn }: { names: Reading<Listing<string>>; turn: nu
       <ReadStatus subject="the locks" reading={{ body: queues.body, failure }} />
       {queues.body !== undefined && queues.body.length > 0 && <Locks locks={queues.body} />}
       {queues.body?.length === 0 && failure === null && (
-        <p class="empty">{isComplete ? "Nobody holds a lock." : "No lock was found."}</p>
+        <p class="empty">{isComplete ? "No locks are held." : "No lock was found."}</p>
       )}
       {isTruncated && (
         <p class="aside">

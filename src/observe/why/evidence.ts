@@ -5,7 +5,7 @@ import type { Election } from "../elections";
 import type { ClockTrouble, Progress } from "../pulse";
 
 export interface Evidence {
-  readonly situation: Situation;
+  readonly diagnostics: Situation;
   /** The path of the Raft chart's state. */
   readonly state: string;
   readonly inStateMs: number;

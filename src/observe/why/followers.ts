@@ -31,7 +31,7 @@ export const BEHIND_ENTRIES_MIN = 10_000;
 
 /** Returns one fact for each peer on a leader, and none on other nodes. */
 export function explainFollowers(evidence: Evidence): readonly FollowerFact[] {
-  const { context, peers } = evidence.situation;
+  const { context, peers } = evidence.diagnostics;
   const { leadership, log } = context;
   if (leadership === null) return [];
   return peers.map((peer) => {
@@ -62,12 +62,12 @@ interface Lag {
 }
 
 function describe(evidence: Evidence, peer: Reach, { behind, isKnown }: Lag): Diagnosis {
-  const { situation } = evidence;
+  const { diagnostics } = evidence;
   const lag = behind === 0 ? "" : `; ${formatLag(behind, isKnown)} behind`;
   if (peer.link?.state !== "open") {
-    return ["link_down", `${unreachableSentence(peer, situation.uptimeMs)}${lag}`];
+    return ["link_down", `${unreachableSentence(peer, diagnostics.uptimeMs)}${lag}`];
   }
-  if (!peer.healthy) return ["silent", `${unreachableSentence(peer, situation.uptimeMs)}${lag}`];
+  if (!peer.healthy) return ["silent", `${unreachableSentence(peer, diagnostics.uptimeMs)}${lag}`];
   if (!peer.hasRoom) return ["disk_full", `the disk of node ${peer.id} is full${lag}`];
   return describeReplication(evidence, peer.id, lag) ?? describeProgress(evidence, peer.id, behind);
 }
@@ -95,8 +95,8 @@ function describeReplication(evidence: Evidence, id: NodeId, lag: string): Diagn
   return null;
 }
 
-const findProgress = ({ situation }: Evidence, id: NodeId) =>
-  situation.context.leadership?.progress.get(id);
+const findProgress = ({ diagnostics }: Evidence, id: NodeId) =>
+  diagnostics.context.leadership?.progress.get(id);
 
 const snapshotProblems: Readonly<Record<string, string>> = {
   "snapshot.silent": "; it does not answer",
@@ -112,7 +112,7 @@ function describeProgress(evidence: Evidence, id: NodeId, behind: number): Diagn
   }
   const lag = formatCount(behind, "entry", "entries");
   const known = findProgress(evidence, id)?.matchIndex ?? 0;
-  const counts = evidence.situation.context.leadership?.matchIndex.get(id) ?? 0;
+  const counts = evidence.diagnostics.context.leadership?.matchIndex.get(id) ?? 0;
   if (known > counts) {
     return [
       "not_counted",

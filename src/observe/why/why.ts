@@ -81,16 +81,16 @@ const toFact = ({ about, numbers, ok, says }: Fact): Fact => ({ about, ok, says,
 const explainAccess = ({ exposure }: Evidence): readonly Fact[] =>
   exposure === null ? [] : [{ about: "access", ok: true, says: exposure, numbers: {} }];
 
-function explainReadiness({ situation }: Evidence): Fact {
-  const { appliedIndex, context, unreadiness } = situation;
+function explainReadiness({ diagnostics }: Evidence): Fact {
+  const { appliedIndex, context, unreadiness } = diagnostics;
   const numbers = { applied_index: appliedIndex, commit_index: context.commitIndex };
   const says = unreadiness === null ? "this node is ready" : `not ready: ${unreadiness}`;
   return { about: "ready", ok: unreadiness === null, says, numbers };
 }
 
 /** Reports the result of the last state comparison between members. */
-function explainState({ situation }: Evidence): Fact {
-  const { comparison } = situation;
+function explainState({ diagnostics }: Evidence): Fact {
+  const { comparison } = diagnostics;
   const says =
     comparison === null
       ? "the state of this node has not been compared with other nodes yet"
@@ -100,7 +100,7 @@ function explainState({ situation }: Evidence): Fact {
 }
 
 function explainDisk(evidence: Evidence): Fact {
-  const { disk } = evidence.situation;
+  const { disk } = evidence.diagnostics;
   const leadershipNote = explainRetainedLeadership(evidence);
   const numbers = { last_log_index: disk.lastIndex, durable_index: disk.durableIndex };
   const stalledMs = evidence.stalledForMs("durable");
@@ -122,15 +122,15 @@ function explainDisk(evidence: Evidence): Fact {
 }
 
 /** Explains why a leader with a full disk has not transferred leadership. */
-function explainRetainedLeadership({ situation, state }: Evidence): string {
-  if (state !== "leader.serving" || situation.disk.hasRoom) return "";
-  return roomySuccessors(situation.context).length > 0
+function explainRetainedLeadership({ diagnostics, state }: Evidence): string {
+  if (state !== "leader.serving" || diagnostics.disk.hasRoom) return "";
+  return roomySuccessors(diagnostics.context).length > 0
     ? "; it will soon transfer leadership"
     : "; it remains the leader because no voter with free space could replace it";
 }
 
-function explainClock({ clockAnomaly, situation }: Evidence): Fact {
-  const agoMs = clockAnomaly === null ? null : situation.nowMs - clockAnomaly.atMs;
+function explainClock({ clockAnomaly, diagnostics }: Evidence): Fact {
+  const agoMs = clockAnomaly === null ? null : diagnostics.nowMs - clockAnomaly.atMs;
   const isRecent = agoMs !== null && agoMs <= CLOCK_TROUBLE_TOLD_MS;
   return {
     about: "clock",
@@ -152,11 +152,11 @@ const describeClock = ({ byMs, kind }: ClockTrouble, agoMs: number): string =>
       "tokens and certificates depend on it";
 
 /** Reports peer connectivity on a non-leader. A leader reports its followers instead. */
-const explainPeers = ({ situation }: Evidence): readonly Fact[] =>
-  situation.context.leadership !== null
+const explainPeers = ({ diagnostics }: Evidence): readonly Fact[] =>
+  diagnostics.context.leadership !== null
     ? []
-    : situation.peers.map((peer) => {
-        const problem = describePeerProblem(peer, situation.uptimeMs);
+    : diagnostics.peers.map((peer) => {
+        const problem = describePeerProblem(peer, diagnostics.uptimeMs);
         return {
           about: `peer/${peer.id}`,
           ok: problem === null,
@@ -172,20 +172,20 @@ const explainPeers = ({ situation }: Evidence): readonly Fact[] =>
 const describePeerProblem = (peer: Reach, uptimeMs: number): string | null =>
   peer.healthy && peer.link?.isHeard !== false ? null : unreachableSentence(peer, uptimeMs);
 
-function explainMembership({ situation }: Evidence): readonly Fact[] {
-  const { context } = situation;
+function explainMembership({ diagnostics }: Evidence): readonly Fact[] {
+  const { context } = diagnostics;
   if (!isConfigurationPending(context)) return [];
   const index = context.configurations.at(-1)?.index ?? 0;
   const says = `a membership change (entry ${index}) is not committed yet`;
   return [{ about: "membership", ok: true, says, numbers: { index } }];
 }
 
-const explainCertificates = ({ certificates, situation }: Evidence): readonly Fact[] =>
+const explainCertificates = ({ certificates, diagnostics }: Evidence): readonly Fact[] =>
   certificates.map((term) => {
-    const end = describeTerm(term, situation.wallMs);
+    const end = describeTerm(term, diagnostics.wallMs);
     return {
       about: `certificate/${term.use}`,
-      ok: term.flaw === null && !isExpiring(term, situation.wallMs),
+      ok: term.flaw === null && !isExpiring(term, diagnostics.wallMs),
       says:
         term.flaw === null
           ? end
@@ -196,12 +196,12 @@ const explainCertificates = ({ certificates, situation }: Evidence): readonly Fa
 
 interface LeaderFact extends Fact {
   readonly id: NodeId | null;
-  readonly quorum: Evidence["situation"]["quorum"];
+  readonly quorum: Evidence["diagnostics"]["quorum"];
 }
 
 /** Names the leader, or explains why this node sees none. */
 function explainLeader(evidence: Evidence): LeaderFact {
-  const { context, leaderId, quorum } = evidence.situation;
+  const { context, leaderId, quorum } = evidence.diagnostics;
   const numbers = { ...quorum, term: context.currentTerm };
   const { ok, says } = describe(evidence);
   return { about: "leader", id: leaderId, ok, says, numbers, quorum };
@@ -210,13 +210,13 @@ function explainLeader(evidence: Evidence): LeaderFact {
 type Diagnosis = Pick<Fact, "ok" | "says">;
 
 function describe(evidence: Evidence): Diagnosis {
-  const { context, id, leaderId, peers, quorum } = evidence.situation;
+  const { context, id, leaderId, peers, quorum } = evidence.diagnostics;
   if (leaderId === id) return describeOwnLeadership(evidence);
   if (leaderId === null) return { ok: false, says: describeMissingLeader(evidence) };
   const leads = leaderSentence(leaderId, id, context.currentTerm);
   const leader = peers.find((peer) => peer.id === leaderId);
   if (leader !== undefined && !leader.healthy) {
-    const last = unreachableSentence(leader, evidence.situation.uptimeMs);
+    const last = unreachableSentence(leader, evidence.diagnostics.uptimeMs);
     return { ok: false, says: `${leads}, as far as this node knows; ${last}` };
   }
   const lastContact =
@@ -225,8 +225,8 @@ function describe(evidence: Evidence): Diagnosis {
   return { ok: true, says: `${leads}${lastContact}; ${reachable}` };
 }
 
-function describeOwnLeadership({ inStateMs, situation }: Evidence): Diagnosis {
-  const { context, id, peers, quorum, uptimeMs } = situation;
+function describeOwnLeadership({ inStateMs, diagnostics }: Evidence): Diagnosis {
+  const { context, id, peers, quorum, uptimeMs } = diagnostics;
   const leads = leaderSentence(id, id, context.currentTerm);
   if (quorum.reachable < quorum.needed) {
     return {
@@ -241,9 +241,9 @@ function describeOwnLeadership({ inStateMs, situation }: Evidence): Diagnosis {
   };
 }
 
-function describeMissingLeader({ situation, state }: Evidence): string {
-  const says = noLeaderSentence(explainNoLeader({ ...situation, state: outermost(state) }));
-  const { context, peers, quorum } = situation;
+function describeMissingLeader({ diagnostics, state }: Evidence): string {
+  const says = noLeaderSentence(explainNoLeader({ ...diagnostics, state: outermost(state) }));
+  const { context, peers, quorum } = diagnostics;
   if (context.election === null || quorum.reachable < quorum.needed) return says;
   const { granted } = context.election;
   const silent = peers.filter(({ healthy, id, voter }) => voter && healthy && !granted.has(id));

@@ -32,7 +32,7 @@ export interface WritesFact extends Fact {
 export const STANDSTILL_MS_MIN = 1_000;
 
 export function explainWrites(evidence: Evidence): WritesFact {
-  const { disk, context, writes } = evidence.situation;
+  const { disk, context, writes } = evidence.diagnostics;
   const [code, says] = describe(evidence);
   return {
     about: "writes",
@@ -62,8 +62,8 @@ function describe(evidence: Evidence): readonly [WritesCode, string] {
 type Diagnosis = readonly [WritesCode, string] | null;
 
 /** Conditions under which this node rejects or queues writes on arrival. */
-function describeRejection({ situation, state }: Evidence): Diagnosis {
-  const { disk, isStopping, writes } = situation;
+function describeRejection({ diagnostics, state }: Evidence): Diagnosis {
+  const { disk, isStopping, writes } = diagnostics;
   if (isStopping) return ["shutting_down", "this node is shutting down and accepts no writes"];
   // Non-leaders forward writes to the leader or wait for the next one.
   if (disk.isFull && state === "leader.serving") {
@@ -79,8 +79,8 @@ function describeRejection({ situation, state }: Evidence): Diagnosis {
 }
 
 /** Conditions under which no leader can commit writes. */
-function describeUnavailableLeader({ inStateMs, situation, state }: Evidence): Diagnosis {
-  const { context, disk, id, leaderId, peers, quorum, uptimeMs } = situation;
+function describeUnavailableLeader({ inStateMs, diagnostics, state }: Evidence): Diagnosis {
+  const { context, disk, id, leaderId, peers, quorum, uptimeMs } = diagnostics;
   if (state === "leader.transferring") {
     const to = context.leadership?.transferTo;
     const since = duration(inStateMs);
@@ -107,8 +107,8 @@ function describeUnavailableLeader({ inStateMs, situation, state }: Evidence): D
 }
 
 /** Conditions under which the leader has appended writes that are not being committed. */
-function describeStall({ situation, stalledForMs }: Evidence): Diagnosis {
-  const { context, disk, id, leaderId } = situation;
+function describeStall({ diagnostics, stalledForMs }: Evidence): Diagnosis {
+  const { context, disk, id, leaderId } = diagnostics;
   if (leaderId !== id) return null;
   const uncommitted = disk.lastIndex - context.commitIndex;
   const waitMs = stalledForMs("commit");
@@ -120,8 +120,8 @@ function describeStall({ situation, stalledForMs }: Evidence): Diagnosis {
     : ["not_committed", `${waiting}, not yet acknowledged by a majority`];
 }
 
-function describeHealthy({ situation }: Evidence): string {
-  const { id, leaderId, writes } = situation;
+function describeHealthy({ diagnostics }: Evidence): string {
+  const { id, leaderId, writes } = diagnostics;
   const route =
     leaderId === id ? "writes are accepted" : `writes are forwarded to node ${leaderId}`;
   return writes.underWay === 0 ? route : `${route}, ${writes.underWay} in progress`;

@@ -136,14 +136,16 @@ test("certificates are renewed under load without a failed call", async () => {
         new CertificateFolder(folder, Date.now()).renew(30 + renewals);
         for (const node of cluster.nodes) {
           await eventually(`node ${node.id} to use it`, EVENT_MS_MAX, async () =>
-            node.log().split("uses a new certificate for the API").length > renewals ? true : null,
+            node.log().split("loaded a new certificate for the API").length > renewals
+              ? true
+              : null,
           );
         }
         await pause(STEP_MS);
       }
     });
     for (const node of cluster.nodes) {
-      expect(node.log().split("uses a new certificate for the peer port")).toHaveLength(4);
+      expect(node.log().split("loaded a new certificate for the peer port")).toHaveLength(4);
     }
   });
 });

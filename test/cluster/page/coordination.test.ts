@@ -14,7 +14,7 @@ test.if(browserPath !== null)(
         const { one: home, other } = await rolesOf(cluster);
         const client = createClient({ endpoints: [`127.0.0.1:${other.apiPort}`] });
         const { complaints, page } = await lookAt(browser, `${urlOf(home)}#coordination`);
-        await sees(page, "text=Nobody holds a lock.");
+        await sees(page, "text=No locks are held.");
         const lease = await client.lease({ ttlMs: 30_000 });
         await client.set("services/a", "10.0.0.5:80", { lease: lease.id });
         await sees(page, ".panel-changes >> text=10.0.0.5:80");
@@ -70,7 +70,7 @@ test.if(browserPath !== null)(
         expect(underWayMax).toBe(1);
         await sees(page, ".panel-locks >> text=Cannot read the locks");
         await sees(page, ".panel-leases >> text=Cannot read the leases");
-        expect(await page.getByText("Nobody holds a lock.").count()).toBe(0);
+        expect(await page.getByText("No locks are held.").count()).toBe(0);
         await show(page, "Keys");
         await sees(page, "text=Cannot read the keys");
         await leader.start();
