@@ -149,7 +149,7 @@ describe("a live stream", () => {
     const { read } = await open("/v1/inspect/live");
     clock.advance(FRAME_MS * (FRAMES_MISSED_MAX + 1));
     expect(await read()).toStartWith("event: live\n");
-    expect(await read()).toStartWith('event: end\ndata: {"code":"too_slow","says":"60 frames in a');
+    expect(await read()).toStartWith('event: end\ndata: {"code":"too_slow","says":"60 consecutive');
     expect(await read()).toBeNull();
     // The stream's slot is free again.
     expect(clock.pending).toBe(0);
