@@ -15,7 +15,7 @@ import { NO_EFFECT_REASONS } from "../model/request";
 import { ROLES } from "../model/types";
 
 export const closed = { additionalProperties: false } as const;
-/** `about` is a description, or more than that. */
+/** Creates the schema of a response object. `about` is a description, or schema options. */
 export const answer = <Fields extends TProperties>(
   fields: Fields,
   about: string | SchemaOptions = {},
@@ -44,36 +44,37 @@ export const named = <Fields extends TProperties>(
 type CamelCase<Name> = Name extends `${infer Word}_${infer Rest}`
   ? `${Word}${Capitalize<CamelCase<Rest> & string>}`
   : Name;
-/** The members of an answer under their names in the program: `commitIndex` for `commit_index`. */
-type FactsOf<Answer> = Answer extends readonly (infer Item)[]
-  ? readonly FactsOf<Item>[]
+/** A response with camelCase field names, such as `commitIndex` for `commit_index`. */
+type CamelCased<Answer> = Answer extends readonly (infer Item)[]
+  ? readonly CamelCased<Item>[]
   : Answer extends object
-    ? { readonly [Name in keyof Answer as CamelCase<Name>]: FactsOf<Answer[Name]> }
+    ? { readonly [Name in keyof Answer as CamelCase<Name>]: CamelCased<Answer[Name]> }
     : Answer;
 
 /**
- * Writes the fields that the schema has, under its names and in its order. JSON is written by hand
- * only around stored values, which must keep their exact text, and for writes of keys, for speed.
+ * Serializes the schema's fields in its order, and converts their names to snake_case. JSON is
+ * written by hand only around stored values, which must keep their exact text, and for key writes,
+ * for speed.
  */
 export const answerJson = <Schema extends TSchema>(
   schema: Schema,
-  facts: FactsOf<Static<Schema>>,
-): string => JSON.stringify(shaped(schema, facts));
+  data: CamelCased<Static<Schema>>,
+): string => JSON.stringify(project(schema, data));
 
-function shaped(schema: TSchema, facts: unknown): unknown {
-  if (typeof facts !== "object" || facts === null) return facts;
-  if (Array.isArray(facts)) return facts.map((item) => shaped(schema.items, item));
-  // The other part of such a union is null.
+function project(schema: TSchema, data: unknown): unknown {
+  if (typeof data !== "object" || data === null) return data;
+  if (Array.isArray(data)) return data.map((item) => project(schema.items, item));
+  // A union is always `OrNull`, so its first variant describes the object.
   const { properties }: TSchema = schema.anyOf?.[0] ?? schema;
-  if (properties === undefined) return facts;
+  if (properties === undefined) return data;
   const fields: Record<string, unknown> = {};
   for (const [name, part] of Object.entries<TSchema>(properties)) {
-    fields[name] = shaped(part, Reflect.get(facts, camelCase(name)));
+    fields[name] = project(part, Reflect.get(data, camelCase(name)));
   }
   return fields;
 }
 
-/** Bounded by the names in the schemas. */
+/** Caches the conversions. Its size is bounded by the field names in the schemas. */
 const camelCases = new Map<string, string>();
 
 function camelCase(name: string): string {
@@ -99,21 +100,21 @@ export const OrNull = <Schema extends TSchema>(schema: Schema, options: SchemaOp
 
 export const Key = Type.String({ description: "1 to 1,024 bytes of well-formed UTF-8." });
 export const KeyEncoding = Type.Optional(
-  Type.Literal("base64", { description: "Present where `key` stands for bytes." }),
+  Type.Literal("base64", { description: "Present if `key` is base64-encoded bytes." }),
 );
 export const JsonValue = Type.Unknown({
-  description: "Any JSON value; bytes appear as base64, with `encoding` beside them.",
+  description: "Any JSON value. Bytes are sent as base64, with `encoding` set.",
 });
 export const Encoding = Type.Optional(
-  Type.Literal("base64", { description: "Present exactly where `value` stands for bytes." }),
+  Type.Literal("base64", { description: "Present if `value` is base64-encoded bytes." }),
 );
 
 export const keyFields = { key: Key, key_encoding: KeyEncoding };
-/** `readLease` reads it. */
+/** A lease ID in decimal. `readLease` parses it. */
 export const LEASE_PATTERN = "^[1-9][0-9]{0,19}$";
 export const Lease = Type.String({
   pattern: LEASE_PATTERN,
-  description: "The number of a lease, in digits.",
+  description: "A lease ID, as a decimal string.",
   examples: ["1204"],
 });
 export const keyFacts = {
@@ -139,7 +140,7 @@ export const ListedKey = named(
     ...keyFacts,
   },
 );
-export const NotModified = Type.Null({ description: "The client has the key's value already." });
+export const NotModified = Type.Null({ description: "The client's copy is current." });
 const decision = { revision: Count, term: Count, index: Count };
 export const SetAnswer = named(
   "SetAnswer",
@@ -151,14 +152,16 @@ export const DeleteAnswer = named(
   "The result of a delete, and its position in the log.",
   {
     key: Key,
-    deleted: Type.Boolean({ description: "False where there was no such key." }),
+    deleted: Type.Boolean({ description: "False if the key did not exist." }),
     ...decision,
   },
 );
 export const ListAnswer = named("ListAnswer", "A page of keys in byte order.", {
   items: Type.Array(ListedKey),
   next_cursor: OrNull(
-    Type.String({ description: "`cursor` for the next page; null on the last." }),
+    Type.String({
+      description: "Pass it as `cursor` to get the next page. Null on the last page.",
+    }),
   ),
   revision: Count,
 });
@@ -189,7 +192,7 @@ const LogItem = named("LogItem", "A committed entry, with its value as it was st
   encoding: Encoding,
   took_effect: OrNull(
     Type.Boolean({
-      description: "False where it changed nothing; null where that is unknown.",
+      description: "False if the entry changed nothing; null if that is unknown.",
     }),
     { [ADDED_LATER]: true },
   ),
@@ -216,14 +219,14 @@ const NodeStatus = named("NodeStatus", "The role, progress and health of a node.
   installing: Type.Optional(
     answer(
       { snapshot_index: Count, received_bytes: Count, total_bytes: Count },
-      "A snapshot on its way from the leader; absent while none is.",
+      "The snapshot that the node is receiving from the leader, if any.",
     ),
   ),
   last_contact_ms: OrNull(Type.Number({ minimum: 0 })),
 });
 export const StatusAnswer = named(
   "StatusAnswer",
-  "What the responding node knows about every node.",
+  "The status of all nodes, as seen by the responding node.",
   {
     cluster_id: Type.String(),
     term: Count,
@@ -237,7 +240,7 @@ export const StatusAnswer = named(
       }),
     ),
     level_held_back_by: Type.Optional(
-      Type.Array(Count, { description: "Members whose version does not know the next level." }),
+      Type.Array(Count, { description: "Members whose version does not support the next level." }),
     ),
   },
 );
@@ -248,7 +251,7 @@ export const MemberAnswer = named("MemberAnswer", "A member of the cluster.", {
     Type.String({ description: "The address of its API; null if it has never connected." }),
   ),
   state: OneOf(["joining", "learner", "voter"], {
-    description: "`joining`: a learner that the cluster has not met yet.",
+    description: "A `joining` member is a learner that has not connected yet.",
   }),
   voter: Type.Boolean(),
   stays_learner: Type.Boolean({ description: "False if it is promoted once it has caught up." }),
@@ -260,13 +263,13 @@ export const MembersAnswer = named("MembersAnswer", "The membership of the clust
   leader_id: OrNull(Count),
   index: Type.Integer({
     minimum: 0,
-    description: "The index of its log entry; 0 for the founders.",
+    description: "The log index of this membership; 0 for the initial one.",
   }),
   committed: Type.Boolean(),
   members: Type.Array(MemberAnswer),
-  removed: Type.Array(Count, { description: "Ids that are never used again." }),
+  removed: Type.Array(Count, { description: "IDs of removed members. They are never reused." }),
   founders: Type.Array(answer({ id: Count, peer_address: Type.String() }), {
-    description: "The members that the log began with.",
+    description: "The initial members of the cluster.",
   }),
 });
 export const RemovedAnswer = named("RemovedAnswer", "The result of removing a member.", {
@@ -286,26 +289,26 @@ export const SnapshotAnswer = named("SnapshotAnswer", "A snapshot that a node ha
   node: Count,
   index: Type.Integer({ minimum: 0, description: "The last log index that it contains." }),
   term: Count,
-  bytes: Type.Integer({ minimum: 0, description: "Length of its file." }),
+  bytes: Type.Integer({ minimum: 0, description: "The size of the snapshot file." }),
 });
 export const AliveAnswer = answer({ alive: Type.Literal(true) });
 export const ReadyAnswer = answer({ ready: Type.Literal(true) });
 
-/** A problem of RFC 9457; the members after `detail` are Balsa's own. */
+/** Problem details (RFC 9457). The fields after `detail` are Balsa's extensions. */
 export const Problem = Type.Object(
   {
     type: Type.String(),
     title: Type.String(),
     status: Type.Integer(),
-    detail: Type.String({ description: "What happened and to what, in one sentence." }),
-    code: Type.String({ description: "Names the problem for programs." }),
-    retryable: Type.Boolean({ description: "The same request may simply be sent again." }),
+    detail: Type.String({ description: "A human-readable explanation of the error." }),
+    code: Type.String({ description: "A stable, machine-readable error code." }),
+    retryable: Type.Boolean({ description: "Whether it is safe to retry the same request." }),
     outcome: OneOf([...OUTCOMES, null], {
-      description: "What became of the write; null for reads.",
+      description: "Whether the write was applied; null for reads.",
     }),
     current_revision: Type.Optional(Count),
     compacted_revision: Type.Optional(OldestRevision),
-    holder: Type.Optional(Type.String({ description: "The key of whoever holds the lock." })),
+    holder: Type.Optional(Type.String({ description: "The key of the lock's holder." })),
     token: Type.Optional(Count),
     limit: Type.Optional(Count),
     actual: Type.Optional(Count),
@@ -313,10 +316,10 @@ export const Problem = Type.Object(
   closed,
 );
 
-/** The problems that any route may answer, by status. */
+/** The errors that any route may return, by status. */
 export const anyProblems = { 400: Problem, 403: Problem, 500: Problem, 503: Problem } as const;
 export const readProblems = { ...anyProblems, 504: Problem } as const;
-/** Reads of keys also fail if their revision is compacted, or if memory for answers is short. */
+/** Key reads also fail if their revision is compacted, or if the response budget is used up. */
 export const keyReadProblems = { ...readProblems, 410: Problem, 429: Problem } as const;
 export const writeProblems = {
   ...readProblems,

@@ -23,7 +23,7 @@ export const isCompactAnswer: is.Shape<CompactAnswer> = is.shape(
 export interface DeleteAnswer {
   /** 1 to 1,024 bytes of well-formed UTF-8. */
   key: string;
-  /** False where there was no such key. */
+  /** False if the key did not exist. */
   deleted: boolean;
   revision: number;
   term: number;
@@ -43,7 +43,7 @@ export const isDeleteAnswer: is.Shape<DeleteAnswer> = is.shape(
 export interface KeyValue<Value = StoredValue> {
   /** 1 to 1,024 bytes of well-formed UTF-8. */
   key: string;
-  /** Present where `key` stands for bytes. */
+  /** Present if `key` is base64-encoded bytes. */
   key_encoding?: "base64";
   value: Value;
   /** The revision at which the key was created. */
@@ -71,7 +71,7 @@ export const isKeyValue: is.Shape<KeyValue> = is.shape(
 export interface ListedKey<Value = StoredValue> {
   /** 1 to 1,024 bytes of well-formed UTF-8. */
   key: string;
-  /** Present where `key` stands for bytes. */
+  /** Present if `key` is base64-encoded bytes. */
   key_encoding?: "base64";
   value?: Value;
   /** The revision at which the key was created. */
@@ -98,7 +98,7 @@ export const isListedKey: is.Shape<ListedKey> = is.shape(
 /** A page of keys in byte order. */
 export interface ListAnswer<Value = StoredValue> {
   items: readonly ListedKey<Value>[];
-  /** `cursor` for the next page; null on the last. */
+  /** Pass it as `cursor` to get the next page. Null on the last page. */
   next_cursor: string | null;
   revision: number;
 }
@@ -117,10 +117,10 @@ export interface LogItem<Value = StoredValue> {
   /** Such as `SET name`. */
   command: string;
   key: string | null;
-  /** Present where `key` stands for bytes. */
+  /** Present if `key` is base64-encoded bytes. */
   key_encoding?: "base64";
   value: Value;
-  /** False where it changed nothing; null where that is unknown. */
+  /** False if the entry changed nothing; null if that is unknown. */
   took_effect: boolean | null;
   /** Why an entry changed nothing; null unless `took_effect` is false. */
   reason:
@@ -161,7 +161,7 @@ export interface MemberAnswer {
   peer_address: string;
   /** The address of its API; null if it has never connected. */
   address: string | null;
-  /** `joining`: a learner that the cluster has not met yet. */
+  /** A `joining` member is a learner that has not connected yet. */
   state: "joining" | "learner" | "voter";
   voter: boolean;
   /** False if it is promoted once it has caught up. */
@@ -186,13 +186,13 @@ export const isMemberAnswer: is.Shape<MemberAnswer> = is.shape(
 export interface MembersAnswer {
   cluster_id: string;
   leader_id: number | null;
-  /** The index of its log entry; 0 for the founders. */
+  /** The log index of this membership; 0 for the initial one. */
   index: number;
   committed: boolean;
   members: MemberAnswer[];
-  /** Ids that are never used again. */
+  /** IDs of removed members. They are never reused. */
   removed: number[];
-  /** The members that the log began with. */
+  /** The initial members of the cluster. */
   founders: {
     id: number;
     peer_address: string;
@@ -245,7 +245,7 @@ export interface SnapshotAnswer {
   /** The last log index that it contains. */
   index: number;
   term: number;
-  /** Length of its file. */
+  /** The size of the snapshot file. */
   bytes: number;
 }
 export const isSnapshotAnswer: is.Shape<SnapshotAnswer> = is.shape(
@@ -266,7 +266,7 @@ export interface NodeStatus {
   applied_index: number | null;
   last_log_index: number | null;
   snapshot_index: number | null;
-  /** A snapshot on its way from the leader; absent while none is. */
+  /** The snapshot that the node is receiving from the leader, if any. */
   installing?: {
     snapshot_index: number;
     received_bytes: number;
@@ -295,7 +295,7 @@ export const isNodeStatus: is.Shape<NodeStatus> = is.shape(
   }),
 );
 
-/** What the responding node knows about every node. */
+/** The status of all nodes, as seen by the responding node. */
 export interface StatusAnswer {
   cluster_id: string;
   term: number;
@@ -311,7 +311,7 @@ export interface StatusAnswer {
   nodes: NodeStatus[];
   /** The command level in use. Level 0 has no transactions or history. */
   level?: number;
-  /** Members whose version does not know the next level. */
+  /** Members whose version does not support the next level. */
   level_held_back_by?: number[];
 }
 export const isStatusAnswer: is.Shape<StatusAnswer> = is.shape(
@@ -343,7 +343,7 @@ export type KeyChange<Value = StoredValue> =
       type: "set";
       /** 1 to 1,024 bytes of well-formed UTF-8. */
       key: string;
-      /** Present where `key` stands for bytes. */
+      /** Present if `key` is base64-encoded bytes. */
       key_encoding?: "base64";
       value: Value;
       /** The revision at which the key was created. */
@@ -359,7 +359,7 @@ export type KeyChange<Value = StoredValue> =
       type: "delete";
       /** 1 to 1,024 bytes of well-formed UTF-8. */
       key: string;
-      /** Present where `key` stands for bytes. */
+      /** Present if `key` is base64-encoded bytes. */
       key_encoding?: "base64";
       mod_revision: number;
     };
@@ -387,7 +387,7 @@ export const isKeyChange: is.Shape<KeyChange> = is.shape(
 /** The changes of a key, newest first. */
 export interface HistoryPage<Value = StoredValue> {
   items: readonly KeyChange<Value>[];
-  /** `before` for the next page; null on the last. */
+  /** Pass it as `before` to get the next page. Null on the last page. */
   next_before: number | null;
   revision: number;
 }
@@ -413,7 +413,7 @@ export type WatchedChange<Value = StoredValue> =
       type: "set";
       /** 1 to 1,024 bytes of well-formed UTF-8. */
       key: string;
-      /** Present where `key` stands for bytes. */
+      /** Present if `key` is base64-encoded bytes. */
       key_encoding?: "base64";
       value: Value;
       /** The revision at which the key was created. */
@@ -431,7 +431,7 @@ export type WatchedChange<Value = StoredValue> =
       type: "delete";
       /** 1 to 1,024 bytes of well-formed UTF-8. */
       key: string;
-      /** Present where `key` stands for bytes. */
+      /** Present if `key` is base64-encoded bytes. */
       key_encoding?: "base64";
       mod_revision: number;
       /** Present with `previous`; null if the key was absent. */
@@ -479,7 +479,7 @@ export const isWatchEvent: is.Shape<WatchEvent> = is.shape(
 export interface OperationAnswer<Value = StoredValue> {
   /** 1 to 1,024 bytes of well-formed UTF-8. */
   key?: string;
-  /** Present where `key` stands for bytes. */
+  /** Present if `key` is base64-encoded bytes. */
   key_encoding?: "base64";
   /** The result of `set`. */
   version?: number;
@@ -512,9 +512,9 @@ export const isOperationAnswer: is.Shape<OperationAnswer> = is.shape(
 
 /** The result of a transaction. */
 export interface TxnAnswer<Value = StoredValue> {
-  /** Whether all conditions held: `then` was done. */
+  /** True if all conditions held and `then` ran. */
   succeeded: boolean;
-  /** One for each operation of the branch; null if they are too large, or no longer kept. */
+  /** One result per operation of the branch; null if they are too large or no longer cached. */
   results: readonly OperationAnswer<Value>[] | null;
   revision: number;
   term: number;
@@ -534,11 +534,11 @@ export const isTxnAnswer: is.Shape<TxnAnswer> = is.shape(
 export interface Leader<Value = StoredValue> {
   /** 1 to 1,024 bytes of well-formed UTF-8. */
   key: string;
-  /** Present where `key` stands for bytes. */
+  /** Present if `key` is base64-encoded bytes. */
   key_encoding?: "base64";
-  /** Greater for each holder than for the one before: the key's `create_revision`. */
+  /** The fencing token: the key's `create_revision`. It increases with every holder. */
   token: number;
-  /** The number of a lease, in digits. */
+  /** A lease ID, as a decimal string. */
   lease?: string;
   /** The value that it has published. */
   value: Value;
@@ -564,9 +564,9 @@ export const isLeaderAnswer: is.Shape<LeaderAnswer> = is.shape(
 
 /** A lease that was just granted or renewed. */
 export interface LeaseAnswer {
-  /** The number of a lease, in digits. */
+  /** A lease ID, as a decimal string. */
   lease: string;
-  /** Counted from when the request was sent. */
+  /** The TTL, counted from when the request was sent. */
   ttl_ms: number;
 }
 export const isLeaseAnswer: is.Shape<LeaseAnswer> = is.shape(
@@ -575,17 +575,17 @@ export const isLeaseAnswer: is.Shape<LeaseAnswer> = is.shape(
 
 /** A lease with its remaining time and its keys. */
 export interface LeaseStatus {
-  /** The number of a lease, in digits. */
+  /** A lease ID, as a decimal string. */
   lease: string;
-  /** Counted from when the request was sent. */
+  /** The TTL, counted from when the request was sent. */
   ttl_ms: number;
   expires_in_ms: number;
   key_count: number;
-  /** The first 100 keys that end with it. */
+  /** The first 100 keys attached to the lease. */
   keys: {
     /** 1 to 1,024 bytes of well-formed UTF-8. */
     key: string;
-    /** Present where `key` stands for bytes. */
+    /** Present if `key` is base64-encoded bytes. */
     key_encoding?: "base64";
   }[];
 }
@@ -602,7 +602,7 @@ export const isLeaseStatus: is.Shape<LeaseStatus> = is.shape(
 /** A page of leases. */
 export interface LeasePage {
   items: LeaseStatus[];
-  /** `after` for the next page; null on the last. */
+  /** Pass it as `after` to get the next page. Null on the last page. */
   next_after: string | null;
   revision: number;
 }
@@ -619,13 +619,13 @@ export interface LockAnswer {
   name: string;
   /** 1 to 1,024 bytes of well-formed UTF-8. */
   key: string;
-  /** Present where `key` stands for bytes. */
+  /** Present if `key` is base64-encoded bytes. */
   key_encoding?: "base64";
-  /** Greater for each holder than for the one before: the key's `create_revision`. */
+  /** The fencing token: the key's `create_revision`. It increases with every holder. */
   token: number;
-  /** The number of a lease, in digits. */
+  /** A lease ID, as a decimal string. */
   lease: string;
-  /** Counted from when the request was sent. */
+  /** The TTL, counted from when the request was sent. */
   ttl_ms: number;
 }
 export const isLockAnswer: is.Shape<LockAnswer> = is.shape(
@@ -643,7 +643,7 @@ export const isLockAnswer: is.Shape<LockAnswer> = is.shape(
 export interface LockQueue<Value = StoredValue> {
   name: string;
   holder: Leader<Value> | null;
-  /** In the order in which they will get it. */
+  /** In queue order. */
   waiting: readonly Leader<Value>[];
 }
 export const isLockQueue: is.Shape<LockQueue> = is.shape(
@@ -664,7 +664,7 @@ export const isRenewedAnswer: is.Shape<RenewedAnswer> = is.shape(
 
 /** A revoked lease, and how many keys were deleted with it. */
 export interface RevokeAnswer {
-  /** The number of a lease, in digits. */
+  /** A lease ID, as a decimal string. */
   lease: string;
   deleted: number;
 }
@@ -674,14 +674,17 @@ export const isRevokeAnswer: is.Shape<RevokeAnswer> = is.shape(
 
 /** An account and its rights. */
 export interface Account {
-  /** Letters, digits and any of `_ . @ -`. For a certificate its common name. */
+  /** Letters, digits and any of `_ . @ -`. For a certificate, use its common name. */
   name: string;
   proof: "token" | "password" | "certificate";
-  /** The prefixes of the keys that it may read; an empty one stands for all keys. */
+  /** Key prefixes that the account may read. An empty prefix matches all keys. */
   read: string[];
-  /** The prefixes of the keys that it may write; an empty one stands for all keys. */
+  /** Key prefixes that the account may write. An empty prefix matches all keys. */
   write: string[];
-  /** `operate`: members, snapshots, compaction. `administer`: accounts, too. */
+  /**
+   * `operate` allows membership changes, snapshots and compaction. `administer` adds
+   * accounts.
+   */
   cluster: "none" | "operate" | "administer";
   /** A time in UTC. */
   expires_at: string | null;
@@ -699,7 +702,7 @@ export const isAccount: is.Shape<Account> = is.shape(
 
 /** All accounts. */
 export interface AccountList {
-  /** Whether every request needs an account. */
+  /** Whether authentication is on. */
   enabled: boolean;
   items: Account[];
 }
@@ -709,14 +712,17 @@ export const isAccountList: is.Shape<AccountList> = is.shape(
 
 /** An account that was just created. */
 export interface MadeAccount {
-  /** Letters, digits and any of `_ . @ -`. For a certificate its common name. */
+  /** Letters, digits and any of `_ . @ -`. For a certificate, use its common name. */
   name: string;
   proof: "token" | "password" | "certificate";
-  /** The prefixes of the keys that it may read; an empty one stands for all keys. */
+  /** Key prefixes that the account may read. An empty prefix matches all keys. */
   read: string[];
-  /** The prefixes of the keys that it may write; an empty one stands for all keys. */
+  /** Key prefixes that the account may write. An empty prefix matches all keys. */
   write: string[];
-  /** `operate`: members, snapshots, compaction. `administer`: accounts, too. */
+  /**
+   * `operate` allows membership changes, snapshots and compaction. `administer` adds
+   * accounts.
+   */
   cluster: "none" | "operate" | "administer";
   /** A time in UTC. */
   expires_at: string | null;
@@ -737,7 +743,7 @@ export const isMadeAccount: is.Shape<MadeAccount> = is.shape(
 
 /** The result of turning authentication on. */
 export interface EnabledAnswer {
-  /** Whether every request needs an account. */
+  /** Whether authentication is on. */
   enabled: boolean;
   administrator: MadeAccount | null;
 }
@@ -747,7 +753,7 @@ export const isEnabledAnswer: is.Shape<EnabledAnswer> = is.shape(
 
 /** Whether authentication is on, and the caller's account. */
 export interface OwnAccess {
-  /** Whether every request needs an account. */
+  /** Whether authentication is on. */
   enabled: boolean;
   account: Account | null;
 }
@@ -757,7 +763,7 @@ export const isOwnAccess: is.Shape<OwnAccess> = is.shape(
 
 /** The result of removing an account. */
 export interface RemovedAccount {
-  /** Letters, digits and any of `_ . @ -`. For a certificate its common name. */
+  /** Letters, digits and any of `_ . @ -`. For a certificate, use its common name. */
   name: string;
   removed: boolean;
 }
@@ -770,13 +776,13 @@ export interface ChartAnswer {
   chart: string;
   charts: string[];
   states: {
-    /** A dotted path of the chart. */
+    /** The dotted path of a state in the statechart. */
     id: string;
     key: string;
-    /** A dotted path of the chart. */
+    /** The dotted path of a state in the statechart. */
     parent: string | null;
     type: string;
-    /** A dotted path of the chart. */
+    /** The dotted path of a state in the statechart. */
     initial: string | null;
     entry: string[];
     exit: string[];
@@ -786,13 +792,13 @@ export interface ChartAnswer {
     }[];
   }[];
   transitions: {
-    /** A dotted path of the chart. */
+    /** The dotted path of a state in the statechart. */
     from: string;
-    /** Empty for one that needs no event. */
+    /** Empty for an eventless transition. */
     event: string;
     guard: string | null;
     actions: string[];
-    /** A dotted path of the chart. */
+    /** The dotted path of a state in the statechart. */
     to: string | null;
   }[];
   mermaid: string;
@@ -838,11 +844,11 @@ export interface InspectAnswer {
   machines: {
     machine: string;
     chart: string | null;
-    /** A dotted path of the chart. */
+    /** The dotted path of a state in the statechart. */
     state: string;
     /** In ms. */
     in_state_ms: number;
-    /** The transition that led here. */
+    /** The transition that entered this state. */
     seq: number | null;
     context: Record<string, unknown>;
   }[];
@@ -901,7 +907,7 @@ export interface LiveAnswer {
   /** In ms since the epoch. */
   wall_ms: number;
   last_seq: number;
-  /** A dotted path of the chart. */
+  /** The dotted path of a state in the statechart. */
   state: string;
   role: "Leader" | "Follower" | "Candidate";
   term: number;
@@ -942,7 +948,7 @@ export interface LiveAnswer {
     last_contact_ms: number | null;
     link: string | null;
     reason: string | null;
-    /** A dotted path of the chart. */
+    /** The dotted path of a state in the statechart. */
     replicator: string | null;
     match_index: number | null;
     next_index: number | null;
@@ -1019,10 +1025,10 @@ export interface Transition {
   seq: number;
   node: number;
   machine: string;
-  /** A dotted path of the chart. */
+  /** The dotted path of a state in the statechart. */
   from: string | null;
   event: string;
-  /** A dotted path of the chart. */
+  /** The dotted path of a state in the statechart. */
   to: string | null;
   term: number;
   index: number | null;

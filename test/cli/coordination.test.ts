@@ -47,7 +47,7 @@ test("lock exits with --conflict-code if the lock is held", async () => {
   await cli.type(["set", `job/${lease}`, "somebody", "--lease", lease]);
   const args = ["lock", "job", "--wait", "0ms", "--conflict-code", "5", "--", "true"];
   const { code, err } = await cli.type(args);
-  expect([code, err]).toEqual([5, expect.stringContaining("another one holds it")]);
+  expect([code, err]).toEqual([5, expect.stringContaining("the lock is held")]);
   expect(cli.commands).toEqual([]);
 });
 

@@ -1,4 +1,4 @@
-/** What the routes of accounts take and answer. */
+/** Request and response schemas of the account routes. */
 import { Type } from "@sinclair/typebox";
 import { t } from "elysia";
 import { CLUSTER_RIGHTS } from "../../model/account";
@@ -13,20 +13,21 @@ import { closed, named, OneOf, OrNull } from "../schemas";
 const Name = Type.String({
   pattern: ACCOUNT_NAME_PATTERN,
   error: ACCOUNT_NAME_RULE,
-  description: "Letters, digits and any of `_ . @ -`. For a certificate its common name.",
+  description: "Letters, digits and any of `_ . @ -`. For a certificate, use its common name.",
   examples: ["worker"],
 });
-const prefixes = (what: string) =>
+const prefixes = (verb: string) =>
   Type.Array(Type.String(), {
     maxItems: ACCOUNT_PREFIXES_MAX,
-    description: `The prefixes of the keys that it may ${what}; an empty one stands for all keys.`,
+    description: `Key prefixes that the account may ${verb}. An empty prefix matches all keys.`,
     examples: [["app/"]],
   });
 const rights = {
   read: prefixes("read"),
   write: prefixes("write"),
   cluster: OneOf(CLUSTER_RIGHTS, {
-    description: "`operate`: members, snapshots, compaction. `administer`: accounts, too.",
+    description:
+      "`operate` allows membership changes, snapshots and compaction. `administer` adds accounts.",
   }),
 };
 const ExpiresAt = Type.String({
@@ -62,7 +63,7 @@ export const AccountBody = Type.Object(
   },
   {
     ...closed,
-    description: "It gets a token, unless it has a `password` or is the name of a `certificate`.",
+    description: "The account gets a token unless `password` or `certificate` is set.",
     examples: [{ name: "worker", read: ["app/"], write: ["app/jobs/"] }],
   },
 );
@@ -80,7 +81,7 @@ export const MadeAccountAnswer = named("MadeAccount", "An account that was just 
     Type.String({ description: "Returned only once; null if the account has no token." }),
   ),
 });
-const enabled = Type.Boolean({ description: "Whether every request needs an account." });
+const enabled = Type.Boolean({ description: "Whether authentication is on." });
 export const OwnAccessAnswer = named(
   "OwnAccess",
   "Whether authentication is on, and the caller's account.",

@@ -1,4 +1,4 @@
-/** What routes of leases, locks and elections take and answer. */
+/** Request and response schemas of the lease, lock and election routes. */
 import { Type } from "@sinclair/typebox";
 import { DURATION_PATTERN } from "../../base/durations";
 import { LEASES_RENEWED_MAX } from "../../model/limits";
@@ -18,7 +18,7 @@ import {
 const Ttl = Type.String({
   pattern: DURATION_PATTERN,
   error: "ttl must be a duration such as 500ms, 30s or 5m",
-  description: "How long it lasts without being renewed, at least 2s.",
+  description: "The TTL: how long the lease lasts without renewal. At least 2s.",
   examples: ["30s"],
 });
 export const GrantBody = Type.Object({ ttl: Ttl }, closed);
@@ -28,14 +28,16 @@ export const RenewBody = Type.Object(
 );
 
 const Value = Type.Optional(
-  Type.Unknown({ description: "What others are told of the one who holds it; any JSON value." }),
+  Type.Unknown({
+    description: "Any JSON value. Other clients can read it while you hold the lock.",
+  }),
 );
 export const LockBody = Type.Object(
   { ttl: Type.Optional(Ttl), lease: Type.Optional(Lease), value: Value, encoding: Encoding },
   {
     ...closed,
     default: {},
-    description: "Either `ttl` for a lease of its own, 10s where absent, or a `lease` that exists.",
+    description: "Pass either `ttl` to create a lease (default: 10s) or an existing `lease`.",
     examples: [{ ttl: "10s", value: "worker-1" }],
   },
 );
@@ -43,10 +45,13 @@ export const ProclaimBody = Type.Object({ token: Count, value: JsonValue }, clos
 
 const Token = Type.Integer({
   minimum: 0,
-  description: "Greater for each holder than for the one before: the key's `create_revision`.",
+  description: "The fencing token: the key's `create_revision`. It increases with every holder.",
 });
 
-const granted = { lease: Lease, ttl_ms: countOf("Counted from when the request was sent.") };
+const granted = {
+  lease: Lease,
+  ttl_ms: countOf("The TTL, counted from when the request was sent."),
+};
 export const LeaseAnswer = named(
   "LeaseAnswer",
   "A lease that was just granted or renewed.",
@@ -65,7 +70,9 @@ export const LeaseStatusAnswer = named(
     ...granted,
     expires_in_ms: Count,
     key_count: Count,
-    keys: Type.Array(answer(keyFields), { description: "The first 100 keys that end with it." }),
+    keys: Type.Array(answer(keyFields), {
+      description: "The first 100 keys attached to the lease.",
+    }),
   },
   {
     examples: [
@@ -78,7 +85,9 @@ export const LeaseStatusAnswer = named(
 );
 export const LeasesAnswer = named("LeasePage", "A page of leases.", {
   items: Type.Array(LeaseStatusAnswer),
-  next_after: OrNull(Type.String({ description: "`after` for the next page; null on the last." })),
+  next_after: OrNull(
+    Type.String({ description: "Pass it as `after` to get the next page. Null on the last page." }),
+  ),
   revision: Count,
 });
 export const RevokeAnswer = named(
@@ -107,7 +116,7 @@ const Contender = named(
 export const LockQueueAnswer = named("LockQueue", "The holder of a lock and its waiters.", {
   name: Type.String(),
   holder: OrNull(Contender),
-  waiting: Type.Array(Contender, { description: "In the order in which they will get it." }),
+  waiting: Type.Array(Contender, { description: "In queue order." }),
 });
 export const LeaderAnswer = named(
   "LeaderAnswer",

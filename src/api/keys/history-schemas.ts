@@ -1,4 +1,4 @@
-/** What is told of the changes of keys: those that are kept, and those to come. */
+/** Response schemas for key history and watch events. */
 import { Type } from "@sinclair/typebox";
 import {
   answer,
@@ -31,7 +31,9 @@ export const HistoryAnswer = named(
   {
     items: Type.Array(KeyChange),
     next_before: OrNull(
-      Type.Integer({ description: "`before` for the next page; null on the last." }),
+      Type.Integer({
+        description: "Pass it as `before` to get the next page. Null on the last page.",
+      }),
     ),
     revision: Count,
   },

@@ -1,4 +1,4 @@
-/** What `POST /v1/txn` takes and answers. */
+/** Request and response schemas of `POST /v1/txn`. */
 import { type SchemaOptions, type TSchema, Type } from "@sinclair/typebox";
 import { LIST_ITEMS_MAX, TXN_CONDITIONS_MAX, TXN_OPERATIONS_MAX } from "../../model/limits";
 import {
@@ -17,43 +17,43 @@ import {
 } from "../schemas";
 
 const encoding = Type.Optional(
-  Type.Literal("base64", { description: "The value stands for bytes." }),
+  Type.Literal("base64", { description: "`value` is base64-encoded bytes." }),
 );
-const counted = (description: string) =>
+const optionalCount = (description: string) =>
   Type.Optional(Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER, description }));
-const compared = {
+const comparableFields = {
   value: Type.Optional(JsonValue),
   encoding,
-  version: counted("How often the key was set since it was created; 0 for an absent key."),
-  create_revision: counted("When the key was created; 0 for an absent key."),
-  mod_revision: counted("When the key was last set; 0 for an absent key."),
+  version: optionalCount("How often the key was set since it was created; 0 for an absent key."),
+  create_revision: optionalCount("The revision that created the key; 0 for an absent key."),
+  mod_revision: optionalCount("The revision that last set the key; 0 for an absent key."),
   lease: Type.Optional(
     Type.String({
       pattern: "^(0|[1-9][0-9]{0,19})$",
-      description: "The lease that the key ends with; 0 for none.",
+      description: "The lease that the key is attached to; 0 for none.",
     }),
   ),
 };
-const inRelation = (description: string) =>
-  Type.Optional(Type.Object(compared, { ...closed, description }));
-const Prefix = Type.String({ description: "All keys that begin so." });
+const comparisonSchema = (description: string) =>
+  Type.Optional(Type.Object(comparableFields, { ...closed, description }));
+const Prefix = Type.String({ description: "Matches all keys with this prefix." });
 
-/** Of a key, or of every key with a prefix; all that it says must hold. */
+/** A condition on one key, or on every key with a prefix. All of its comparisons must hold. */
 export const ConditionBody = Type.Object(
   {
     key: Type.Optional(Key),
     prefix: Type.Optional(Prefix),
     key_encoding: KeyEncoding,
-    exists: Type.Optional(Type.Boolean({ description: "Of a prefix it can only be false." })),
-    ...compared,
-    gt: inRelation("What the key has is greater than each of these."),
-    lt: inRelation("What the key has is less than each of these."),
-    ne: inRelation("What the key has differs from each of these."),
+    exists: Type.Optional(Type.Boolean({ description: "With `prefix`, only false is allowed." })),
+    ...comparableFields,
+    gt: comparisonSchema("The key's fields must be greater than these values."),
+    lt: comparisonSchema("The key's fields must be less than these values."),
+    ne: comparisonSchema("The key's fields must differ from these values."),
   },
   closed,
 );
 
-/** By the member that names the operation. */
+/** The schema of each operation, by the field that identifies it. */
 export const OPERATION_BODIES = {
   set: Type.Object(
     {
@@ -79,7 +79,7 @@ export const OPERATION_BODIES = {
   ),
 };
 
-const bodyOf = <Condition extends TSchema, Operation extends TSchema>(
+const txnSchema = <Condition extends TSchema, Operation extends TSchema>(
   condition: Condition,
   operation: Operation,
   options: SchemaOptions = {},
@@ -92,13 +92,13 @@ const bodyOf = <Condition extends TSchema, Operation extends TSchema>(
   };
   return Type.Object(fields, { ...closed, ...options });
 };
-/** Each operation is checked by its own schema, so that a refusal names the member at fault. */
-export const TxnBody = bodyOf(Type.Unknown(), Type.Unknown());
+/** Operations are validated separately, so that an error can name the invalid field. */
+export const TxnBody = txnSchema(Type.Unknown(), Type.Unknown());
 
-/** For the description: the name of `TxnDescription` among the components of the document. */
-const within = Type.Any({ $ref: "#/components/schemas/Txn" });
-const OperationDescription = Type.Union([...Object.values(OPERATION_BODIES), within]);
-export const TxnDescription = bodyOf(ConditionBody, OperationDescription, {
+/** A reference to `TxnDescription` in the components of the OpenAPI document. */
+const nestedTxn = Type.Any({ $ref: "#/components/schemas/Txn" });
+const OperationDescription = Type.Union([...Object.values(OPERATION_BODIES), nestedTxn]);
+export const TxnDescription = txnSchema(ConditionBody, OperationDescription, {
   examples: [
     {
       if: [
@@ -127,27 +127,30 @@ const ListResult = answer(
   { items: Type.Array(ListedKey), more: Type.Boolean() },
   "The result of `list`. `more` is true if the limit left keys out.",
 );
-const WithinResult = answer(
+const NestedTxnResult = answer(
   {
     succeeded: Type.Boolean(),
     results: Type.Array(Type.Unknown({ [TYPE_NAME]: "OperationAnswer" })),
   },
   "The result of a nested transaction.",
 );
-const OperationAnswer = Type.Union([SetResult, DeleteResult, GetResult, ListResult, WithinResult], {
-  [TYPE_NAME]: "OperationAnswer",
-  description: "The result of an operation. Only the fields of its kind are present.",
-});
+const OperationAnswer = Type.Union(
+  [SetResult, DeleteResult, GetResult, ListResult, NestedTxnResult],
+  {
+    [TYPE_NAME]: "OperationAnswer",
+    description: "The result of an operation. Only the fields of its kind are present.",
+  },
+);
 
 export const TxnAnswer = named(
   "TxnAnswer",
   "The result of a transaction.",
   {
-    succeeded: Type.Boolean({ description: "Whether all conditions held: `then` was done." }),
+    succeeded: Type.Boolean({ description: "True if all conditions held and `then` ran." }),
     results: OrNull(
       Type.Array(OperationAnswer, {
         description:
-          "One for each operation of the branch; null if they are too large, or no longer kept.",
+          "One result per operation of the branch; null if they are too large or no longer cached.",
       }),
     ),
     revision: Count,

@@ -1,4 +1,4 @@
-/** What is asked and answered about a node itself: its machines, its load, its health. */
+/** Request and response schemas of the inspection routes. */
 import { Type } from "@sinclair/typebox";
 import { t } from "elysia";
 import { TRANSITIONS_ITEMS_DEFAULT, TRANSITIONS_ITEMS_MAX } from "../../model/limits";
@@ -12,7 +12,7 @@ const times = {
   wall_ms: Type.Number({ description: "In ms since the epoch." }),
 };
 const Path = Type.String({
-  description: "A dotted path of the chart.",
+  description: "The dotted path of a state in the statechart.",
   examples: ["leader.serving"],
 });
 
@@ -27,7 +27,7 @@ export const InspectAnswer = named("InspectAnswer", "The state machines of a nod
       chart: OrNull(Type.String()),
       state: Path,
       in_state_ms: Millis,
-      seq: OrNull(Type.Integer({ description: "The transition that led here." })),
+      seq: OrNull(Type.Integer({ description: "The transition that entered this state." })),
       context: Type.Record(Type.String(), Type.Unknown()),
     }),
   ),
@@ -74,7 +74,7 @@ export const ChartAnswer = named("ChartAnswer", "The definition of a machine.", 
   transitions: Type.Array(
     answer({
       from: Path,
-      event: Type.String({ description: "Empty for one that needs no event." }),
+      event: Type.String({ description: "Empty for an eventless transition." }),
       guard: OrNull(Type.String()),
       actions: Type.Array(Type.String()),
       to: OrNull(Path),
@@ -207,16 +207,16 @@ const machine = (description: string) =>
   );
 export const TransitionsQuery = t.Object(
   {
-    machine: machine("`raft`, or `replicator/2`, or `replicator` for all of a kind."),
+    machine: machine("A machine such as `raft` or `replicator/2`, or a kind such as `replicator`."),
     from: from(
       "a sequence number",
-      "The first number wanted; the oldest that is kept where absent.",
+      "The first sequence number to return. Default: the oldest one retained.",
     ),
     limit: limit(TRANSITIONS_ITEMS_MAX, TRANSITIONS_ITEMS_DEFAULT),
   },
   closed,
 );
 export const ChartQuery = t.Object(
-  { machine: machine("A machine, its kind, or its chart; `raft` where absent.") },
+  { machine: machine("The name of a machine, a kind of machine or a chart. Default: `raft`.") },
   closed,
 );

@@ -258,6 +258,6 @@ function blockedBy({ key, token }: LockEntry, reason: string): RequestError {
 }
 
 function heldBy({ key, token }: LockEntry): RequestError {
-  const detail = `another one holds it, with the token ${token}`;
+  const detail = `the lock is held with token ${token}`;
   return refused("lock_held", detail, { retryable: true, holder: key, token });
 }
