@@ -1,5 +1,6 @@
-/** Runs the complete examples of the README and the guides against a test node. */
+/** Runs the complete examples of the README and the guides, and checks the tests that they cite. */
 import { afterAll, beforeEach, expect, test } from "bun:test";
+import { existsSync } from "node:fs";
 import { createClient } from "../src/client";
 import { testApi } from "./api/asking";
 import { readPage } from "./markdown";
@@ -58,4 +59,12 @@ test("the session recipe returns the user until the lease is revoked", async () 
   expect(await value.touchSession(id)).toBe("ann");
   await client.leases.revoke(`${(await client.get(`sessions/${id}`))?.lease}`);
   expect(await value.touchSession(id)).toBeNull();
+});
+
+test("every fault test that the guarantees page cites exists", () => {
+  const cells = readPage("docs/guarantees.md").match(/(?<=^\| \d+ \|.*\| ).*(?= \|$)/gm) ?? [];
+  const names = cells.join().match(/(?<=`)[\w-]+(?=`)/g) ?? [];
+  expect(names).toContain("leader-kill");
+  const exists = (name: string) => existsSync(`${import.meta.dir}/cluster/faults/${name}.test.ts`);
+  expect(names.filter((name) => !exists(name))).toEqual([]);
 });
