@@ -155,7 +155,10 @@ test("why reports a wall clock jump, which does not affect Raft", () => {
   one.wallOffsetMs = -3_600_000;
   sim.run(1000);
   expect(factOf(one, "clock")?.says).toMatch(
-    /^the wall clock of this node was set back by 60 min, \d+ ms ago; only timestamps and the expiry/,
+    new RegExp(
+      "^the wall clock of this node was set back by 60 min, \\d+ ms ago; " +
+        "only timestamps and the expiry",
+    ),
   );
   expect(cluster.why(one).leader.ok).toBe(true);
 });
