@@ -32,7 +32,11 @@ describe("connections before the handshake", () => {
     ["a message", frame("message", bytesOf("x")), "a message frame before any greeting"],
     ["a ping", frame("ping"), "a ping frame before any greeting"],
     ["a broken hello", frame("hello", bytesOf("x")), "malformed hello: a field is not a list"],
-    ["a huge hello", frame("hello", new Uint8Array(65_537)), "65537 bytes where at most 65536"],
+    [
+      "a huge hello",
+      frame("hello", new Uint8Array(65_537)),
+      "65537 bytes exceed the limit of 65536",
+    ],
   ] as const) {
     test(`are closed if they start with ${name}`, async () => {
       const { clock, network, two } = await pair();
