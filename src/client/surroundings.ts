@@ -14,12 +14,12 @@ export interface Timers {
   /** Runs `callback` once after `delayMs`; the function returned takes that back. */
   after(delayMs: number, callback: () => void): () => void;
   /**
-   * Aborts when a simulated process is discarded, so that pauses whose timers will never fire
-   * remove their listeners.
+   * Returns a signal that aborts when a simulated process is discarded, so that pauses whose timers
+   * will never fire remove their listeners.
    *
    * @internal
    */
-  readonly discarded?: AbortSignal;
+  discardSignal?(): AbortSignal;
 }
 
 export interface Surroundings extends Timers {
@@ -75,6 +75,10 @@ export function pause(timers: Timers, delayMs: number, signal?: AbortSignal): Pr
       resolve();
     };
     const takeBack = timers.after(delayMs, end);
-    signal?.addEventListener("abort", end, timers.discarded && { signal: timers.discarded });
+    signal?.addEventListener(
+      "abort",
+      end,
+      timers.discardSignal && { signal: timers.discardSignal() },
+    );
   });
 }

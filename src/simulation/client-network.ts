@@ -72,7 +72,8 @@ export class ClientHost {
   readonly #connections = new Set<ClientConnection>();
   /** Connections that a node still considers open, even if the client has closed them. */
   readonly #accepted = new Set<ClientConnection>();
-  readonly #discarded = new AbortController();
+  /** One controller per listener, because Node warns about more than ten listeners on a signal. */
+  readonly #discards: AbortController[] = [];
   readonly #blocked: Record<Direction, Set<SimulatedNode>> = {
     toNode: new Set(),
     toClient: new Set(),
@@ -91,7 +92,7 @@ export class ClientHost {
       fetch: async (url, init) => {
         const node = cluster.nodes.find((node) => url.startsWith(`${endpointOf(node)}/`));
         if (node === undefined) throw socketError("ECONNREFUSED");
-        return exchange(this.#connector(node), this.#discarded.signal, url, init);
+        return exchange(this.#connector(node), this.#discardSignal(), url, init);
       },
       proxyOf: () => null,
       pageOrigin: null,
@@ -101,7 +102,7 @@ export class ClientHost {
         const timer = clock.setTimeout(callback, delayMs);
         return () => clock.clearTimeout(timer);
       },
-      discarded: this.#discarded.signal,
+      discardSignal: () => this.#discardSignal(),
       random: this.random.next,
       drawIdempotencyKey: () => `${name}-${++keys}`,
     };
@@ -185,8 +186,14 @@ export class ClientHost {
   /** Ends the process and both sides of its connections. See `ClientNetwork.close`. */
   discard(): void {
     this.losePower();
-    this.#discarded.abort();
+    for (const controller of this.#discards.splice(0)) controller.abort();
     for (const connection of this.#accepted) connection.discard();
+  }
+
+  #discardSignal(): AbortSignal {
+    const controller = new AbortController();
+    this.#discards.push(controller);
+    return controller.signal;
   }
 
   #connector(node: SimulatedNode): Connect {
