@@ -5,7 +5,7 @@
 import type { Lab } from "./lab";
 import { type Load, setsOfNewKeys } from "./load/load";
 import type { MetricName } from "./measurement";
-import { written } from "./numbers";
+import { formatMetric } from "./numbers";
 import { pairedRatio, type RatioEstimate } from "./paired-ratio";
 import type { HttpCluster } from "./peers/http-cluster";
 import { inTurns } from "./rounds";
@@ -82,8 +82,8 @@ export async function measureBeside(
       const report = await lab.drive(cluster, { ...variant.load, seconds }, variant.name);
       const metrics = metricsOf(report, cluster);
       measurements.push({ side, load: variant.name, round, metrics });
-      const rate = written("ratePerSecond", metrics.ratePerSecond ?? null);
-      lab.say(`round ${round}: ${variant.name}, ${side}: ${rate}/s`);
+      const rate = formatMetric("ratePerSecond", metrics.ratePerSecond ?? null);
+      lab.log(`round ${round}: ${variant.name}, ${side}: ${rate}/s`);
     });
   });
   return measurements;
@@ -91,7 +91,7 @@ export async function measureBeside(
 
 /** Warms up with sets for half of the time and gets for the other half. */
 async function warmUp(lab: Lab, cluster: HttpCluster, side: Side): Promise<void> {
-  lab.say(`warm-up: ${side}`);
+  lab.log(`warm-up: ${side}`);
   await cluster.fill(PRESENT_KEYS, setsOfNewKeys.valueBytes);
   const seconds = Math.ceil(lab.effort.warmUpSeconds / 2);
   for (const { load } of [SETS_64, GETS_64]) {
@@ -110,7 +110,7 @@ export function revisionsTable(measurements: readonly SideMeasurement[], base: s
     const medians = [now, before].map((values) => (values.length === 0 ? null : median(values)));
     return [
       `${of.name}: ${TITLES[metric] ?? metric}`,
-      ...medians.map((value) => written(metric, value)),
+      ...medians.map((value) => formatMetric(metric, value)),
       ...ratioCells(now.length < 2 || before.length < 2 ? null : pairedRatio(now, before)),
     ];
   });

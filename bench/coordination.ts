@@ -167,7 +167,7 @@ async function keepMany({ nodes }: LeaseServers, programs: number): Promise<() =
   });
   return async () => {
     const lost = leases.filter(({ signal }) => signal.aborted).length;
-    if (lost > 0) lab.complain(`${lost} leases were lost`);
+    if (lost > 0) lab.reportFailure(`${lost} leases were lost`);
     await forEachLease(async (at) => leases[at]?.end());
   };
 }
@@ -218,10 +218,10 @@ async function keepOneEach({ nodes }: LeaseServers): Promise<() => Promise<void>
   });
   return async () => {
     clearInterval(timer);
-    if (refused > 0) lab.complain(`${refused} renewals were refused`);
+    if (refused > 0) lab.reportFailure(`${refused} renewals were refused`);
     await forEachLease(async (at) => kept[at]?.end());
     // Nodes with a low `ulimit -n` close some connections.
-    if (lost > 0) lab.complain(`${lost} leases were lost`);
+    if (lost > 0) lab.reportFailure(`${lost} leases were lost`);
   };
 }
 
@@ -276,5 +276,5 @@ await lab.withCluster("balsa", {}, async (cluster) => {
   await measureWatchCost(cluster);
 });
 lab.close();
-for (const complaint of lab.complaints) say(complaint);
-process.exit(lab.complaints.length > 0 ? 1 : 0);
+for (const complaint of lab.failures) say(complaint);
+process.exit(lab.failures.length > 0 ? 1 : 0);

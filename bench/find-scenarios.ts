@@ -15,5 +15,5 @@ export async function findScenarios(): Promise<readonly Scenario[]> {
   );
   const names = new Set(scenarios.map(({ name }) => name));
   if (names.size < scenarios.length) throw new Error("two scenarios have the same name");
-  return scenarios.sort((left, right) => left.place - right.place);
+  return scenarios.sort((left, right) => left.order - right.order);
 }

@@ -1,6 +1,6 @@
 /** The comparison with etcd that the main README shows. */
 import type { Results } from "./measurement";
-import { written, writtenRatio } from "./numbers";
+import { formatMetric, formatRatio } from "./numbers";
 import { markdownTable } from "./tables";
 import {
   type Comparison,
@@ -10,7 +10,7 @@ import {
   singleClient,
   tail256,
 } from "./verdict/against-peers";
-import { Figures, type Place } from "./verdict/figures";
+import { type FigureKey, Figures } from "./verdict/figures";
 
 const HEADLINES: readonly (readonly [title: string, comparison: Comparison])[] = [
   ["sets per second, 64 connections", set64],
@@ -24,11 +24,11 @@ const HEADLINES: readonly (readonly [title: string, comparison: Comparison])[] =
 export function headlineTable(results: Results): string {
   const figures = new Figures(results);
   const rows = HEADLINES.map(([title, ours]) => {
-    const theirs: Place = { ...ours, peer: "etcd" };
+    const theirs: FigureKey = { ...ours, peer: "etcd" };
     return [
       title,
-      ...[ours, theirs].map((each) => written(each.metric, figures.median(each))),
-      writtenRatio(figures.ratio(ours, theirs)),
+      ...[ours, theirs].map((each) => formatMetric(each.metric, figures.median(each))),
+      formatRatio(figures.ratio(ours, theirs)),
     ];
   });
   return markdownTable(["", "Balsa", "etcd", "ratio"], rows, { textColumns: 1 });

@@ -56,7 +56,7 @@ const clusters: Readonly<Record<ClusterName, (options: PeerOptions) => HttpClust
 export class Lab {
   readonly measurements: Measurement[] = [];
   /** Unexpected failures, which make the run fail. */
-  readonly complaints: string[] = [];
+  readonly failures: string[] = [];
   readonly #say: (line: string) => void;
   /** Holds all data and logs, on one disk. */
   readonly #folder: string;
@@ -72,7 +72,7 @@ export class Lab {
     process.once("exit", this.#removeFolder);
   }
 
-  say(line: string): void {
+  log(line: string): void {
     this.#say(line);
   }
 
@@ -86,8 +86,8 @@ export class Lab {
   }
 
   /** Records a failure. It is printed now and again at the end of the run. */
-  complain(line: string): void {
-    this.complaints.push(line);
+  reportFailure(line: string): void {
+    this.failures.push(line);
     this.#say(`ERROR: ${line}`);
   }
 
@@ -136,13 +136,13 @@ export class Lab {
       return { report, elections: (await peer.term()) - term };
     });
     const { broken, clientCpuSeconds, refused, requests, seconds } = report;
-    if (requests === 0) this.complain(`${what} ${peer.name}: no request succeeded`);
+    if (requests === 0) this.reportFailure(`${what} ${peer.name}: no request succeeded`);
     const failed = refused + broken;
-    if (failed > 0) this.complain(`${what} ${peer.name}: ${failed} requests failed`);
-    if (elections > 0) this.complain(`${what} ${peer.name}: ${elections} elections`);
+    if (failed > 0) this.reportFailure(`${what} ${peer.name}: ${failed} requests failed`);
+    if (elections > 0) this.reportFailure(`${what} ${peer.name}: ${elections} elections`);
     const clientShare = clientCpuSeconds / seconds;
     if (clientShare > CLIENT_SHARE_MAX) {
-      this.say(`${what} ${peer.name}: the load generator is busy, the peer may be faster`);
+      this.log(`${what} ${peer.name}: the load generator is busy, the peer may be faster`);
     }
     return report;
   }

@@ -20,7 +20,7 @@ import { type BenchFlags, readFlags, USAGE } from "./flags";
 import { type Effort, effortOf, Lab } from "./lab";
 import { fileSystemOf, machineFacts } from "./machine-facts";
 import type { ScenarioResults } from "./measurement";
-import { isOnPath, REQUIREMENTS, WRK, whatIsMissing, whyNoDisk } from "./preflight";
+import { checkDisk, checkRequirements, isOnPath, REQUIREMENTS, WRK } from "./preflight";
 import { asJson, latestResults, publish, report } from "./report";
 import { installPackages, withRevision } from "./revision";
 import type { Scenario } from "./scenario";
@@ -45,15 +45,15 @@ function flagsOrRefusal(known: readonly Scenario[]): BenchFlags {
 /** Runs `work` in a new lab and records any error as a failure. */
 async function inLab(title: string, effort: Effort, work: (lab: Lab) => Promise<void>) {
   const lab = new Lab(effort, (line) => console.error(line));
-  lab.say(`── ${title}`);
+  lab.log(`── ${title}`);
   try {
     await work(lab);
   } catch (error) {
-    lab.complain(`${title} broke off: ${Bun.inspect(error)}`);
+    lab.reportFailure(`${title} broke off: ${Bun.inspect(error)}`);
   } finally {
     lab.close();
   }
-  complaints.push(...lab.complaints);
+  complaints.push(...lab.failures);
   return lab.measurements;
 }
 
@@ -91,9 +91,9 @@ if (flags.isListing) {
   process.exit(0);
 }
 const requirements = wanted.flatMap((scenario) => scenario.requirements ?? REQUIREMENTS);
-const missing = whatIsMissing(flags.against === null ? requirements : WRK, isOnPath);
+const missing = checkRequirements(flags.against === null ? requirements : WRK, isOnPath);
 if (missing !== null) exitWithError(missing);
-const noDisk = whyNoDisk(tmpdir(), fileSystemOf(tmpdir()));
+const noDisk = checkDisk(tmpdir(), fileSystemOf(tmpdir()));
 if (noDisk !== null) exitWithError(noDisk);
 // Exit on signals, so that the exit handlers stop the servers and remove their data.
 for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => process.exit(130));

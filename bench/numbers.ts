@@ -11,7 +11,7 @@ const threeDigits = (value: number) =>
   plain(value, value < 1 ? 3 : value < 10 ? 2 : value < 100 ? 1 : 0);
 
 /** Formats a metric's value, with its unit unless the metric's title includes it. */
-export function written(name: MetricName, value: number | null): string {
+export function formatMetric(name: MetricName, value: number | null): string {
   if (value === null) return "–";
   switch (METRICS[name].unit) {
     case "perSecond":
@@ -28,5 +28,4 @@ export function written(name: MetricName, value: number | null): string {
   }
 }
 
-export const writtenRatio = (ratio: number | null) =>
-  ratio === null ? "" : `${ratio.toFixed(2)}×`;
+export const formatRatio = (ratio: number | null) => (ratio === null ? "" : `${ratio.toFixed(2)}×`);

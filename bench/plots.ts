@@ -149,7 +149,11 @@ function drawing(scenario: Drawn, measurements: readonly Measurement[], plot: Pl
 }
 
 /** Renders a plot as SVG text. */
-export function drawn(scenario: Drawn, measurements: readonly Measurement[], plot: Plot): string {
+export function renderPlot(
+  scenario: Drawn,
+  measurements: readonly Measurement[],
+  plot: Plot,
+): string {
   const options = { renderer: "svg", ssr: true, width: WIDTH, height: HEIGHT } as const;
   const chart = echarts.init(null, null, options);
   const isAlone = peersIn(measurements).length < 2;

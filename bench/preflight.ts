@@ -20,7 +20,7 @@ export const REQUIREMENTS: readonly Requirement[] = [
   ...WRK,
 ];
 /** Returns an error message if a program is missing, otherwise null. */
-export function whatIsMissing(
+export function checkRequirements(
   requirements: readonly Requirement[],
   isInstalled: (program: string) => boolean,
 ): string | null {
@@ -32,7 +32,7 @@ export function whatIsMissing(
 }
 
 /** Returns an error message if the folder is in memory, where syncs are free, otherwise null. */
-export const whyNoDisk = (folder: string, fileSystem: string): string | null =>
+export const checkDisk = (folder: string, fileSystem: string): string | null =>
   fileSystem === "tmpfs" || fileSystem === "ramfs"
     ? `${folder} is in memory, where fdatasync costs nothing; set TMPDIR to a folder on a disk`
     : null;

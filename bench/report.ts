@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { findScenarios } from "./find-scenarios";
 import { headlineTable } from "./headlines";
 import type { Facts, Results } from "./measurement";
-import { drawn } from "./plots";
+import { renderPlot } from "./plots";
 import type { Plot, Scenario } from "./scenario";
 import { scenarioTable } from "./tables";
-import { measuredTargets, verdictTable } from "./verdict/verdict";
+import { measuredTargets, targetsTable } from "./verdict/verdict";
 
 const OWN_PAGE = join(import.meta.dir, "README.md");
 const MAIN_PAGE = join(import.meta.dir, "../README.md");
@@ -50,7 +50,7 @@ export function report(results: Results, scenarios: readonly Scenario[]): string
     if (measurements.length === 0) return [];
     return [`\n${scenario.title}\n\n${scenarioTable(scenario, measurements)}`];
   });
-  return [...tables, `\n${verdictTable(results, measuredTargets(results))}`].join("\n");
+  return [...tables, `\n${targetsTable(results, measuredTargets(results))}`].join("\n");
 }
 
 function section(scenario: Scenario, results: Results): readonly string[] {
@@ -74,7 +74,7 @@ export function resultsInMarkdown(results: Results, scenarios: readonly Scenario
   const sections = scenarios.flatMap((scenario) => section(scenario, results));
   const isQuick = Object.values(results).some(({ facts }) => facts.isQuick);
   const caution = isQuick ? ["Some results come from quick runs and are not reliable."] : [];
-  return ["### Targets", ...caution, verdictTable(results), ...sections].join("\n\n");
+  return ["### Targets", ...caution, targetsTable(results), ...sections].join("\n\n");
 }
 
 /** Replaces the text between a page's markers. Throws if they are missing. */
@@ -104,7 +104,7 @@ export async function publish(results: Results, scenarios: readonly Scenario[]):
     if (measurements.length === 0) continue;
     for (const plot of scenario.plots) {
       const path = join(RESULTS_FOLDER, plotFile(scenario, plot));
-      await Bun.write(path, drawn(scenario, measurements, plot));
+      await Bun.write(path, renderPlot(scenario, measurements, plot));
     }
   }
   for (const [path, text] of generatedPages(results, scenarios)) {

@@ -9,7 +9,7 @@ import { inTurns } from "./rounds";
 export interface Scenario {
   readonly name: string;
   /** Sort key for running and reporting. */
-  readonly place: number;
+  readonly order: number;
   readonly title: string;
   /** The description in the README. */
   readonly about: string;

@@ -1,6 +1,6 @@
 /** Results as Markdown tables, for the terminal and for the README. */
 import { METRICS, type Measurement, PEER_NAMES, type PeerName } from "./measurement";
-import { written, writtenRatio } from "./numbers";
+import { formatMetric, formatRatio } from "./numbers";
 import type { Column, Scenario } from "./scenario";
 import { advantage, summarized, variantsIn } from "./summary";
 
@@ -54,8 +54,8 @@ export function scenarioTable(
         [
           variant,
           PEER_TITLES[peer],
-          ...cells.map((cell, at) => written(columns[at]?.metric ?? "errors", cell)),
-          ...(peers.length > 1 ? [writtenRatio(ratio || null)] : []),
+          ...cells.map((cell, at) => formatMetric(columns[at]?.metric ?? "errors", cell)),
+          ...(peers.length > 1 ? [formatRatio(ratio || null)] : []),
         ],
       ];
     }),

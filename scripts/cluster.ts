@@ -6,7 +6,7 @@
  */
 import { mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { runNodes, socketIn } from "../src/program/dev";
+import { controlSocketPath, runNodes } from "../src/program/dev";
 import { projectRoot, readProcfile } from "./procfile";
 
 const path = process.argv[2];
@@ -18,9 +18,10 @@ const nodes = readProcfile(path).map(({ command, name }) => ({
 }));
 const data = join(path === undefined ? projectRoot : dirname(path), "data");
 if (path === undefined) mkdirSync(data, { recursive: true });
-process.exitCode = await runNodes(nodes, { folder: projectRoot, socket: socketIn(data) }).catch(
-  ({ message }) => {
-    console.error(`balsa: ${message}`);
-    return 1;
-  },
-);
+process.exitCode = await runNodes(nodes, {
+  folder: projectRoot,
+  socket: controlSocketPath(data),
+}).catch(({ message }) => {
+  console.error(`balsa: ${message}`);
+  return 1;
+});

@@ -2,7 +2,7 @@
 import { afterAll, beforeEach, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { createClient } from "../src/client";
-import { testApi } from "./api/asking";
+import { testApi } from "./api/test-api";
 import { readPage } from "./markdown";
 
 let { api } = testApi();

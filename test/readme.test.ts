@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { FLAGS } from "../src/program/config";
-import { testApi } from "./api/asking";
+import { testApi } from "./api/test-api";
 import { projectRoot } from "./architecture/source";
 import { anchorsIn, leadsSomewhere, linksIn, readPage } from "./markdown";
 

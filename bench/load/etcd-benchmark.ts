@@ -1,6 +1,6 @@
 /** Generates gRPC load with etcd's `benchmark` tool. */
 import { type LoadReport, VALUE_BYTES } from "./load";
-import { type Ended, runToEnd } from "./programs";
+import { type ProgramOutput, runToEnd } from "./programs";
 
 export const PROGRAM = "benchmark";
 
@@ -31,7 +31,7 @@ export function benchmarkCommand(
 }
 
 /** Parses the summary. Throws if there is none, as when no request succeeded. */
-export function readBenchmark({ output, cpuSeconds }: Ended): LoadReport {
+export function readBenchmark({ output, cpuSeconds }: ProgramOutput): LoadReport {
   const number = (form: RegExp) => {
     const value = Number(form.exec(output)?.[1] ?? Number.NaN);
     if (Number.isNaN(value)) throw new Error(`${PROGRAM} wrote no ${form.source}: ${output}`);

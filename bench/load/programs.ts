@@ -1,13 +1,13 @@
 /** Runs a load generator to completion. */
 
 /** The output and CPU time of a successful run. */
-export interface Ended {
+export interface ProgramOutput {
   readonly output: string;
   readonly cpuSeconds: number;
 }
 
 /** Runs a command. Throws with its output if the exit code is not 0. */
-export async function runToEnd(command: readonly string[]): Promise<Ended> {
+export async function runToEnd(command: readonly string[]): Promise<ProgramOutput> {
   const child = Bun.spawn([...command], { stdin: "ignore", stdout: "pipe", stderr: "pipe" });
   const [output, stderrText, exitCode] = await Promise.all([
     new Response(child.stdout).text(),

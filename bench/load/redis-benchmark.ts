@@ -1,6 +1,6 @@
 /** Drives Redis with its own `redis-benchmark`. */
 import type { Load, LoadReport } from "./load";
-import { type Ended, runToEnd } from "./programs";
+import { type ProgramOutput, runToEnd } from "./programs";
 
 export interface RedisRun {
   readonly port: number;
@@ -26,7 +26,7 @@ export function redisCommand({ port, load, requests }: RedisRun): readonly strin
 }
 
 /** Parses the one-row result table. Throws if a column is missing. */
-export function readRedis({ output, cpuSeconds }: Ended, requests: number): LoadReport {
+export function readRedis({ output, cpuSeconds }: ProgramOutput, requests: number): LoadReport {
   const rows = output
     .trim()
     .split("\n")

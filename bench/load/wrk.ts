@@ -1,7 +1,7 @@
 /** Drives HTTP with `wrk`, whose Lua script counts and reports. */
 import { join } from "node:path";
 import type { Load, LoadReport } from "./load";
-import { type Ended, runToEnd } from "./programs";
+import { type ProgramOutput, runToEnd } from "./programs";
 
 /** The request format. Each has its own Lua file. */
 export type Dialect = "balsa" | "etcd";
@@ -56,7 +56,7 @@ export function wrkCommand({ url, dialect, load, sequence, token }: WrkRun): rea
 }
 
 /** Parses the Lua script's result line. Throws if there is none. */
-export function readWrk({ output, cpuSeconds }: Ended): WrkReport {
+export function readWrk({ output, cpuSeconds }: ProgramOutput): WrkReport {
   const [, text] = /^result (\{.*\})$/m.exec(output) ?? [];
   if (text === undefined) throw new Error(`wrk wrote no result: ${output}`);
   const report = JSON.parse(text);

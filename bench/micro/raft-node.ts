@@ -5,11 +5,18 @@ import { RaftHost } from "../../src/actors/raft-host";
 import { emptyLogShape } from "../../src/machines/raft/log-shape";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
 import type { RaftMessage } from "../../src/model/messages";
-import { diskId, foundedBy, incarnation, logIndex, nodeId, term } from "../../src/model/types";
+import {
+  diskId,
+  incarnation,
+  initialConfiguration,
+  logIndex,
+  nodeId,
+  term,
+} from "../../src/model/types";
 
 const PEERS = [2, 3] as const;
 const diskOf = (id: number) => diskId(`disk-${id}`);
-const configuration = foundedBy(
+const configuration = initialConfiguration(
   [1, ...PEERS].map((id) => ({
     id: nodeId(id),
     peerAddress: `127.0.0.1:908${id}`,
@@ -65,7 +72,7 @@ export class RaftNode {
         snapshot: null,
       },
       watch: { raft: () => null, compaction() {}, connection() {}, acceptance() {} },
-      carryOut: () => {},
+      runEffect: () => {},
       onConfigurations: () => {},
       onRoleChanged: (after) => {
         this.#term = after.term;
@@ -90,7 +97,7 @@ export class RaftNode {
 
   /** Wins an election. The log then contains an entry of the new term. */
   lead(): this {
-    while (this.#host.standing.state !== "preCandidate") this.#clock.fire();
+    while (this.#host.roleStatus.state !== "preCandidate") this.#clock.fire();
     this.receive(2, { type: "PreVoteReply", term: term(1), granted: true });
     this.#host.step({
       type: "hardState.durable",

@@ -4,7 +4,14 @@ import { join } from "node:path";
 import { defaultLimits } from "../../src/actors/limits";
 import type { LinkStatus, Transport, TransportHandlers } from "../../src/actors/links/transport";
 import { NodeActor } from "../../src/actors/node.actor";
-import { clusterId, diskId, foundedBy, type NodeId, nodeId, startId } from "../../src/model/types";
+import {
+  clusterId,
+  diskId,
+  initialConfiguration,
+  type NodeId,
+  nodeId,
+  startId,
+} from "../../src/model/types";
 import { Observatory } from "../../src/observe/observatory";
 import { bunClock } from "../../src/platform/clock";
 import { DataDirectory } from "../../src/platform/files";
@@ -13,7 +20,9 @@ import { BufferingLog } from "../../src/store/log/buffering-log";
 
 const IDS = [1, 2, 3].map(nodeId);
 const ADDRESS = "127.0.0.1:9080";
-const founders = foundedBy(IDS.map((id) => ({ id, peerAddress: ADDRESS, diskId: null })));
+const founders = initialConfiguration(
+  IDS.map((id) => ({ id, peerAddress: ADDRESS, diskId: null })),
+);
 
 /** Delivers messages in the next turn of the event loop, as sockets would. */
 class Loopback {
@@ -25,8 +34,8 @@ class Loopback {
         this.#handlers.set(id, handlers);
         for (const [peer, theirs] of this.#handlers) {
           if (peer === id) continue;
-          handlers.onMet(theirs.hello());
-          theirs.onMet(handlers.hello());
+          handlers.onHandshake(theirs.hello());
+          theirs.onHandshake(handlers.hello());
         }
       },
       setPeers: () => {},
@@ -100,8 +109,10 @@ function makeNode(id: NodeId, { isObserved, loopback, path }: NodePlace) {
     onFatal: fail,
   });
   const shared = { clock: bunClock, identity, logger: () => {}, recovered };
-  const look = () => node.situation();
-  const observatory = isObserved ? new Observatory({ ...shared, files: directory, look }) : null;
+  const look = () => node.diagnostics();
+  const observatory = isObserved
+    ? new Observatory({ ...shared, files: directory, diagnostics: look })
+    : null;
   const transport = loopback.transportOf(id);
   const node: NodeActor = new NodeActor({
     ...shared,
@@ -109,7 +120,7 @@ function makeNode(id: NodeId, { isObserved, loopback, path }: NodePlace) {
     projection,
     snapshots,
     compaction: { snapshotIntervalMs: 300_000, snapshotEntries: 100_000 },
-    transport: observatory?.over(transport) ?? transport,
+    transport: observatory?.wrapTransport(transport) ?? transport,
     ...(observatory && { watch: observatory.watch }),
     timing: { electionTimeoutMs: 2_000, heartbeatIntervalMs: 100 },
     limits: defaultLimits,

@@ -3,7 +3,7 @@
 import type { NodeActor } from "../../src/actors/node.actor";
 import { RequestError } from "../../src/model/errors";
 import { keyOfText } from "../../src/model/key";
-import { trusted } from "../../src/simulation/asked";
+import { trusted } from "../../src/simulation/pending-request";
 import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 
 /** Number of concurrent writes. */

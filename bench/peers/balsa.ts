@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { freePort } from "../../test/cluster/harness/ports";
 import { projectRoot } from "../revision";
 import { etcdProduct } from "./etcd";
-import { type Admission, askJson, HttpCluster, type HttpProduct } from "./http-cluster";
+import { type Admission, fetchJson, HttpCluster, type HttpProduct } from "./http-cluster";
 import type { PeerOptions } from "./peer";
 
 const IDS = [1, 2, 3];
@@ -15,15 +15,17 @@ interface Status {
   readonly leader: { readonly id: number; readonly address: string } | null;
 }
 
-const questionsWith = (admission: Admission): Pick<HttpProduct, "standing" | "write" | "has"> => ({
-  async standing(url) {
-    const { term, leader } = (await askJson(`${url}/cluster/status`, admission)) as Status;
+const questionsWith = (
+  admission: Admission,
+): Pick<HttpProduct, "leadership" | "write" | "has"> => ({
+  async leadership(url) {
+    const { term, leader } = (await fetchJson(`${url}/cluster/status`, admission)) as Status;
     return { term, leader: leader?.id ?? null, leads: url.endsWith(`//${leader?.address}`) };
   },
 
   async write(url, key, value, timeoutMs) {
     const body = { key, value };
-    await askJson(`${url}/set?timeout=${timeoutMs}ms`, { ...admission, body, timeoutMs });
+    await fetchJson(`${url}/set?timeout=${timeoutMs}ms`, { ...admission, body, timeoutMs });
   },
 
   async has(url, key) {

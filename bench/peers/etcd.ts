@@ -1,7 +1,7 @@
 /** A three-node etcd cluster with default settings, accessed through the JSON gateway. */
 import { join } from "node:path";
 import { freePort } from "../../test/cluster/harness/ports";
-import { askJson, HttpCluster, type HttpProduct } from "./http-cluster";
+import { fetchJson, HttpCluster, type HttpProduct } from "./http-cluster";
 import type { PeerOptions } from "./peer";
 
 const IDS = [1, 2, 3];
@@ -42,8 +42,8 @@ export const etcdProduct: HttpProduct = {
     });
   },
 
-  async standing(url) {
-    const answer = await askJson(`${url}/v3/maintenance/status`, { body: {} });
+  async leadership(url) {
+    const answer = await fetchJson(`${url}/v3/maintenance/status`, { body: {} });
     const { header, leader = "0", raftTerm } = answer as MaintenanceStatus;
     return {
       term: Number(raftTerm),
@@ -54,11 +54,11 @@ export const etcdProduct: HttpProduct = {
 
   async write(url, key, value, timeoutMs) {
     const body = { key: base64(key), value: base64(value) };
-    await askJson(`${url}/v3/kv/put`, { body, timeoutMs });
+    await fetchJson(`${url}/v3/kv/put`, { body, timeoutMs });
   },
 
   async has(url, key) {
-    const answer = await askJson(`${url}/v3/kv/range`, { body: { key: base64(key) } });
+    const answer = await fetchJson(`${url}/v3/kv/range`, { body: { key: base64(key) } });
     return (answer as RangeAnswer).count === "1";
   },
 };

@@ -1,7 +1,7 @@
 /** A three-node cluster of the baseline in `bench/floor/main.ts`. */
 import { join } from "node:path";
 import { freePort } from "../../test/cluster/harness/ports";
-import { askJson, HttpCluster, type HttpProduct } from "./http-cluster";
+import { fetchJson, HttpCluster, type HttpProduct } from "./http-cluster";
 import type { PeerOptions } from "./peer";
 
 const main = join(import.meta.dir, "../floor/main.ts");
@@ -22,13 +22,13 @@ export const floorProduct: HttpProduct = {
   },
 
   /** The first node is always the leader. */
-  async standing(url) {
-    const { leads } = (await askJson(`${url}/standing`)) as { readonly leads: boolean };
+  async leadership(url) {
+    const { leads } = (await fetchJson(`${url}/standing`)) as { readonly leads: boolean };
     return { term: 1, leader: 1, leads };
   },
 
   async write(url, key, value, timeoutMs) {
-    await askJson(`${url}/set`, { body: { key, value }, timeoutMs });
+    await fetchJson(`${url}/set`, { body: { key, value }, timeoutMs });
   },
 
   /** The floor stores no keys and reports every key as present. */

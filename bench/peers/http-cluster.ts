@@ -23,7 +23,7 @@ const FILL_FAILURES_MAX = 5;
 const FILL_SAMPLES = 20;
 
 /** A node's view of the cluster's leadership. */
-export interface Standing {
+export interface LeadershipView {
   readonly term: number;
   /** Whether the queried node is the leader. */
   readonly leads: boolean;
@@ -45,7 +45,7 @@ export interface HttpProduct {
   readonly dialect: Dialect;
   /** The commands of three nodes with their data under the folder. */
   readonly recipes: (options: PeerOptions) => readonly NodeRecipe[];
-  readonly standing: (url: string) => Promise<Standing>;
+  readonly leadership: (url: string) => Promise<LeadershipView>;
   readonly write: (url: string, key: string, value: string, timeoutMs: number) => Promise<void>;
   /** Whether the key is present. */
   readonly has: (url: string, key: string) => Promise<boolean>;
@@ -62,7 +62,7 @@ interface JsonRequestOptions extends Admission {
 }
 
 /** Sends a JSON request and parses the response. Throws on a timeout or a status other than 200. */
-export async function askJson(
+export async function fetchJson(
   url: string,
   { body, timeoutMs = PROBE_TIMEOUT_MS, ...admission }: JsonRequestOptions = {},
 ): Promise<unknown> {
@@ -117,7 +117,7 @@ export class HttpNode {
     return this.#daemon.log();
   }
   standing() {
-    return this.#product.standing(this.url);
+    return this.#product.leadership(this.url);
   }
   /** Sets a key through this node, without retries. Throws after `timeoutMs`. */
   write(key: string, value: string, timeoutMs: number) {

@@ -65,7 +65,7 @@ async function measure(lab: Lab, peer: ClusterName): Promise<void> {
 
 const scenario: Scenario = {
   name: "failover",
-  place: 90,
+  order: 90,
   title: "Failover",
   about:
     "The leader is killed 50 times with `kill -9`. The time is measured until a write succeeds " +

@@ -7,7 +7,7 @@ const viaFollower: Load = { ...setsOfNewKeys, entrance: "follower" };
 
 export default loadScenario({
   name: "follower",
-  place: 60,
+  order: 60,
   title: "Through a follower",
   about:
     "All clients connect to a follower. It forwards sets to the leader, and serves linearizable " +

@@ -6,7 +6,7 @@ const PRESENT_KEYS = 10_000;
 
 export default loadScenario({
   name: "get-stale",
-  place: 30,
+  order: 30,
   title: "Stale gets",
   about:
     "Clients read the same keys from a node's local state with `consistency=stale`. etcd calls " +

@@ -6,7 +6,7 @@ const PRESENT_KEYS = 10_000;
 
 export default loadScenario({
   name: "get",
-  place: 20,
+  order: 20,
   title: "Linearizable gets",
   about:
     "Clients read random keys out of 10,000 from the leader, which first confirms its " +

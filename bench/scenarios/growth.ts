@@ -47,7 +47,7 @@ async function grow(lab: Lab, peer: ClusterName): Promise<void> {
 
 const scenario: Scenario = {
   name,
-  place: 70,
+  order: 70,
   title: "Growth",
   about:
     "Clients overwrite random keys over 64 connections, so the number of keys stays constant. " +

@@ -70,7 +70,7 @@ async function measure(lab: Lab, contestants: readonly HttpCluster[]): Promise<v
 
 const scenario: Scenario = {
   name: "grpc",
-  place: 65,
+  order: 65,
   title: "Clients of etcd, by gRPC",
   about:
     "etcd's load generator, `benchmark`, runs against Balsa's `--etcd` port and against etcd. " +
@@ -83,7 +83,7 @@ const scenario: Scenario = {
   requirements: ETCD,
   async run(lab) {
     if (!isOnPath(PROGRAM)) {
-      lab.say(`left out: \`${PROGRAM}\` of etcd's sources (tools/benchmark) is not on the PATH`);
+      lab.log(`left out: \`${PROGRAM}\` of etcd's sources (tools/benchmark) is not on the PATH`);
       return;
     }
     await lab.withClusters("balsa", [{ api: "etcd" }], (balsa) =>

@@ -6,7 +6,7 @@ const PRESENT_KEYS = 10_000;
 
 export default loadScenario({
   name: "mix",
-  place: 40,
+  order: 40,
   title: "Gets and sets mixed",
   about:
     "Clients send linearizable gets and sets for random keys out of 10,000, over 64 " +

@@ -58,8 +58,8 @@ async function measure(lab: Lab, cluster: HttpCluster, { connections, round }: T
   const load = { ...setsOfNewKeys, connections, seconds };
   const { elections, refusals, report } = await lab.undisturbed(() => overload(cluster, load));
   const { broken, refused, requests } = report;
-  if (broken > 0) lab.complain(`${name} ${connections}: ${broken} requests were not answered`);
-  if (requests === 0) lab.complain(`${name} ${connections}: nothing succeeded`);
+  if (broken > 0) lab.reportFailure(`${name} ${connections}: ${broken} requests were not answered`);
+  if (requests === 0) lab.reportFailure(`${name} ${connections}: nothing succeeded`);
   const metrics = {
     ...metricsOf(report, cluster),
     offeredPerSecond: (requests + refused) / report.seconds,
@@ -82,7 +82,7 @@ interface Turn {
 
 const scenario: Scenario = {
   name,
-  place: 110,
+  order: 110,
   title: "Overload",
   about:
     "Far more clients send sets than the few hundred needed for peak throughput. Each sends its " +

@@ -3,7 +3,7 @@ import { eventually } from "../../test/cluster/harness/deadline";
 import type { Lab } from "../lab";
 import { VALUE_BYTES } from "../load/load";
 import type { HttpCluster, HttpNode } from "../peers/http-cluster";
-import { askJson } from "../peers/http-cluster";
+import { fetchJson } from "../peers/http-cluster";
 import { inTurns } from "../rounds";
 import { mediansOf, type Scenario } from "../scenario";
 
@@ -24,7 +24,7 @@ interface Status {
 
 /** Returns the number of entries in a node's log. Throws if a snapshot has truncated it. */
 async function lengthOf(node: HttpNode): Promise<number> {
-  const { nodes } = (await askJson(`${node.url}/cluster/status`)) as Status;
+  const { nodes } = (await fetchJson(`${node.url}/cluster/status`)) as Status;
   const self = nodes.find(({ id }) => id === node.id);
   if (self === undefined || self.snapshot_index !== null) throw new Error("a snapshot was taken");
   return self.last_log_index ?? 0;
@@ -36,7 +36,7 @@ async function recover(node: HttpNode): Promise<number> {
   const startMs = performance.now();
   node.start();
   await eventually("a node to be ready", RECOVERY_MS_MAX, async () => {
-    await askJson(`${node.url}/readyz`);
+    await fetchJson(`${node.url}/readyz`);
     return true;
   });
   return (performance.now() - startMs) / 1_000;
@@ -53,7 +53,7 @@ async function measure(lab: Lab, cluster: HttpCluster, round: number): Promise<v
 
 const scenario: Scenario = {
   name: "recovery",
-  place: 80,
+  order: 80,
   title: "Recovery",
   about:
     "A follower is killed with `kill -9` and restarted. The time is measured from process start " +

@@ -37,7 +37,7 @@ async function measure(lab: Lab, contestants: readonly HttpCluster[]): Promise<v
 
 const scenario: Scenario = {
   name: "secured",
-  place: 67,
+  order: 67,
   title: "TLS and tokens",
   about:
     "Clients set random keys out of 100,000 over persistent connections, alternating between " +

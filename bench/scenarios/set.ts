@@ -6,7 +6,7 @@ const CONNECTIONS = [1, 16, 64, 256, 1000];
 
 export default loadScenario({
   name: "set",
-  place: 10,
+  order: 10,
   title: "Sets",
   about:
     "Clients write 256-byte values to new keys through the leader. Every acknowledged write is " +

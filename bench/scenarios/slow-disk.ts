@@ -53,7 +53,7 @@ async function measure(cluster: HttpCluster, variant: Variant, seconds: number) 
 
 const scenario: Scenario = {
   name: "slow-disk",
-  place: 100,
+  order: 100,
   title: "A slow disk",
   about:
     "Clients set new keys over 64 connections while every `fdatasync` on one node is delayed by " +

@@ -8,7 +8,7 @@ const KEYS = 1_000;
 
 export default loadScenario({
   name: "value-size",
-  place: 50,
+  order: 50,
   title: "Larger values",
   about:
     "Clients set random keys out of 1,000 over 64 connections. Balsa and etcd write each value " +

@@ -1,10 +1,10 @@
 /** Performance targets relative to other products. */
 import { METRICS, type PeerName } from "../measurement";
-import type { Place } from "./figures";
+import type { FigureKey } from "./figures";
 import type { Target } from "./target";
 
 /** A metric to compare. The peer is specified separately. */
-export type Comparison = Omit<Place, "peer">;
+export type Comparison = Omit<FigureKey, "peer">;
 
 export const set64: Comparison = { scenario: "set", variant: "64", metric: "ratePerSecond" };
 export const set256: Comparison = { scenario: "set", variant: "256", metric: "ratePerSecond" };

@@ -4,7 +4,7 @@ import { median } from "../statistics";
 import { summarized, variantsIn } from "../summary";
 
 /** Identifies one median. */
-export interface Place {
+export interface FigureKey {
   readonly scenario: string;
   /** A variant's name, or the first or last variant measured. */
   readonly variant: string | "first" | "last";
@@ -16,7 +16,7 @@ export interface Place {
 export class Figures {
   constructor(private readonly results: Results) {}
 
-  median({ scenario, variant, peer = "balsa", metric }: Place): number | null {
+  median({ scenario, variant, peer = "balsa", metric }: FigureKey): number | null {
     const measurements = this.#measurements(scenario);
     const variants = variantsIn(measurements);
     const named =
@@ -26,7 +26,7 @@ export class Figures {
   }
 
   /** Divides one median by another. */
-  ratio(numerator: Place, denominator: Place): number | null {
+  ratio(numerator: FigureKey, denominator: FigureKey): number | null {
     const [above, below] = [this.median(numerator), this.median(denominator)];
     return above === null || below === null || below === 0 ? null : above / below;
   }

@@ -3,10 +3,10 @@ import type { Results } from "../measurement";
 import { markdownTable } from "../tables";
 import { againstPeers } from "./against-peers";
 import { Figures } from "./figures";
-import { ofItsOwn } from "./of-its-own";
+import { standaloneTargets } from "./standalone";
 import { outcomeOf, type Target } from "./target";
 
-export const TARGETS: readonly Target[] = [...againstPeers, ...ofItsOwn];
+export const TARGETS: readonly Target[] = [...againstPeers, ...standaloneTargets];
 
 function inUnit(value: number, unit: Target["unit"]): string {
   if (unit === "times") return `${value.toFixed(2)}×`;
@@ -20,7 +20,7 @@ export function measuredTargets(results: Results): readonly Target[] {
 }
 
 /** One row for each target. */
-export function verdictTable(results: Results, targets: readonly Target[] = TARGETS): string {
+export function targetsTable(results: Results, targets: readonly Target[] = TARGETS): string {
   const figures = new Figures(results);
   const rows = targets.map((target) => {
     const measured = target.measured(figures);

@@ -51,7 +51,7 @@ export class Applier implements Module {
     // Entries in the recovered snapshot are already applied.
     this.#appliedIndex = options.projection.appliedIndex;
     this.#commitIndex = this.#appliedIndex;
-    this.outcomes.beginBehind(this.#appliedIndex);
+    this.outcomes.resetAfter(this.#appliedIndex);
   }
 
   /** Invariant: `appliedIndex <= commitIndex`. */
@@ -76,7 +76,7 @@ export class Applier implements Module {
     // Read the index from the projection, because `adopt` empties `state`.
     this.#appliedIndex = projection.appliedIndex;
     this.#commitIndex = logIndex(Math.max(this.#commitIndex, this.#appliedIndex));
-    this.outcomes.beginBehind(this.#appliedIndex);
+    this.outcomes.resetAfter(this.#appliedIndex);
     this.#notifyAccessListeners();
     onApplied();
   }
@@ -149,7 +149,7 @@ export class EntryOutcomes {
   #firstIndex = logIndex(1);
 
   /** Discards all outcomes after loading a snapshot that ends at `index`. */
-  beginBehind(index: LogIndex): void {
+  resetAfter(index: LogIndex): void {
     this.#exceptions.clear();
     this.#firstIndex = indexPlus(index, 1);
   }

@@ -66,9 +66,9 @@ export class EffectRunner {
     this.#handlers = this.#createHandlers(options);
   }
 
-  carryOut(effect: RaftEffect): void {
-    const carryOut = this.#handlers[effect.type] as (effect: RaftEffect) => void;
-    carryOut(effect);
+  run(effect: RaftEffect): void {
+    const handler = this.#handlers[effect.type] as (effect: RaftEffect) => void;
+    handler(effect);
   }
 
   #createHandlers(options: EffectRunnerOptions): Handlers {

@@ -2,7 +2,7 @@
  * Holds requests until the cluster has the command level that they need. A new cluster takes a
  * moment to raise its level, and a node that starts has to read the level from its log.
  */
-import { beforeWrite, notEnabled, RequestError, shuttingDown } from "../model/errors";
+import { asNotApplied, notEnabled, RequestError, shuttingDown } from "../model/errors";
 import type { Done } from "../model/request";
 import type { KvProjection } from "../store/kv/kv-projection";
 import type { Clock } from "./clock";
@@ -48,7 +48,7 @@ export class LevelWaiters implements Module {
     const dueMs = clock.nowMs() + timeoutMs;
     reader.catchUp(timeoutMs, (error) => {
       if (error instanceof RequestError) {
-        done(beforeWrite(error));
+        done(asNotApplied(error));
         return;
       }
       const deadline = deadlines.add(dueMs, () => this.#settle(waiter, this.#notEnabled()));

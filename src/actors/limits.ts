@@ -5,7 +5,7 @@
 import { defaultWindow } from "../machines/raft/progress";
 import { defaultApplierLimits } from "./applier";
 import { defaultOutboxLimits } from "./effect-runner";
-import { defaultDiskLimits } from "./health/disk-keeper";
+import { defaultDiskLimits } from "./health/disk-monitor";
 import { defaultScrubLimits } from "./health/memory-check";
 import { defaultLagLimits } from "./health/replication-lag";
 import { defaultComparisonLimits } from "./health/state-comparison";

@@ -5,7 +5,7 @@
 import { configurationAt } from "../machines/raft/context";
 import { type AccessTable, ANONYMOUS } from "../model/access";
 import type { CommandResult } from "../model/command";
-import { beforeWrite, compacted, RequestError, shuttingDown, timedOut } from "../model/errors";
+import { asNotApplied, compacted, RequestError, shuttingDown, timedOut } from "../model/errors";
 import type {
   Backup,
   CommandRequest,
@@ -19,7 +19,7 @@ import type {
   TxnResponse,
 } from "../model/request";
 import { REQUEST_KINDS, rulesOf } from "../model/request-kinds";
-import { type LogIndex, NOBODY, revision, type SnapshotInfo } from "../model/types";
+import { type LogIndex, NO_ACCOUNT, revision, type SnapshotInfo } from "../model/types";
 import type { Watch, WatchRequest, WatchSink } from "../model/watch";
 import { encodeSnapshot } from "../store/snapshots/snapshot-format";
 import type { NodeSettings } from "./node-options";
@@ -137,7 +137,7 @@ export class NodeHandle {
     changeMembers: ({ change }, context, done) =>
       this.parts.changes.submit({ change, ...operatorRequest(context), settle: done }),
     awaitMember: ({ id }, { timeoutMs }, done) =>
-      this.parts.membership.whenSettled(id, timeoutMs, done),
+      this.parts.membership.whenJoined(id, timeoutMs, done),
     transferLeadership: ({ to }, context, done) =>
       this.parts.transfers.submit({ to, ...operatorRequest(context), settle: done }),
   };
@@ -180,7 +180,7 @@ export class NodeHandle {
       }
       this.#whenApplied(result, context, () => {
         const error = this.parts.reader.checkRevision(revision(request.command.revision));
-        done(error === null ? result : beforeWrite(error));
+        done(error === null ? result : asNotApplied(error));
       });
     });
   }
@@ -240,7 +240,7 @@ export class NodeHandle {
 
 /** Builds the common fields of an operator request. Internal requests omit the account. */
 const operatorRequest = ({ account, timeoutMs }: RequestContext) => ({
-  account: account === NOBODY ? undefined : account,
+  account: account === NO_ACCOUNT ? undefined : account,
   origin: "client" as const,
   timeoutMs,
 });

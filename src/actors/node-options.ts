@@ -10,13 +10,13 @@ import type { SnapshotStore } from "../store/snapshots/snapshot-files";
 import type { Clock } from "./clock";
 import type { HistorySettings } from "./history-compactor";
 import type { NodeLimits } from "./limits";
-import type { Introduction } from "./links/gate";
+import type { AdvertisedInfo } from "./links/handshake";
 import type { Transport } from "./links/transport";
 import type { Logger } from "./logger";
 import type { MachineWatch } from "./machine-watch";
 import type { CompactionSettings } from "./snapshots/snapshotter";
 
-export interface NodeOptions extends Introduction {
+export interface NodeOptions extends AdvertisedInfo {
   readonly identity: Identity;
   readonly recovered: Recovered;
   readonly log: LogStore;

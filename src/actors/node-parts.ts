@@ -8,7 +8,7 @@ import type { FatalError } from "../model/errors";
 import { isSameSnapshot } from "../model/types";
 import { Applier } from "./applier";
 import { EffectRunner, Outbox } from "./effect-runner";
-import { DiskKeeper } from "./health/disk-keeper";
+import { DiskMonitor } from "./health/disk-monitor";
 import { MemoryCheck } from "./health/memory-check";
 import { ReplicationLag } from "./health/replication-lag";
 import { StateComparison } from "./health/state-comparison";
@@ -18,7 +18,7 @@ import { LeaseExpiry } from "./leases/lease-expiry";
 import { Renewals } from "./leases/renewals";
 import { LevelWaiters } from "./level-waiters";
 import { Levels } from "./levels";
-import { Gate } from "./links/gate";
+import { Handshake } from "./links/handshake";
 import { Inbox } from "./links/inbox";
 import { ClusterView } from "./members/cluster-view";
 import { MemberChanges } from "./members/member-changes";
@@ -57,7 +57,7 @@ interface ClusterParts {
   readonly requests: PeerRequests;
   readonly levels: Levels;
   readonly view: ClusterView;
-  readonly diskKeeper: DiskKeeper;
+  readonly diskKeeper: DiskMonitor;
   readonly membership: Membership;
 }
 
@@ -85,7 +85,7 @@ interface StateParts {
 type CoreParts = ClusterParts & RequestParts & StateParts;
 
 export interface NodeParts extends CoreParts {
-  readonly gate: Gate;
+  readonly handshake: Handshake;
   readonly inbox: Inbox;
   /** Started in this order, and stopped in reverse. */
   readonly modules: readonly Module[];
@@ -101,7 +101,7 @@ export function assembleNode(
     clock: options.clock,
     machine: options.machine ?? raftMachine,
     watch: options.watch,
-    carryOut: (effect) => runner.carryOut(effect),
+    runEffect: (effect) => runner.run(effect),
     onConfigurations: () => cluster.membership.onChanged(),
     onRoleChanged: events.onRoleChanged,
     onFailure: events.onFailure,
@@ -120,12 +120,12 @@ export function assembleNode(
   const runner = effectRunner(options, parts);
   const { apiAddress, etcdUrl, identity, peerAddress, projection, sessionKey, startId } = options;
   const introduction = { apiAddress, etcdUrl, peerAddress, sessionKey, startId };
-  const gate = new Gate(identity, introduction, {
+  const handshake = new Handshake(identity, introduction, {
     context: () => host.context,
     level: () => projection.level,
     clusterId: () => cluster.view.clusterId,
   });
-  return { ...parts, modules, gate, inbox: inbox(options, parts, gate) };
+  return { ...parts, modules, handshake, inbox: inbox(options, parts, handshake) };
 }
 
 /** Requests are stopped first, while the modules that they wait for still run. */
@@ -199,7 +199,7 @@ function clusterParts(options: NodeSettings, host: RaftHost, events: NodeEvents)
     rounds: new RoundClock(clock),
     time: new ClusterTime(clock, electionTimeoutMs),
     lag: new ReplicationLag({ clock, electionTimeoutMs, host, limits, projection }),
-    diskKeeper: new DiskKeeper({ clock, host, limits, log, logger }),
+    diskKeeper: new DiskMonitor({ clock, host, limits, log, logger }),
   };
 }
 
@@ -337,12 +337,12 @@ function effectRunner(options: NodeSettings, parts: CoreParts): EffectRunner {
   });
 }
 
-function inbox(options: NodeSettings, parts: CoreParts, gate: Gate): Inbox {
+function inbox(options: NodeSettings, parts: CoreParts, handshake: Handshake): Inbox {
   return new Inbox({
     clock: options.clock,
     log: options.log,
     transport: options.transport,
-    gate,
+    handshake,
     applier: parts.applier,
     changes: parts.changes,
     commitNotifier: parts.commitNotifier,

@@ -11,10 +11,10 @@ import { NodeHandle } from "./node-handle";
 import type { NodeOptions, NodeSettings } from "./node-options";
 import { assembleNode, type NodeParts } from "./node-parts";
 import type { RaftHost, RoleStatus } from "./raft-host";
-import { bytesBehindSnapshot, raftInput } from "./raft-input";
+import { bytesAfterSnapshot, raftInput } from "./raft-input";
+import { collectDiagnostics, type Diagnostics } from "./status/diagnostics";
 import { describeNoLeader } from "./status/no-leader";
 import { leaderSentence, noLeaderSentence, transferSentence } from "./status/phrases";
-import { type Situation, situationOf } from "./status/situation";
 
 export class NodeActor {
   readonly #options: NodeSettings;
@@ -38,7 +38,7 @@ export class NodeActor {
       history: options.history ?? defaultHistory,
       watch: watch ?? null,
       committedAtStart: recovered.commitIndex,
-      recoveredLogBytes: bytesBehindSnapshot(recovered),
+      recoveredLogBytes: bytesAfterSnapshot(recovered),
     };
     const { identity, limits, peerAddress, timing } = options;
     const input = raftInput({ identity, limits, peerAddress, recovered, timing });
@@ -56,9 +56,9 @@ export class NodeActor {
   }
 
   /** Returns a snapshot of the node's status. It takes a few microseconds. */
-  situation(): Situation {
-    return situationOf(this.#options, this.parts, {
-      unreadiness: this.handle.status.unreadiness(),
+  diagnostics(): Diagnostics {
+    return collectDiagnostics(this.#options, this.parts, {
+      unreadiness: this.handle.status.notReadyReason(),
       isLeaving: this.handle.status.leaving,
       isStopping: this.handle.status.stopping,
     });
@@ -66,14 +66,14 @@ export class NodeActor {
 
   /** Starts all modules and the transport. Resolves once listening, or throws `StartupError`. */
   start(): Promise<void> {
-    const { gate, inbox, membership, modules } = this.parts;
+    const { handshake, inbox, membership, modules } = this.parts;
     for (const module of modules) module.start?.();
     const started = this.#options.transport.start({
-      hello: () => gate.hello(),
-      judge: (hello) => gate.judge(hello),
-      onMet: (hello) => this.#onPeerConnected(hello),
+      hello: () => handshake.hello(),
+      validateHello: (hello) => handshake.validateHello(hello),
+      onHandshake: (hello) => this.#onPeerConnected(hello),
       onLost: (peer, reason) => this.#onLost(peer, reason),
-      onUnheard: (peer) => this.#onInboundClosed(peer),
+      onInboundClosed: (peer) => this.#onInboundClosed(peer),
       onRefused: (peer, refusal) => this.#onRefused(peer, refusal),
       onFault: (address, fault) =>
         this.#options.logger("warn", "a link failed", { address, fault }),
@@ -95,7 +95,7 @@ export class NodeActor {
 
   /** Called by the log store when the disk is full and it starts to use the reserve. */
   onReserveSpent(): void {
-    this.parts.diskKeeper.look();
+    this.parts.diskKeeper.checkSpace();
   }
 
   /**
@@ -164,7 +164,7 @@ export class NodeActor {
 
   #onInboundClosed(peer: NodeId): void {
     this.parts.requests.onPeerLost(peer);
-    this.parts.membership.onUnheard(peer);
+    this.parts.membership.onInboundClosed(peer);
   }
 
   #onLost(peer: NodeId, reason: string): void {
@@ -220,7 +220,7 @@ export class NodeActor {
   #onRemovalClaimed(peer: NodeId): void {
     const { clock, timing } = this.#options;
     const { host } = this.parts;
-    const isLedByAnother = () => host.isLed && host.standing.leaderId !== peer;
+    const isLedByAnother = () => host.hasLeader && host.roleStatus.leaderId !== peer;
     const leave = () => {
       if (!isLedByAnother()) this.#leave(`reported by node ${peer}`);
     };

@@ -4,8 +4,8 @@
  */
 import { type Actor, createActor } from "xstate";
 import { configurationOf, isConfigurationPending, updated } from "../machines/raft/context";
+import { FastPath, isIn } from "../machines/raft/fast-path";
 import type { raftMachine } from "../machines/raft/raft.machine";
-import { FastPath, isIn } from "../machines/raft/steps";
 import type { RaftContext, RaftEffect, RaftEvent, RaftInput } from "../machines/raft/types";
 import { FatalError } from "../model/errors";
 import type { Configuration, NodeId, Role, Term } from "../model/types";
@@ -30,7 +30,7 @@ export interface RaftHostOptions {
   /**
    * Calls `EffectRunner.run`. It is a callback because the runner is constructed after the host.
    */
-  carryOut(effect: RaftEffect): void;
+  runEffect(effect: RaftEffect): void;
   /** Called after the effects of a step that changed or committed a configuration. */
   onConfigurations(): void;
   /** Called after the effects of a step that changed the role status. */
@@ -68,7 +68,7 @@ export class RaftHost {
   #effects: RaftEffect[] = [];
   #isStepping = false;
   #isStopped = false;
-  standing: RoleStatus;
+  roleStatus: RoleStatus;
   #configurations: RaftContext["configurations"];
   #isConfigurationPending: boolean;
 
@@ -82,7 +82,7 @@ export class RaftHost {
     this.#chart.on("*", (effect) => this.#effects.push(effect));
     this.#chart.subscribe({ error: (error) => this.#fail(error) });
     this.#state = this.#chart.getSnapshot();
-    this.standing = this.#readRoleStatus();
+    this.roleStatus = this.#readRoleStatus();
     this.#configurations = this.context.configurations;
     this.#isConfigurationPending = isConfigurationPending(this.context);
   }
@@ -97,10 +97,10 @@ export class RaftHost {
   /** The destination for leader requests: this node, a peer, or null if there is none yet. */
   get route(): "here" | NodeId | null {
     if (this.isServing) return "here";
-    return this.standing.state === "leader" ? null : this.standing.leaderId;
+    return this.roleStatus.state === "leader" ? null : this.roleStatus.leaderId;
   }
   get role(): Role {
-    return roles[this.standing.state];
+    return roles[this.roleStatus.state];
   }
   /** Whether new proposals would be appended here. */
   get isServing(): boolean {
@@ -108,8 +108,8 @@ export class RaftHost {
   }
 
   /** Whether this node leads, or has heard from a leader within its lease. */
-  get isLed(): boolean {
-    return this.standing.state === "leader" || isIn(this.#state, "follower", "leased");
+  get hasLeader(): boolean {
+    return this.roleStatus.state === "leader" || isIn(this.#state, "follower", "leased");
   }
 
   start(): void {
@@ -158,7 +158,7 @@ export class RaftHost {
     const why = this.#options.watch?.raft(this.#state, cause);
     for (const effect of effects) {
       if (this.#isStopped) return;
-      this.#options.carryOut(effect);
+      this.#options.runEffect(effect);
     }
     if (fastEffects !== null && this.context.configurations === this.#configurations) return;
     this.#reportConfigurationChange();
@@ -196,7 +196,7 @@ export class RaftHost {
   }
 
   #reportRoleChange(cause: Step["cause"], why: string | null = null): void {
-    const before = this.standing;
+    const before = this.roleStatus;
     const after = this.#readRoleStatus();
     const isSame =
       after.state === before.state &&
@@ -204,7 +204,7 @@ export class RaftHost {
       after.leaderId === before.leaderId &&
       after.transferTo === before.transferTo;
     if (isSame) return;
-    this.standing = after;
+    this.roleStatus = after;
     this.#options.onRoleChanged(after, before, why ?? describeCause(cause));
   }
 

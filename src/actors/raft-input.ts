@@ -1,4 +1,4 @@
-import { append, shapeBehind } from "../machines/raft/log-shape";
+import { append, emptyLogAfter } from "../machines/raft/log-shape";
 import type { RaftInput, RaftTiming } from "../machines/raft/types";
 import { type Address, type ConfigurationEntry, logIndex } from "../model/types";
 import type { Identity, Recovered } from "../store/ports";
@@ -42,7 +42,7 @@ export function raftInput(options: RaftInputOptions): RaftInput {
     // Two nodes, or two starts of one, must not draw the same timeouts.
     seed: `${diskId}/${nodeId}/${incarnation}`,
     hardState,
-    log: append(shapeBehind({ lastIndex: base.index, lastTerm: base.term }), entries),
+    log: append(emptyLogAfter({ lastIndex: base.index, lastTerm: base.term }), entries),
     configurations: recoveredConfigurations(identity, recovered),
     // A snapshot contains only committed entries (Raft §7).
     commitIndex: logIndex(Math.max(commitIndex, snapshot?.info.lastIndex ?? 0)),
@@ -52,7 +52,7 @@ export function raftInput(options: RaftInputOptions): RaftInput {
 }
 
 /** Returns the size of the recovered log after the newest snapshot. */
-export function bytesBehindSnapshot({
+export function bytesAfterSnapshot({
   entries,
   snapshot,
 }: Pick<Recovered, "entries" | "snapshot">): number {

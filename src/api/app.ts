@@ -11,18 +11,18 @@ import { leaseRoutes } from "./coordination/lease-routes";
 import { lockRoutes } from "./coordination/lock-routes";
 import type { StaticFiles } from "./dashboard/assets";
 import { dashboardRoutes } from "./dashboard/routes";
-import { type CertificateName, isOpen, RequestCredentials } from "./http/callers";
-import { type AllowedOrigins, allowOrigin, OriginRule, pathOf } from "./http/origins";
-import { invalidPart, requestErrorIn } from "./http/problem";
+import { type CertificateName, isPublicRequest, RequestCredentials } from "./http/credentials";
+import { FallbackHandler } from "./http/fallback";
+import { type AllowedOrigins, allowOrigin, OriginPolicy, urlPath } from "./http/origins";
+import { schemaError, unwrapRequestError } from "./http/problem";
 import { Replies } from "./http/replies";
 import {
   assertCluster,
-  assertPlainQuery,
+  assertUnambiguousQuery,
   assertUtf8Url,
   requestState,
   withFullUrl,
 } from "./http/requests";
-import { Unrouted } from "./http/unrouted";
 import { basicRoutes } from "./keys/basic-routes";
 import { KeyController } from "./keys/controller";
 import { historyRoutes } from "./keys/history-routes";
@@ -66,13 +66,13 @@ interface RequestContext {
 export function createApi(service: Service, options: ApiOptions) {
   const { clock, node } = service;
   const replies = new Replies(node);
-  const unrouted = new Unrouted(replies);
+  const unrouted = new FallbackHandler(replies);
   const { observatory } = options;
   const metrics = new HttpMetrics(observatory.certificates);
   const keys = new KeyController(service, replies);
   const streams = new WatchStreams();
   const addresses = () => [...options.apiAddresses, ...node.status.announcedApiAddresses()];
-  const origins = new OriginRule(addresses, options.allowed);
+  const origins = new OriginPolicy(addresses, options.allowed);
 
   /** Maps a rewritten request to the original, which Bun needs to look up the connection. */
   const originals = new WeakMap<Request, Request>();
@@ -89,7 +89,7 @@ export function createApi(service: Service, options: ApiOptions) {
   };
 
   const refuse = (context: RequestContext, request: Request, error: unknown): Response => {
-    const refusal = service.hide(error);
+    const refusal = service.toClientError(error);
     if (refusal.code !== "internal") options.onRefused?.(refusal, request);
     return finish(context, replies.problem(refusal, request));
   };
@@ -108,13 +108,13 @@ export function createApi(service: Service, options: ApiOptions) {
       const { request } = context;
       context.startedAtMs = clock.nowMs();
       context.origin = origins.admit(request);
-      if (node.status.stopping && pathOf(request.url) !== "/livez") throw shuttingDown();
+      if (node.status.stopping && urlPath(request.url) !== "/livez") throw shuttingDown();
       assertCluster(request.headers, node);
       // Only Bun's server replaces invalid bytes. In-process requests keep their URL.
       if (elysia.server !== null) assertUtf8Url(request.url);
-      assertPlainQuery(request.url);
+      assertUnambiguousQuery(request.url);
       const sent = new RequestCredentials(request, certificateName);
-      const isChecked = node.access.index > 0 && !isOpen(request);
+      const isChecked = node.access.index > 0 && !isPublicRequest(request);
       const credentials = isChecked ? service.authenticate(sent) : sent;
       // Elysia makes a hook asynchronous if it returns the result of a call, so use a variable.
       let response: Promise<Response> | undefined;
@@ -135,11 +135,12 @@ export function createApi(service: Service, options: ApiOptions) {
       const failed = { method: request.method, route, startedAtMs, origin };
       if (code === "NOT_FOUND") {
         const rewritten = withFullUrl(request) ?? unrouted.withKeyEscaped(request);
-        if (rewritten === null) return finish(failed, unrouted.answer(request));
+        if (rewritten === null) return finish(failed, unrouted.respond(request));
         originals.set(rewritten, originals.get(request) ?? request);
         return elysia.handle(rewritten);
       }
-      const expected = requestErrorIn(error) ?? (code === "VALIDATION" ? invalidPart(error) : null);
+      const expected =
+        unwrapRequestError(error) ?? (code === "VALIDATION" ? schemaError(error) : null);
       return refuse(failed, request, expected ?? error);
     })
     .use(basicRoutes(service, keys, replies))
@@ -156,7 +157,7 @@ export function createApi(service: Service, options: ApiOptions) {
     .use(dashboardRoutes(addresses, replies, options.staticFiles))
     .use(healthRoutes(service, metrics, replies));
   const api = app.use(openApiRoutes(app, replies, options.staticFiles));
-  unrouted.learn(api.routes);
+  unrouted.setRoutes(api.routes);
   return api;
 }
 

@@ -7,7 +7,7 @@ import type { TSchema } from "@sinclair/typebox";
 import { type AnyElysia, Elysia } from "elysia";
 import { IDEMPOTENCY_KEY_PATTERN } from "../service/validation";
 import type { StaticFiles } from "./dashboard/assets";
-import { nothingAt } from "./http/problem";
+import { pathNotFound } from "./http/problem";
 import type { Replies } from "./http/replies";
 import { IF_MATCH_PATTERN, IF_NONE_MATCH_PATTERN } from "./http/requests";
 import { WatchedRevision } from "./keys/history-schemas";
@@ -53,7 +53,7 @@ const START_SCRIPT = `SwaggerUIBundle({
 /** Serves the OpenAPI document. It is generated from the routes of `app` on the first request. */
 export function openApiRoutes(app: AnyElysia, replies: Replies, files: StaticFiles | undefined) {
   const swaggerFile = (name: string): Blob => {
-    if (files === undefined) throw nothingAt(`/openapi/${name}`);
+    if (files === undefined) throw pathNotFound(`/openapi/${name}`);
     return files.swagger(name);
   };
   let document: string | null = null;

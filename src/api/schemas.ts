@@ -16,7 +16,7 @@ import { ROLES } from "../model/types";
 
 export const closed = { additionalProperties: false } as const;
 /** Creates the schema of a response object. `about` is a description, or schema options. */
-export const answer = <Fields extends TProperties>(
+export const responseObject = <Fields extends TProperties>(
   fields: Fields,
   about: string | SchemaOptions = {},
 ): TObject<Fields> =>
@@ -56,7 +56,7 @@ type CamelCased<Answer> = Answer extends readonly (infer Item)[]
  * written by hand only around stored values, which must keep their exact text, and for key writes,
  * for speed.
  */
-export const answerJson = <Schema extends TSchema>(
+export const responseJson = <Schema extends TSchema>(
   schema: Schema,
   data: CamelCased<Static<Schema>>,
 ): string => JSON.stringify(project(schema, data));
@@ -87,7 +87,7 @@ function camelCase(name: string): string {
 }
 
 export const Count = Type.Integer({ minimum: 0 });
-export const countOf = (description: string) => Type.Integer({ minimum: 0, description });
+export const describedCount = (description: string) => Type.Integer({ minimum: 0, description });
 export const OneOf = <const Word extends string | null>(
   words: readonly Word[],
   options: SchemaOptions = {},
@@ -117,10 +117,12 @@ export const Lease = Type.String({
   description: "A lease ID, as a decimal string.",
   examples: ["1204"],
 });
-export const keyFacts = {
-  create_revision: countOf("The revision at which the key was created."),
-  mod_revision: countOf("The revision at which the key was last set. Compare-and-swap checks it."),
-  version: countOf("How often the key was set since it was created."),
+export const keyMetadata = {
+  create_revision: describedCount("The revision at which the key was created."),
+  mod_revision: describedCount(
+    "The revision at which the key was last set. Compare-and-swap checks it.",
+  ),
+  version: describedCount("How often the key was set since it was created."),
   lease: Type.Optional({ ...Lease, description: "The lease that the key is attached to, if any." }),
 };
 
@@ -128,7 +130,7 @@ export const KeyValueAnswer = named("KeyValue", "A key with its value and revisi
   ...keyFields,
   value: JsonValue,
   encoding: Encoding,
-  ...keyFacts,
+  ...keyMetadata,
 });
 export const ListedKey = named(
   "ListedKey",
@@ -137,7 +139,7 @@ export const ListedKey = named(
     ...keyFields,
     value: Type.Optional(JsonValue),
     encoding: Encoding,
-    ...keyFacts,
+    ...keyMetadata,
   },
 );
 export const NotModified = Type.Null({ description: "The client's copy is current." });
@@ -217,7 +219,7 @@ const NodeStatus = named("NodeStatus", "The role, progress and health of a node.
   last_log_index: OrNull(Count),
   snapshot_index: OrNull(Count),
   installing: Type.Optional(
-    answer(
+    responseObject(
       { snapshot_index: Count, received_bytes: Count, total_bytes: Count },
       "The snapshot that the node is receiving from the leader, if any.",
     ),
@@ -230,8 +232,8 @@ export const StatusAnswer = named(
   {
     cluster_id: Type.String(),
     term: Count,
-    leader: OrNull(answer({ id: Count, address: OrNull(Type.String()) })),
-    quorum: answer({ voters: Count, needed: Count, reachable: Count }),
+    leader: OrNull(responseObject({ id: Count, address: OrNull(Type.String()) })),
+    quorum: responseObject({ voters: Count, needed: Count, reachable: Count }),
     nodes: Type.Array(NodeStatus),
     level: Type.Optional(
       Type.Integer({
@@ -268,7 +270,7 @@ export const MembersAnswer = named("MembersAnswer", "The membership of the clust
   committed: Type.Boolean(),
   members: Type.Array(MemberAnswer),
   removed: Type.Array(Count, { description: "IDs of removed members. They are never reused." }),
-  founders: Type.Array(answer({ id: Count, peer_address: Type.String() }), {
+  founders: Type.Array(responseObject({ id: Count, peer_address: Type.String() }), {
     description: "The initial members of the cluster.",
   }),
 });
@@ -291,8 +293,8 @@ export const SnapshotAnswer = named("SnapshotAnswer", "A snapshot that a node ha
   term: Count,
   bytes: Type.Integer({ minimum: 0, description: "The size of the snapshot file." }),
 });
-export const AliveAnswer = answer({ alive: Type.Literal(true) });
-export const ReadyAnswer = answer({ ready: Type.Literal(true) });
+export const AliveAnswer = responseObject({ alive: Type.Literal(true) });
+export const ReadyAnswer = responseObject({ ready: Type.Literal(true) });
 
 /** Problem details (RFC 9457). The fields after `detail` are Balsa's extensions. */
 export const Problem = Type.Object(

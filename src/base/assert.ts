@@ -13,7 +13,7 @@ export function assert(condition: boolean, message: string): asserts condition {
  * Terminates the process if `error` or its cause is a failed assertion. HTTP servers and streams
  * catch the exceptions of their callbacks, so the assertion is rethrown in a microtask.
  */
-export function endIfAssertionFailed(error: unknown): void {
+export function crashIfAssertionFailed(error: unknown): void {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
   if (!(cause instanceof AssertionError)) return;
   queueMicrotask(() => {

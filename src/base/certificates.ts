@@ -20,7 +20,7 @@ export interface Credentials {
  * TLS options that trust every certificate in `ca`, not only self-signed roots: an intermediate CA
  * can be a trust anchor (RFC 5280, section 6.1).
  */
-export const trusting = (ca: string) => ({ ca, allowPartialTrustChain: true }) as const;
+export const trustOptions = (ca: string) => ({ ca, allowPartialTrustChain: true }) as const;
 
 /**
  * Normalizes PEM text. Concatenated files can contain byte order marks and lack line breaks, YAML
@@ -36,7 +36,7 @@ export const tidyPem = (text: string): string =>
 const PORTS = { api: "API", peer: "peer port" } as const;
 export type CertificateUse = keyof typeof PORTS;
 
-export interface CertificateTerm {
+export interface CertificateStatus {
   readonly use: CertificateUse;
   /** The earliest expiry of the certificate and its CAs. **Units**: ms since the epoch. */
   readonly expiryMs: number;
@@ -51,14 +51,14 @@ const DAY_MS = 24 * HOUR_MS;
 /** Warnings start this long before a certificate expires. */
 const EXPIRY_WARNING_MS = 14 * DAY_MS;
 
-export const portOf = (use: CertificateUse): string => PORTS[use];
+export const portLabel = (use: CertificateUse): string => PORTS[use];
 
-export const isExpiring = ({ expiryMs }: CertificateTerm, wallMs: number): boolean =>
+export const isExpiring = ({ expiryMs }: CertificateStatus, wallMs: number): boolean =>
   expiryMs - wallMs < EXPIRY_WARNING_MS;
 
 /** Returns a sentence such as "the certificate for the API expires in 3 days". */
-export function describeTerm(
-  { authority, expiryMs, use }: Omit<CertificateTerm, "flaw">,
+export function describeExpiry(
+  { authority, expiryMs, use }: Omit<CertificateStatus, "flaw">,
   wallMs: number,
 ): string {
   const leftMs = expiryMs - wallMs;

@@ -17,7 +17,7 @@ export interface JsonLayout {
  * Scans well-formed JSON. `onWord` is called at the start of each number, `true`, `false` and
  * `null`, and returns the position of its last character.
  */
-export function layoutOf(
+export function scanJsonLayout(
   json: string,
   onWord?: (json: string, start: number) => number,
 ): JsonLayout {
@@ -68,8 +68,8 @@ export function layoutOf(
 }
 
 /** Returns the text of each value in a well-formed object or array, in order. */
-export function partsOf(json: string): readonly string[] {
-  const { memberEdges, text } = layoutOf(json);
+export function splitJson(json: string): readonly string[] {
+  const { memberEdges, text } = scanJsonLayout(json);
   const parts: string[] = [];
   if (text === "[]") return parts;
   for (let at = 1; at < memberEdges.length; at += 2) {
@@ -96,15 +96,15 @@ export class JsonText {
  * Parses an API response. A stored value that JavaScript would serialize differently becomes a
  * `JsonText`. **Errors**: `SyntaxError`.
  */
-export function readAnswer(json: string): unknown {
+export function parseResponseJson(json: string): unknown {
   const read: unknown = JSON.parse(json);
   const isObject = typeof read === "object" && read !== null;
   if (!isObject || JSON.stringify(read) === json.trim()) return read;
-  const parts = partsOf(json);
-  if (Array.isArray(read)) return read.map((_, at) => readAnswer(parts[at] ?? ""));
+  const parts = splitJson(json);
+  if (Array.isArray(read)) return read.map((_, at) => parseResponseJson(parts[at] ?? ""));
   const members = Object.keys(read).map((name, at) => {
     const part = parts[at] ?? "";
-    return [name, name === "value" ? parseStoredValue(part) : readAnswer(part)];
+    return [name, name === "value" ? parseStoredValue(part) : parseResponseJson(part)];
   });
   return Object.fromEntries(members);
 }

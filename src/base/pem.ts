@@ -26,7 +26,7 @@ const FAILURES: Readonly<Record<string, string>> = {
  * Parses the first certificate in `text`. `path` is for error messages. Throws if there is none or
  * if any is damaged, because the runtime would silently drop that one and all later ones.
  */
-export const certificateIn = (text: string, path: string): X509Certificate =>
+export const parseFirstCertificate = (text: string, path: string): X509Certificate =>
   parseOrExplain(
     () => {
       const [, , ...others] = text.split(START);
@@ -42,7 +42,7 @@ export const certificateIn = (text: string, path: string): X509Certificate =>
   );
 
 /** Parses a private key. Throws if it is missing, damaged or encrypted. */
-export const privateKeyIn = (text: string, path: string): KeyObject =>
+export const parsePrivateKey = (text: string, path: string): KeyObject =>
   parseOrExplain(
     () => createPrivateKey(text),
     () => {
@@ -60,19 +60,19 @@ export const privateKeyIn = (text: string, path: string): KeyObject =>
  * Moves the certificate that matches `key` to the front, where TLS expects it. Some CAs put their
  * own certificate first. Throws if no certificate matches.
  */
-export function ownFirst(text: string, path: string, key: KeyObject): string {
-  if (certificateIn(text, path).checkPrivateKey(key)) return text;
+export function putLeafFirst(text: string, path: string, key: KeyObject): string {
+  if (parseFirstCertificate(text, path).checkPrivateKey(key)) return text;
   const all = text.match(CERTIFICATES) ?? [];
-  const own = all.find((one) => certificateIn(one, path).checkPrivateKey(key));
+  const own = all.find((one) => parseFirstCertificate(one, path).checkPrivateKey(key));
   if (own === undefined) throw new Error("the key is not that of the certificate");
   return [own, ...all.filter((one) => one !== own)].join("\n");
 }
 
 /** All certificates in `text`, in order. */
-export const certificatesOf = (text: string): X509Certificate[] =>
+export const parseCertificates = (text: string): X509Certificate[] =>
   (text.match(CERTIFICATES) ?? []).map((one) => new X509Certificate(one));
 
-export const expiryMsOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
+export const certificateExpiryMs = ({ validTo }: X509Certificate): number => Date.parse(validTo);
 
 export const isSignedBy = (certificate: X509Certificate, issuer: X509Certificate): boolean =>
   Boolean(certificate.checkIssued(issuer)) && certificate.verify(issuer.publicKey);
@@ -80,7 +80,7 @@ export const isSignedBy = (certificate: X509Certificate, issuer: X509Certificate
 /** Whether `chain` leads from its first certificate to any in `ca`, all of them unexpired. */
 export function isIssuedBy({ ca, chain }: Record<"ca" | "chain", string>, nowMs: number): boolean {
   const unexpiredIn = (text: string) =>
-    certificatesOf(text).filter((one) => expiryMsOf(one) > nowMs);
+    parseCertificates(text).filter((one) => certificateExpiryMs(one) > nowMs);
   const trusted = unexpiredIn(ca);
   const unused = new Set([...trusted, ...unexpiredIn(chain)]);
   const reachesAnchor = (last: X509Certificate): boolean => {
@@ -100,9 +100,9 @@ export function authoritiesInUse(
   { ca, chain }: Record<"ca" | "chain", string>,
   nowMs: number,
 ): X509Certificate[] {
-  const presented = certificatesOf(chain);
-  const trusted = certificatesOf(ca);
-  const isValid = (one: X509Certificate) => expiryMsOf(one) > nowMs;
+  const presented = parseCertificates(chain);
+  const trusted = parseCertificates(ca);
+  const isValid = (one: X509Certificate) => certificateExpiryMs(one) > nowMs;
   const isLeftover = (one: X509Certificate) =>
     !isValid(one) && trusted.some(isValid) && !presented.some((own) => isSignedBy(own, one));
   const all = [...presented.slice(1), ...trusted.filter((one) => !isLeftover(one))];
@@ -110,7 +110,7 @@ export function authoritiesInUse(
     (trusted.includes(one) ? trusted : all).some(
       (other) =>
         other.subject === one.subject &&
-        expiryMsOf(other) > expiryMsOf(one) &&
+        certificateExpiryMs(other) > certificateExpiryMs(one) &&
         other.publicKey.equals(one.publicKey),
     );
   return all.filter((one) => !isReissued(one));

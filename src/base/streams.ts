@@ -1,5 +1,5 @@
 /** Response bodies that are produced while they are sent, with backpressure from a slow reader. */
-import { endIfAssertionFailed } from "./assert";
+import { crashIfAssertionFailed } from "./assert";
 
 export interface Producer {
   /** How many bytes may wait for the reader before `isWritable` turns false. */
@@ -58,7 +58,7 @@ export class BodyWriter {
     try {
       await this.producer.pull();
     } catch (error) {
-      endIfAssertionFailed(error);
+      crashIfAssertionFailed(error);
       // A failed stream never calls `cancel`.
       this.#detach();
       throw error;

@@ -33,7 +33,7 @@ export function readDuration(text: string): number {
 }
 
 /** Parses a token lifetime into milliseconds. */
-export const readTerm = readDuration;
+export const readLifetime = readDuration;
 
 /** Parses a duration that may be 0. */
 export const readWait = (text: string): number =>
@@ -64,7 +64,7 @@ const ENCODING_HINT =
  * Throws a `UsageError` if an argument is, or may be, invalid UTF-8. `commandLine` returns the raw,
  * zero-terminated arguments, or null if they are unavailable.
  */
-export function assertArgumentsWhole(
+export function assertArgumentsUtf8(
   args: readonly string[],
   commandLine: () => Uint8Array | null,
 ): void {

@@ -12,7 +12,7 @@ import {
   ProcessTree,
   signalAll,
 } from "./processes";
-import { startSignalWitness } from "./signal-witness";
+import { startSignalProbe } from "./signal-probe";
 import { adoptOrphans, type Inheritance, reap, spawnCommand } from "./spawn";
 import { startWatchdog } from "./watchdog";
 
@@ -79,7 +79,7 @@ function withVariables(environment: readonly Buffer[], variables: ChildOptions["
 class Supervisor {
   // These two start first, so that they are not part of the tree.
   readonly #watchdog = startWatchdog();
-  readonly #signalProbe = startSignalWitness((name) => signalAll(this.#tree.list(), name));
+  readonly #signalProbe = startSignalProbe((name) => signalAll(this.#tree.list(), name));
   readonly #tree = new ProcessTree();
   readonly #options: ChildOptions;
   #pid = 0;

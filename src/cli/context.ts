@@ -24,19 +24,19 @@ export interface Context {
   /** Resolves after `delayMs`, or at once when the signal is aborted. */
   readonly pause: (delayMs: number) => Promise<void>;
   /** Makes SIGTERM and SIGHUP abort the signal too, so that the command can clean up. */
-  readonly holdUntilStopped: () => void;
+  readonly trapStopSignals: () => void;
   /** Runs a child process, forwards signals to it, and returns its exit code. */
   readonly runCommand: (command: readonly string[], options: ChildOptions) => Promise<number>;
 }
 
 /** The body of a command. It returns the exit code, or undefined for 0. */
-export type Work = (context: Context) => Promise<number | undefined>;
+export type CommandBody = (context: Context) => Promise<number | undefined>;
 
 /** Runs a command's body after its arguments are parsed. */
-export type Run = (work: Work) => Promise<void>;
+export type Run = (work: CommandBody) => Promise<void>;
 
 /** Prints `result` as JSON with `--json`, and otherwise prints the text from `format`. */
-export async function say(
+export async function printResult(
   { isJson, terminal }: Context,
   result: unknown,
   format: () => string,
@@ -45,9 +45,10 @@ export async function say(
 }
 
 /** Returns callbacks that report the start and the end of an outage once each. */
-export function outageTeller({ paint, terminal }: Context, subject: string) {
+export function createOutageReporter({ paint, terminal }: Context, subject: string) {
   let isLost = false;
-  const note = (text: string) => terminal.tell(paint("dim", `balsa: ${escapeControls(text)}`));
+  const note = (text: string) =>
+    terminal.printError(paint("dim", `balsa: ${escapeControls(text)}`));
   return {
     onLost: (reason: string) => {
       if (!isLost) note(`${reason}; ${subject} resumes when a node responds`);

@@ -2,22 +2,23 @@
 import { CommanderError } from "@commander-js/extra-typings";
 import { escapeControls } from "../base/control-characters";
 import { type ClientError, isClientError } from "../client/index";
+import { withOptionHint } from "./aliases";
 import { EXIT, type ExitCode, exitCodeOf, UsageError } from "./exit-codes";
-import { withOptionHint } from "./habits";
 import type { Terminal } from "./terminal";
 
 /** Prints `error` to standard error, as JSON with `--json`, and returns the exit code. */
-export function tellFailure(error: unknown, isJson: boolean, terminal: Terminal): ExitCode {
+export function reportFailure(error: unknown, isJson: boolean, terminal: Terminal): ExitCode {
   if (error instanceof CommanderError) {
     if (error.exitCode === 0) return EXIT.ok;
     // Commander has already printed the plain-text message.
-    if (isJson) terminal.tell(JSON.stringify({ code: "usage", detail: describeUsageError(error) }));
+    if (isJson)
+      terminal.printError(JSON.stringify({ code: "usage", detail: describeUsageError(error) }));
     return EXIT.usage;
   }
   if (isClientError(error)) {
-    terminal.tell(
+    terminal.printError(
       isJson
-        ? JSON.stringify(fieldsOf(error))
+        ? JSON.stringify(errorToJson(error))
         : `balsa: ${escapeControls(describeClientError(error))}`,
     );
     return exitCodeOf(error);
@@ -25,24 +26,26 @@ export function tellFailure(error: unknown, isJson: boolean, terminal: Terminal)
   const detail = error instanceof Error ? error.message : String(error);
   const isUsage = error instanceof UsageError || error instanceof RangeError;
   const code = isUsage ? "usage" : "failed";
-  terminal.tell(isJson ? JSON.stringify({ code, detail }) : `balsa: ${escapeControls(detail)}`);
+  terminal.printError(
+    isJson ? JSON.stringify({ code, detail }) : `balsa: ${escapeControls(detail)}`,
+  );
   return isUsage ? EXIT.usage : EXIT.failed;
 }
 
 function describeUsageError({ code, message }: CommanderError): string {
   if (code === "commander.help") return "a command is missing; --help lists them";
-  return inPlainWords(message);
+  return formatParserError(message);
 }
 
 /** Reformats a Commander error in Balsa's style, such as "--timeout 5: it is not a duration". */
-export const inPlainWords = (text: string): string =>
+export const formatParserError = (text: string): string =>
   withOptionHint(text.replace(/^error: /, ""))
     .replace(/^option '(--[\w-]+)[^']*' argument '(.*)' is invalid\. /s, "$1 $2: ")
     .replace(/^command-argument value '(.*)' is invalid for argument '(.*?)'\. /s, "$2 $1: ")
     .replace(/Allowed choices are (.*)\./, "it is none of $1");
 
 /** Returns the error's fields under both the API's snake_case names and the client's names. */
-export function fieldsOf({ code, facts }: ClientError): Readonly<Record<string, unknown>> {
+export function errorToJson({ code, facts }: ClientError): Readonly<Record<string, unknown>> {
   const named = Object.entries(facts).map(([name, value]) => [
     name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
     value,

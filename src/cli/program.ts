@@ -3,10 +3,11 @@ import tab from "@bomb.sh/tab/commander";
 import { Command, type CommandUnknownOpts } from "@commander-js/extra-typings";
 import type { Command as PlainCommand } from "commander";
 import { escapeControlsInLines } from "../base/control-characters";
-import { readAnswer } from "../base/json-parts";
-import { certificateIn, ownFirst, privateKeyIn, readPem } from "../base/pem";
+import { parseResponseJson } from "../base/json-parts";
+import { parseFirstCertificate, parsePrivateKey, putLeafFirst, readPem } from "../base/pem";
 import { type Client, type ClientOptions, createClient, isClientError } from "../client/index";
-import { assertArgumentsWhole, parseEndpoints, readDuration, readEndpoints } from "./arguments";
+import { resolveAliases } from "./aliases";
+import { assertArgumentsUtf8, parseEndpoints, readDuration, readEndpoints } from "./arguments";
 import { addAuth } from "./commands/auth";
 import { addCerts } from "./commands/certs";
 import { addBackup, addClusterCommands } from "./commands/cluster";
@@ -22,10 +23,9 @@ import { addDev, addNodeCommands, type NodeProgram } from "./commands/node";
 import { addStatus, addWhy } from "./commands/status";
 import { addWatch } from "./commands/watch";
 import { completeFrom } from "./completion";
-import type { Context, Run, Work } from "./context";
+import type { CommandBody, Context, Run } from "./context";
 import { EXIT, UsageError } from "./exit-codes";
-import { inPlainWords, tellFailure } from "./failure";
-import { resolveHabits } from "./habits";
+import { formatParserError, reportFailure } from "./failure";
 import { joinDashedPrefixes, withoutPreset } from "./prefix-option";
 import { paintFor, type Terminal, withControlsEscaped } from "./terminal";
 
@@ -35,7 +35,7 @@ export const ENDPOINTS_DEFAULT = "127.0.0.1:8081,127.0.0.1:8082,127.0.0.1:8083";
 /** How long a call retries while no node is reachable, unless `--timeout` is set. */
 const UNREACHABLE_MS_DEFAULT = 1_000;
 
-export interface Surroundings {
+export interface CliDependencies {
   readonly terminal: Terminal;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly version: string;
@@ -54,7 +54,7 @@ export interface Surroundings {
   readonly wallMs: () => number;
   /** Resolves after `delayMs`, or at once when the signal is aborted. */
   readonly pause: (delayMs: number) => Promise<void>;
-  readonly holdUntilStopped: Context["holdUntilStopped"];
+  readonly trapStopSignals: Context["trapStopSignals"];
   readonly runCommand: Context["runCommand"];
   /** Overrides the network, timers and randomness of the clients. */
   readonly network?: ClientOptions["surroundings"];
@@ -63,7 +63,7 @@ export interface Surroundings {
 /** Runs the CLI with arguments that exclude the program name, and returns the exit code. */
 export async function runCommandLine(
   rawArgs: readonly string[],
-  given: Surroundings,
+  given: CliDependencies,
 ): Promise<number> {
   const dependencies = { ...given, terminal: withControlsEscaped(given.terminal) };
   const args = withHelpLast(rawArgs);
@@ -72,7 +72,7 @@ export async function runCommandLine(
   const isJson = () => program.opts().json === true || args.includes("--json");
   const program = baseProgram(dependencies, isJson);
   let exitCode: number = EXIT.ok;
-  const run = async (work: Work): Promise<void> => {
+  const run = async (work: CommandBody): Promise<void> => {
     const options = program.opts();
     const found = hasEndpoints(options, dependencies)
       ? undefined
@@ -93,23 +93,25 @@ export async function runCommandLine(
   const completion = program.commands.find((command) => command.name() === "completion");
   completion?.description("print a script that completes commands in a shell");
   try {
-    assertArgumentsWhole(rawArgs, dependencies.commandLine);
+    assertArgumentsUtf8(rawArgs, dependencies.commandLine);
     if (args[0] === "complete" && args[1] === "--") {
       const { client } = createContext({}, dependencies, await dependencies.findNodes?.());
       const offered = await completeFrom(client, args.slice(2));
       if (offered !== null) return (await terminal.write(offered)) ?? EXIT.ok;
     }
-    const resolved = joinDashedPrefixes(resolveHabits(args, program));
+    const resolved = joinDashedPrefixes(resolveAliases(args, program));
     const print = args[0] === "completion" ? printCompletion(terminal) : null;
     await program.parseAsync(resolved, { from: "user" }).finally(print?.restore);
     return exitCode;
   } catch (error) {
-    const failed = tellFailure(error, isJson(), terminal);
+    const failed = reportFailure(error, isJson(), terminal);
     const isRefused = isClientError(error, "unauthenticated") && !isJson();
     if (isRefused && hasEndpoints(program.opts(), dependencies)) warnIgnoredSettings(dependencies);
     const endpoint = isClientError(error, "no_answer") && !isJson() ? error.facts.endpoint : null;
     if (endpoint?.startsWith("http:") && (await dependencies.speaksTls?.(endpoint))) {
-      terminal.tell(`balsa: ${endpoint} uses TLS: pass its CA certificate with --ca or BALSA_CA`);
+      terminal.printError(
+        `balsa: ${endpoint} uses TLS: pass its CA certificate with --ca or BALSA_CA`,
+      );
     }
     return failed;
   }
@@ -157,7 +159,7 @@ function printCompletion(terminal: Terminal) {
 }
 
 /** Creates the root command with the global options. */
-const baseProgram = ({ terminal, version }: Surroundings, isJson: () => boolean) =>
+const baseProgram = ({ terminal, version }: CliDependencies, isJson: () => boolean) =>
   new Command("balsa")
     .description("A distributed key-value store with Raft consensus.")
     .version(version, "-v, --version", "show the version")
@@ -181,8 +183,9 @@ const baseProgram = ({ terminal, version }: Surroundings, isJson: () => boolean)
     .configureOutput({
       writeOut: (text) => void terminal.write(text),
       // With `--json`, `reportFailure` prints the error instead.
-      writeErr: (text) => (isJson() ? undefined : terminal.tell(text.trimEnd())),
-      outputError: (text, write) => write(`balsa: ${escapeControlsInLines(inPlainWords(text))}`),
+      writeErr: (text) => (isJson() ? undefined : terminal.printError(text.trimEnd())),
+      outputError: (text, write) =>
+        write(`balsa: ${escapeControlsInLines(formatParserError(text))}`),
       getOutHelpWidth: () => terminal.columns,
       getErrHelpWidth: () => terminal.columns,
       getOutHasColors: () => terminal.hasColour,
@@ -207,7 +210,7 @@ function withUsageErrors<Result>(work: () => Result): Result {
 }
 
 /** Reads the PEM files named by the options or the environment. */
-function readCertificates(options: Globals, environment: Surroundings["environment"]) {
+function readCertificates(options: Globals, environment: CliDependencies["environment"]) {
   const read = <Parsed>(
     name: "ca" | "cert" | "key",
     parse: (text: string, path: string) => Parsed,
@@ -217,10 +220,10 @@ function readCertificates(options: Globals, environment: Surroundings["environme
     const text = readPem(path);
     return { path, text, parsed: parse(text, path) };
   };
-  const ca = read("ca", certificateIn);
-  const cert = read("cert", certificateIn);
-  const key = read("key", privateKeyIn);
-  const shown = cert && key ? ownFirst(cert.text, cert.path, key.parsed) : cert?.text;
+  const ca = read("ca", parseFirstCertificate);
+  const cert = read("cert", parseFirstCertificate);
+  const key = read("key", parsePrivateKey);
+  const shown = cert && key ? putLeafFirst(cert.text, cert.path, key.parsed) : cert?.text;
   return {
     ...(ca && { ca: ca.text }),
     ...(shown !== undefined && { cert: shown }),
@@ -229,21 +232,21 @@ function readCertificates(options: Globals, environment: Surroundings["environme
 }
 
 /** Whether the user has configured endpoints. */
-const hasEndpoints = ({ endpoints }: Globals, { environment }: Surroundings): boolean =>
+const hasEndpoints = ({ endpoints }: Globals, { environment }: CliDependencies): boolean =>
   endpoints !== undefined || Boolean(environment.BALSA_ENDPOINTS);
 
-function warnIgnoredSettings({ ignoredSettings, terminal }: Surroundings): void {
-  for (const line of ignoredSettings?.() ?? []) terminal.tell(`balsa: warning: ${line}`);
+function warnIgnoredSettings({ ignoredSettings, terminal }: CliDependencies): void {
+  for (const line of ignoredSettings?.() ?? []) terminal.printError(`balsa: warning: ${line}`);
 }
 
 function createContext(
   options: Globals,
-  dependencies: Surroundings,
+  dependencies: CliDependencies,
   found = ENDPOINTS_DEFAULT,
 ): Context {
   const { endpoints, json, timeout } = options;
   const { environment, network, pause, signal, terminal, wallMs } = dependencies;
-  const { holdUntilStopped, runCommand } = dependencies;
+  const { trapStopSignals, runCommand } = dependencies;
   const configured = endpoints ?? parseEndpoints(environment.BALSA_ENDPOINTS || found);
   // An ignored setting may have named a different cluster than the default.
   if (!hasEndpoints(options, dependencies) && !json) warnIgnoredSettings(dependencies);
@@ -258,7 +261,7 @@ function createContext(
         ...(timeout === undefined
           ? { unreachableTimeoutMs: UNREACHABLE_MS_DEFAULT }
           : { timeoutMs: timeout }),
-        surroundings: { ...network, readJson: readAnswer },
+        surroundings: { ...network, readJson: parseResponseJson },
       }),
     );
   let client: Client | null = null;
@@ -276,7 +279,7 @@ function createContext(
     signal,
     wallMs,
     pause,
-    holdUntilStopped,
+    trapStopSignals,
     runCommand,
   };
 }

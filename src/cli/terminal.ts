@@ -18,11 +18,11 @@ export interface Terminal {
   /** Writes to standard output, and waits if there is backpressure. */
   write(data: string | Uint8Array): Promise<void>;
   /** Prints a line to standard error. */
-  tell(line: string): void;
+  printError(line: string): void;
   /** Reads standard input to its end. */
   readInput(): Promise<Uint8Array<ArrayBuffer>>;
   /** Prompts for input without echo. Returns null if standard input is not a terminal. */
-  askUnseen(question: string): Promise<string | null>;
+  promptHidden(question: string): Promise<string | null>;
 }
 
 type Format = Parameters<typeof styleText>[0];
@@ -61,9 +61,9 @@ export function withControlsEscaped(terminal: Terminal): Terminal {
     },
     write: (data) =>
       terminal.write(terminal.isInteractive && typeof data === "string" ? escaped(data) : data),
-    tell: (line) => terminal.tell(escaped(line)),
+    printError: (line) => terminal.printError(escaped(line)),
     readInput: () => terminal.readInput(),
-    askUnseen: (question) => terminal.askUnseen(escapeControlsInLines(question)),
+    promptHidden: (question) => terminal.promptHidden(escapeControlsInLines(question)),
   };
 }
 
@@ -91,7 +91,7 @@ export function processTerminal(environment: NodeJS.ProcessEnv, signal: AbortSig
     async write(data) {
       if (!withErrorHandler(process.stdout).write(data)) await once(process.stdout, "drain");
     },
-    tell: (line) => {
+    printError: (line) => {
       withErrorHandler(process.stderr).write(`${line}\n`);
     },
     async readInput() {
@@ -99,7 +99,7 @@ export function processTerminal(environment: NodeJS.ProcessEnv, signal: AbortSig
       for await (const chunk of addAbortSignal(signal, process.stdin)) chunks.push(chunk);
       return new Uint8Array(Buffer.concat(chunks));
     },
-    async askUnseen(question) {
+    async promptHidden(question) {
       if (!process.stdin.isTTY) return null;
       withErrorHandler(process.stderr).write(question);
       const output = new Writable({ write: (_, __, done) => done() });

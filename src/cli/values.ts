@@ -59,7 +59,7 @@ export function printableValue(value: StoredValue): string {
 }
 
 /** Formats a value for a table. Strings are quoted, to distinguish "1" from 1. */
-export const shownValue = (value: StoredValue): string =>
+export const formatValueCell = (value: StoredValue): string =>
   value instanceof Uint8Array ? `<${value.byteLength} bytes>` : escapeControls(toJson(value));
 
 /** Serializes a result as the API does, with bytes as base64 and an `encoding` field. */

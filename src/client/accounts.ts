@@ -1,11 +1,10 @@
 /** Authentication and account management. */
 
-import type { Rights } from "./answers";
 import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
 import type { Shape } from "./checks";
 import { checkFields } from "./option-checks";
-import { type ApiRequest, ask } from "./requests";
+import { type ApiRequest, jsonRequest } from "./requests";
 import type { Account, MadeAccount } from "./responses";
 import {
   isAccount,
@@ -15,6 +14,7 @@ import {
   isOwnAccess,
   isRemovedAccount,
 } from "./responses";
+import type { Rights } from "./results";
 
 export interface NewAccount extends Partial<Rights> {
   readonly name: string;
@@ -96,7 +96,9 @@ export class Accounts {
   ): Promise<Data> {
     this.calls.checkOptions("accounts", options);
     const repetition = request.method === undefined ? "read" : "once";
-    return (await this.calls.run({ repetition, shape, send: ask(request) }, options)).data;
+    return (
+      await this.calls.run({ retryPolicy: repetition, shape, send: jsonRequest(request) }, options)
+    ).data;
   }
 }
 

@@ -1,11 +1,11 @@
 /** Adds the client's credentials to requests. */
-import type { Fetch } from "./surroundings";
+import type { Fetch } from "./runtime";
 
 /**
  * Returns the `Authorization` header for a token (RFC 6750) or for `name:password` (RFC 7617).
  * Strips the byte order mark and trailing newline that a token file may have.
  */
-export function authorizationOf(credentials: string): string {
+export function authorizationHeader(credentials: string): string {
   const token = credentials.replace(/^\uFEFF|[\r\n]+$/g, "");
   return token.includes(":") ? `Basic ${base64(token)}` : `Bearer ${token}`;
 }
@@ -18,8 +18,8 @@ const base64 = (text: string): string =>
  * Wraps `fetch` so that every request carries `token`. Throws a `TypeError` if the token is not a
  * valid header value, because every request would fail and the runtime's error could expose it.
  */
-export function fetchAs(token: string, fetch: Fetch): Fetch {
-  const authorization = authorizationOf(token);
+export function fetchWithToken(token: string, fetch: Fetch): Fetch {
+  const authorization = authorizationHeader(token);
   if (!/^[\t\x20-\x7e\x80-\xff]*$/.test(authorization)) {
     throw new TypeError("the token has several lines or characters that are invalid in a header");
   }

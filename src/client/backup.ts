@@ -1,12 +1,12 @@
 /** Downloads a backup and verifies its checksum while streaming. */
 import { crc32 } from "../base/crc32";
-import type { Backup } from "./answers";
 import type { Attempt, CallOptions } from "./call";
 import type { Calls } from "./calls";
+import { clientError, describeDisconnect } from "./error-mapping";
 import { type ClientError, isClientError } from "./errors";
-import { fault, reasonOf } from "./faults";
-import { SILENCE_MS_MAX } from "./limits";
+import { STREAM_IDLE_MS_MAX } from "./limits";
 import { type OpenedStream, openStream, streamShape } from "./requests";
+import type { Backup } from "./results";
 
 /**
  * Opens a backup on the first node that responds. The call and the stream fail with `ClientError`.
@@ -19,7 +19,7 @@ export async function openBackup(calls: Calls, options: CallOptions): Promise<Ba
       type: "application/octet-stream",
       numberHeader: "x-balsa-revision",
     });
-  const call = { repetition: "read", shape: streamShape, send } as const;
+  const call = { retryPolicy: "read", shape: streamShape, send } as const;
   const { data } = await calls.run(call, options);
   const endsAtMs = startedAtMs + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
   return { revision: data.number, stream: new Download(calls, data, options, endsAtMs).stream };
@@ -64,18 +64,18 @@ class Download {
     const { runtime } = this.calls;
     const remainingMs = Math.max(0, this.endsAtMs - runtime.nowMs());
     const reason =
-      remainingMs > SILENCE_MS_MAX ? `nothing for ${SILENCE_MS_MAX} ms` : "the time is up";
+      remainingMs > STREAM_IDLE_MS_MAX ? `nothing for ${STREAM_IDLE_MS_MAX} ms` : "the time is up";
     let cancelTimer = () => {};
     const timeout = new Promise<never>((_, reject) => {
       const end = () => reject(this.downloadError(reason));
-      cancelTimer = runtime.after(Math.min(remainingMs, SILENCE_MS_MAX), end);
+      cancelTimer = runtime.after(Math.min(remainingMs, STREAM_IDLE_MS_MAX), end);
     });
     try {
       return await Promise.race([reader.read(), timeout]);
     } catch (error) {
       // Closes the connection. The read error is reported even if closing fails.
       reader.cancel().catch(() => {});
-      throw isClientError(error) ? error : this.downloadError(reasonOf(error));
+      throw isClientError(error) ? error : this.downloadError(describeDisconnect(error));
     } finally {
       cancelTimer();
     }
@@ -87,11 +87,11 @@ class Download {
     const attempt = { endpoint, idempotencyKey: null, isRead: true, proxy };
     const facts = { outcome: null, retryable: true } as const;
     if (this.options.signal?.aborted) {
-      return fault("aborted", attempt, { ...facts, detail: "the caller aborted the call" });
+      return clientError("aborted", attempt, { ...facts, detail: "the caller aborted the call" });
     }
-    this.calls.endpoints.leave(endpoint);
+    this.calls.endpoints.failOver(endpoint);
     const detail = `the backup from ${endpoint} broke off: ${reason}`;
-    return fault("no_answer", attempt, { ...facts, detail });
+    return clientError("no_answer", attempt, { ...facts, detail });
   }
 }
 

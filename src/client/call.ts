@@ -15,7 +15,7 @@ export interface CallOptions {
  * Decides when a failed call is retried. `read` and `repeatable` calls are idempotent, so they are
  * retried even if the outcome is unknown. A `once` call is retried only if it was not applied.
  */
-export type Repetition = "read" | "repeatable" | "once";
+export type RetryPolicy = "read" | "repeatable" | "once";
 
 /** One attempt of a call, sent to one endpoint. */
 export interface Attempt {
@@ -36,7 +36,7 @@ export interface Reply {
 
 /** An API call, independent of the endpoint that serves it. */
 export interface Call<Data> {
-  readonly repetition: Repetition;
+  readonly retryPolicy: RetryPolicy;
   /** Lets the cluster deduplicate retries of a write. */
   readonly idempotencyKey?: string;
   /** Marks a slow operation, for which one attempt may use the whole timeout. */
@@ -51,7 +51,7 @@ export interface Call<Data> {
 }
 
 /** The result of a successful call. */
-export interface Answer<Data> {
+export interface CallResult<Data> {
   readonly data: Data;
   readonly response: Response;
 }

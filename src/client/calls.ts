@@ -3,32 +3,39 @@
  * round, and stops at the deadline or when a retry would be unsafe.
  */
 
-import { fetchAs } from "./authorization";
-import type { Answer, Call, CallOptions } from "./call";
-import { certificatesIn, fetchWith } from "./certificates";
+import { fetchWithToken } from "./authorization";
+import type { Call, CallOptions, CallResult } from "./call";
+import { fetchWithCertificates, parseTlsOptions } from "./certificates";
 import { isObject } from "./checks";
-import { Course, isNodeFailure } from "./course";
 import { Endpoints } from "./endpoints";
+import {
+  type AttemptContext,
+  clientError,
+  errorFromException,
+  errorFromReply,
+  invalidRequestError,
+  noAnswer,
+} from "./error-mapping";
 import { type ClientError, isClientError } from "./errors";
 import { Exchange } from "./exchange";
-import { fault, faultOfReply, faultOfThrown, noAnswer, refused, type Tried } from "./faults";
 import { KnownCluster } from "./known-cluster";
 import {
   BACKOFF_MS_MAX,
   BACKOFF_MS_MIN,
   MARGIN_MS_MIN,
-  READ_MS,
+  RESUME_GRACE_MS,
   SERVER_TIMEOUT_MS_MAX,
-  STOPPED_MS_MIN,
+  SUSPENDED_MS_MIN,
   TIMEOUT_MS_DEFAULT,
   TIMEOUT_MS_MAX,
   TRY_MS_MIN,
   TRY_TIMEOUT_MS_DEFAULT,
 } from "./limits";
-import { flawInOptions } from "./option-checks";
+import { describeInvalidOptions } from "./option-checks";
 import type { ClientOptions } from "./options";
-import { ask } from "./requests";
-import { type ClientRuntime, pause, realSurroundings } from "./surroundings";
+import { jsonRequest } from "./requests";
+import { isNodeFailure, RetryState } from "./retry-state";
+import { type ClientRuntime, defaultRuntime, pause } from "./runtime";
 
 export interface CallLimits {
   /** The default timeout of a call. */
@@ -61,22 +68,23 @@ const NO_NODE_CODES: ReadonlySet<string> = new Set([
 const NOT_SENT = { outcome: "not_applied", retryable: false } as const;
 
 /** Creates the call runner of a client. Throws as `createClient` does. */
-export function callsOf(options: ClientOptions): Calls {
-  const problem = flawInOptions("createClient", options);
+export function createCalls(options: ClientOptions): Calls {
+  const problem = describeInvalidOptions("createClient", options);
   if (problem !== null) throw new TypeError(problem);
   const { timeoutMs = TIMEOUT_MS_DEFAULT, tryTimeoutMs = TRY_TIMEOUT_MS_DEFAULT } = options;
   const { unreachableTimeoutMs = TIMEOUT_MS_MAX } = options;
-  const certificates = certificatesIn(options);
+  const certificates = parseTlsOptions(options);
   const base = {
-    ...realSurroundings,
-    ...(certificates !== null && { fetch: fetchWith(certificates) }),
+    ...defaultRuntime,
+    ...(certificates !== null && { fetch: fetchWithCertificates(certificates) }),
     ...options.surroundings,
   };
   const { token } = options;
-  const runtime = token ? { ...base, fetch: fetchAs(token, base.fetch) } : base;
+  const runtime = token ? { ...base, fetch: fetchWithToken(token, base.fetch) } : base;
   const endpoints = new Endpoints(options.endpoints, certificates === null ? "http" : "https");
   const limits = { timeoutMs, tryTimeoutMs, unreachableTimeoutMs };
-  const findOptionError = (call: string, given: unknown) => flawInOptions(call, given, options);
+  const findOptionError = (call: string, given: unknown) =>
+    describeInvalidOptions(call, given, options);
   return new Calls(endpoints, runtime, limits, findOptionError);
 }
 
@@ -101,7 +109,7 @@ export class Calls {
    */
   checkOptions(call: string, options: unknown): void {
     const problem = this.findOptionError(call, options);
-    if (problem !== null) throw refused(problem);
+    if (problem !== null) throw invalidRequestError(problem);
   }
 
   /** Parses JSON from a node. Throws a `SyntaxError` if it is malformed. */
@@ -115,10 +123,10 @@ export class Calls {
   }
 
   /** Returns a copy with its own endpoint rotation, whose failovers do not affect other calls. */
-  apart(): Calls {
+  fork(): Calls {
     const { cluster, endpoints, limits, runtime } = this;
     return new Calls(
-      new Endpoints(endpoints.inTurn),
+      new Endpoints(endpoints.inOrder),
       runtime,
       limits,
       this.findOptionError,
@@ -127,33 +135,33 @@ export class Calls {
   }
 
   /** Runs a call. Throws a `ClientError`, or a `RangeError` for an invalid timeout. */
-  async run<Data>(call: Call<Data>, options: CallOptions): Promise<Answer<Data>> {
+  async run<Data>(call: Call<Data>, options: CallOptions): Promise<CallResult<Data>> {
     const timeoutMs = assertTimeout(options.timeoutMs ?? this.limits.timeoutMs);
     const startedAtMs = this.runtime.nowMs();
-    const isRead = call.repetition === "read";
+    const isRead = call.retryPolicy === "read";
     const deadline = {
       startedAtMs,
       endsAtMs: startedAtMs + timeoutMs,
       endsAtMsMax: isRead ? Number.POSITIVE_INFINITY : startedAtMs + TIMEOUT_MS_MAX,
       signal: options.signal,
     };
-    const retries = new Course(call, this.endpoints.all.length);
+    const retries = new RetryState(call, this.endpoints.all.length);
     for (;;) {
       if (call.probe !== undefined) await this.moveToHealthyNode(call.probe, retries, deadline);
       const { current } = this.endpoints;
-      const tried = retries.tryAt(current, this.proxyOf(current));
+      const tried = retries.describeAttempt(current, this.proxyOf(current));
       const sentAtMs = this.runtime.nowMs();
       const result = await this.attempt(call, tried, deadline);
       if (!isClientError(result)) return result;
-      if (NO_NODE_CODES.has(result.code)) this.cluster.noteAbsent(current);
+      if (NO_NODE_CODES.has(result.code)) this.cluster.markUnreachable(current);
       // Even if this call cannot be repeated, the next one starts at another endpoint.
       if (isNodeFailure(result) || this.wasAbortedAsSlow(result, sentAtMs, deadline)) {
-        this.endpoints.leave(current);
+        this.endpoints.failOver(current);
       }
-      if (!retries.goesOnAfter(result)) throw retries.conclusion(result);
-      this.endpoints.leave(tried.endpoint);
+      if (!retries.recordFailure(result)) throw retries.finalError(result);
+      this.endpoints.failOver(tried.endpoint);
       const hasTime = await this.backOff(retries, result, deadline);
-      if (!hasTime) throw retries.conclusion(result);
+      if (!hasTime) throw retries.finalError(result);
     }
   }
 
@@ -163,28 +171,31 @@ export class Calls {
    */
   private async moveToHealthyNode(
     path: string,
-    retries: Course,
+    retries: RetryState,
     deadline: Deadline,
   ): Promise<void> {
     const { endpoints, runtime } = this;
     if (endpoints.all.length === 1) return;
-    const send = ask({ path, isUntimed: true });
-    const probe = { repetition: "read", shape: isObject, send } as const;
+    const send = jsonRequest({ path, isUntimed: true });
+    const probe = { retryPolicy: "read", shape: isObject, send } as const;
     let responsive: string | null = null;
-    for (const endpoint of endpoints.inTurn) {
+    for (const endpoint of endpoints.inOrder) {
       // The call itself must keep enough time for one try.
       if (deadline.endsAtMs - runtime.nowMs() < 2 * TRY_MS_MIN) break;
-      const tried = retries.tryAt(endpoint, this.proxyOf(endpoint));
+      const tried = retries.describeAttempt(endpoint, this.proxyOf(endpoint));
       const result = await this.attempt(probe, tried, deadline);
       if (!isClientError(result)) return endpoints.moveTo(endpoint);
       if (result.code === "aborted") return;
       if (result.code === "wrong_cluster") {
-        const unsent = fault(result.code, tried, { ...NOT_SENT, detail: result.facts.detail });
-        retries.goesOnAfter(unsent);
-        throw retries.conclusion(unsent);
+        const unsent = clientError(result.code, tried, {
+          ...NOT_SENT,
+          detail: result.facts.detail,
+        });
+        retries.recordFailure(unsent);
+        throw retries.finalError(unsent);
       }
       if (!NO_NODE_CODES.has(result.code)) responsive ??= endpoint;
-      endpoints.leave(endpoint);
+      endpoints.failOver(endpoint);
     }
     if (responsive !== null) endpoints.moveTo(responsive);
   }
@@ -198,9 +209,9 @@ export class Calls {
 
   private async attempt<Data>(
     call: Call<Data>,
-    tried: Tried,
+    tried: AttemptContext,
     deadline: Deadline,
-  ): Promise<Answer<Data> | ClientError> {
+  ): Promise<CallResult<Data> | ClientError> {
     const { cluster, runtime } = this;
     const { endpoint } = tried;
     const { endsAtMs, signal } = deadline;
@@ -214,8 +225,8 @@ export class Calls {
     const exchange = new Exchange({
       cluster,
       fetch: runtime.fetch,
-      isOnce: call.repetition === "once",
-      isRead: call.repetition === "read",
+      isOnce: call.retryPolicy === "once",
+      isRead: call.retryPolicy === "read",
       pageOrigin: runtime.pageOrigin ?? null,
       readJson: (json) => this.readJson(json),
       signal: AbortSignal.any(signals),
@@ -224,8 +235,8 @@ export class Calls {
       if (signal?.aborted) return aborted(tried, exchange.isSent);
       if (attemptTimeout.signal.aborted)
         return noAnswer(tried, `nothing for ${Math.round(attemptMs)} ms`);
-      if (exchange.isSent) return faultOfThrown(thrown, tried);
-      return refused(
+      if (exchange.isSent) return errorFromException(thrown, tried);
+      return invalidRequestError(
         `the request cannot be sent: ${thrown instanceof Error ? thrown.message : thrown}`,
       );
     };
@@ -235,11 +246,11 @@ export class Calls {
         exchange,
         timeout: formatServerTimeout(attemptMs),
       });
-      const failure = faultOfReply(reply, call.shape, tried);
+      const failure = errorFromReply(reply, call.shape, tried);
       if (failure?.code === "unexpected_answer") return failure;
-      const otherCluster = cluster.meet(reply.response, endpoint);
+      const otherCluster = cluster.checkResponse(reply.response, endpoint);
       if (otherCluster !== null) {
-        this.endpoints.leave(endpoint);
+        this.endpoints.failOver(endpoint);
         return wrongCluster(tried, otherCluster, failure);
       }
       return failure ?? { data: reply.data as Data, response: reply.response };
@@ -264,7 +275,7 @@ export class Calls {
    * time is left for another attempt.
    */
   private async backOff(
-    retries: Course,
+    retries: RetryState,
     failure: ClientError,
     deadline: Deadline,
   ): Promise<boolean> {
@@ -274,7 +285,7 @@ export class Calls {
     const capMs = Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** Math.floor(rounds - 1));
     const isDue = Number.isInteger(rounds) || retryAfterMs > 0;
     const delayMs = isDue ? retryAfterMs + capMs * runtime.random() : 0;
-    const endsAtMs = retries.isNobodyThere
+    const endsAtMs = retries.isClusterUnreachable
       ? Math.min(deadline.endsAtMs, deadline.startedAtMs + limits.unreachableTimeoutMs)
       : deadline.endsAtMs;
     if (runtime.nowMs() + delayMs + TRY_MS_MIN > endsAtMs) return false;
@@ -293,28 +304,32 @@ export class Calls {
     const dueAtMs = runtime.nowMs() + delayMs;
     let cancelTimer = runtime.after(delayMs, () => {
       const suspendedMs = runtime.nowMs() - dueAtMs;
-      if (suspendedMs < STOPPED_MS_MIN) {
+      if (suspendedMs < SUSPENDED_MS_MIN) {
         callback();
         return;
       }
       deadline.endsAtMs = Math.min(deadline.endsAtMs + suspendedMs, deadline.endsAtMsMax);
-      cancelTimer = runtime.after(READ_MS, callback);
+      cancelTimer = runtime.after(RESUME_GRACE_MS, callback);
     });
     return () => cancelTimer();
   }
 }
 
 /** Builds the error for an aborted call. A write that was already sent has an unknown outcome. */
-function aborted(tried: Tried, isSent: boolean): ClientError {
+function aborted(tried: AttemptContext, isSent: boolean): ClientError {
   const outcome = isSent ? "unknown" : "not_applied";
   const detail = "the caller aborted the call";
-  return fault("aborted", tried, { detail, outcome, retryable: false });
+  return clientError("aborted", tried, { detail, outcome, retryable: false });
 }
 
 /** `failed` is the node's own error, if it rejected the request. */
-function wrongCluster(tried: Tried, detail: string, failure: ClientError | null): ClientError {
+function wrongCluster(
+  tried: AttemptContext,
+  detail: string,
+  failure: ClientError | null,
+): ClientError {
   const outcome = failure?.facts.outcome ?? "unknown";
-  return fault("wrong_cluster", tried, { detail, outcome, retryable: false });
+  return clientError("wrong_cluster", tried, { detail, outcome, retryable: false });
 }
 
 /** Formats the timeout to send to the node, leaving a margin for the response to arrive. */

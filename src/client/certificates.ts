@@ -1,8 +1,8 @@
 /** Sends requests with custom TLS certificates, using `fetch` in Bun and `node:https` in Node. */
 import { bun } from "../base/bun";
-import { tidyPem, trusting } from "../base/certificates";
+import { tidyPem, trustOptions } from "../base/certificates";
 import { isLoopback } from "./proxy";
-import type { Fetch } from "./surroundings";
+import type { Fetch } from "./runtime";
 
 /** TLS certificates as PEM text. */
 export interface Certificates {
@@ -25,7 +25,7 @@ const FORMS = {
  * Returns the TLS options, or null if none is set. Throws a `TypeError` for malformed PEM, which
  * would otherwise appear only as repeated connection failures.
  */
-export function certificatesIn({ ca, cert, key }: Certificates): Certificates | null {
+export function parseTlsOptions({ ca, cert, key }: Certificates): Certificates | null {
   if ((cert === undefined) !== (key === undefined)) {
     throw new TypeError("cert and key must be set together");
   }
@@ -67,8 +67,8 @@ interface IncomingMessage {
 }
 
 /** Returns a `fetch` that uses the certificates. Throws a `TypeError` in unsupported runtimes. */
-export function fetchWith(own: Certificates): Fetch {
-  const anchors = own.ca !== undefined && trusting(own.ca);
+export function fetchWithCertificates(own: Certificates): Fetch {
+  const anchors = own.ca !== undefined && trustOptions(own.ca);
   // The server is always verified, even if the environment disables verification.
   const certificates = { ...own, ...anchors, rejectUnauthorized: true };
   if (bun !== undefined) {

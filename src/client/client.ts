@@ -4,22 +4,28 @@
  */
 
 import { Accounts } from "./accounts";
-import type { Acquired, Backup, ListPage, StaleRead, WatchedRevision } from "./answers";
 import { openBackup } from "./backup";
 import type { CallOptions } from "./call";
-import { type Calls, callsOf } from "./calls";
+import { type Calls, createCalls } from "./calls";
+import { cancellable, withSchema } from "./cancellable";
 import { aboutKey, type Shape } from "./checks";
+import { invalidRequestError } from "./error-mapping";
 import { isClientError } from "./errors";
-import type { HearOptions } from "./event-stream";
-import { stalenessOf } from "./exchange";
-import { refused } from "./faults";
+import type { ReconnectOptions } from "./event-stream";
+import { parseStaleness } from "./exchange";
 import { Inspection } from "./inspection";
 import { Lease } from "./lease";
 import { Leases } from "./leases";
-import { leavable, withSchema } from "./leavable";
 import { LEASE_TTL_MS_DEFAULT, REOPEN_MS_MAX } from "./limits";
 import { guardLock } from "./lock-guard";
-import { acquire, type LockOptions, leaders, mayPass, timeoutOfWait, type Work } from "./locks";
+import {
+  acquire,
+  isRetryableLockError,
+  type LockOptions,
+  leaders,
+  type Work,
+  waitRequestTimeoutMs,
+} from "./locks";
 import { Members } from "./members";
 import type {
   ClientOptions,
@@ -34,7 +40,7 @@ import type {
 } from "./options";
 import { readPage } from "./pages";
 import { Registration } from "./registration";
-import { type ApiRequest, ask, pathOfKey, pathWith } from "./requests";
+import { type ApiRequest, jsonRequest, keyPath, pathWith } from "./requests";
 import type {
   CompactAnswer,
   DeleteAnswer,
@@ -64,12 +70,13 @@ import {
   isTransferAnswer,
   isTxnAnswer,
 } from "./responses";
+import type { Acquired, Backup, ListPage, StaleRead, WatchedRevision } from "./results";
+import { pause } from "./runtime";
 import { validated, validatedItem, validatedItems } from "./schema";
 import { watchState } from "./state-watch";
 import { storable } from "./storable";
-import { pause } from "./surroundings";
-import { checkTxn, decodedResults, type Txn, txnBody, validatedResults } from "./txn";
-import { decodedItem, JsonText, type NewValue, type Storable, type StoredValue } from "./values";
+import { checkTxn, decodeResults, type Txn, txnBody, validatedResults } from "./txn";
+import { decodeItem, JsonText, type NewValue, type Storable, type StoredValue } from "./values";
 import { validatedRevision, type WatchOptions, watch } from "./watch";
 
 type LeaseOptions = CallOptions & { readonly ttlMs?: number | undefined };
@@ -101,7 +108,7 @@ export class Client {
 
   /** @internal */
   constructor(options: ClientOptions) {
-    this.calls = callsOf(options);
+    this.calls = createCalls(options);
     this.leases = new Leases(this.calls);
     this.members = new Members(this.calls);
     this.accounts = new Accounts(this.calls);
@@ -146,7 +153,7 @@ export class Client {
   ): Promise<StaleRead<Value>> {
     this.calls.checkOptions("getStale", options);
     if ("consistency" in options && options.consistency === "linearizable") {
-      throw refused("getStale cannot be linearizable; use get");
+      throw invalidRequestError("getStale cannot be linearizable; use get");
     }
     return this.read(key, "stale", options);
   }
@@ -166,7 +173,7 @@ export class Client {
   ): Promise<SetAnswer> {
     this.calls.checkOptions("set", options);
     // Validates the key for `POST /set` too: a key that no URL can hold could not be read back.
-    const path = pathOfKey(key);
+    const path = keyPath(key);
     const stored = storable(value);
     const { lease } = options;
     const put = (type: string, body: string | Uint8Array<ArrayBuffer>) =>
@@ -192,7 +199,7 @@ export class Client {
     this.calls.checkOptions("delete", options);
     return this.write(
       aboutKey(key, isDeleteAnswer),
-      { method: "DELETE", path: pathOfKey(key) },
+      { method: "DELETE", path: keyPath(key) },
       options,
     );
   }
@@ -218,8 +225,7 @@ export class Client {
     const request = { method: "POST", path: "/v1/txn", headers, body: txnBody(txn) } as const;
     const response = await this.write(isTxnAnswer, request, options);
     const results =
-      response.results &&
-      (await validatedResults(decodedResults(response.results), options.schema));
+      response.results && (await validatedResults(decodeResults(response.results), options.schema));
     return { ...response, results: results as TxnAnswer<Value>["results"] };
   }
 
@@ -234,12 +240,13 @@ export class Client {
     options: HistoryOptions & SchemaOption<Value> = {},
   ): Promise<HistoryPage<Value>> {
     this.calls.checkOptions("history", options);
-    if (typeof key === "object") throw refused("the key must be a string: history(key, options)");
+    if (typeof key === "object")
+      throw invalidRequestError("the key must be a string: history(key, options)");
     const { before, limit } = options;
-    const send = ask({ path: "/v1/history", query: { key, before, limit } });
-    const call = { repetition: "read", shape: isHistoryPage, send } as const;
+    const send = jsonRequest({ path: "/v1/history", query: { key, before, limit } });
+    const call = { retryPolicy: "read", shape: isHistoryPage, send } as const;
     const { data } = await this.calls.run(call, options);
-    const items = data.items.map((item) => decodedItem(item) as KeyChange<Value>);
+    const items = data.items.map((item) => decodeItem(item) as KeyChange<Value>);
     return { ...data, items: await validatedItems(items, options.schema) };
   }
 
@@ -251,8 +258,8 @@ export class Client {
    */
   async compact(revision: number, options: CallOptions = {}): Promise<CompactAnswer> {
     this.calls.checkOptions("compact", options);
-    const send = ask({ method: "POST", path: "/v1/compact", json: { revision } });
-    const call = { repetition: "repeatable", shape: isCompactAnswer, send } as const;
+    const send = jsonRequest({ method: "POST", path: "/v1/compact", json: { revision } });
+    const call = { retryPolicy: "repeatable", shape: isCompactAnswer, send } as const;
     return (await this.calls.run(call, options)).data;
   }
 
@@ -316,7 +323,7 @@ export class Client {
   watch<Value = StoredValue>(
     options: WatchOptions & SchemaOption<Value>,
   ): AsyncGenerator<WatchedRevision<Value>, void, undefined> {
-    const revisions = leavable(this.calls, "watch", options, (calls, bounded) => {
+    const revisions = cancellable(this.calls, "watch", options, (calls, bounded) => {
       const all = bounded.initial ? watchState(calls, bounded) : watch(calls, bounded);
       return withSchema(all, bounded.schema, validatedRevision);
     });
@@ -353,7 +360,7 @@ export class Client {
     const { calls } = this;
     calls.checkOptions("register", options);
     // Rejects a key that no URL can hold, because it could not be read or deleted.
-    pathOfKey(key);
+    keyPath(key);
     const grant = ({ signal, timeoutMs }: CallOptions) =>
       this.grant({ ttlMs: options.ttlMs, signal, timeoutMs }, { outlastsOutages: true });
     return new Registration({ calls, grant, key }).begin(value, options);
@@ -401,14 +408,14 @@ export class Client {
     options: CallOptions & SchemaOption<Value> = {},
   ): Promise<LockQueue<Value>> {
     this.calls.checkOptions("lockQueue", options);
-    const send = ask({ path: pathWith("/v1/locks/", name) });
+    const send = jsonRequest({ path: pathWith("/v1/locks/", name) });
     const { data } = await this.calls.run(
-      { repetition: "read", shape: isLockQueue, send },
+      { retryPolicy: "read", shape: isLockQueue, send },
       options,
     );
     const { schema } = options;
-    const holder = data.holder && (await validatedItem(decodedItem(data.holder), schema));
-    const waiting = await validatedItems(data.waiting.map(decodedItem), schema);
+    const holder = data.holder && (await validatedItem(decodeItem(data.holder), schema));
+    const waiting = await validatedItems(data.waiting.map(decodeItem), schema);
     return { ...data, holder, waiting } as LockQueue<Value>;
   }
 
@@ -421,10 +428,10 @@ export class Client {
    */
   leaders<Value = StoredValue>(
     name: string,
-    options: HearOptions & SchemaOption<Value> = {},
+    options: ReconnectOptions & SchemaOption<Value> = {},
   ): AsyncGenerator<Leader<Value> | null, void, undefined> {
     const path = pathWith("/v1/elections/", name);
-    const all = leavable(this.calls, "leaders", options, (calls, bounded) =>
+    const all = cancellable(this.calls, "leaders", options, (calls, bounded) =>
       withSchema(
         leaders(calls, path, bounded),
         bounded.schema,
@@ -443,11 +450,11 @@ export class Client {
   async log(options: LogOptions & SchemaOption<unknown> = {}): Promise<LogPage> {
     this.calls.checkOptions("log", options);
     const { from, limit } = options;
-    const send = ask({ path: "/v1/log", query: { from, limit } });
-    const { data } = await this.calls.run({ repetition: "read", shape: isLogPage, send }, options);
+    const send = jsonRequest({ path: "/v1/log", query: { from, limit } });
+    const { data } = await this.calls.run({ retryPolicy: "read", shape: isLogPage, send }, options);
     // Older nodes omit `took_effect` and `reason`.
     const items = data.items.map(({ reason = null, took_effect = null, ...item }) => ({
-      ...decodedItem(item),
+      ...decodeItem(item),
       took_effect,
       reason,
     }));
@@ -465,8 +472,8 @@ export class Client {
    */
   async status(options: CallOptions = {}): Promise<StatusAnswer> {
     this.calls.checkOptions("status", options);
-    const send = ask({ path: "/cluster/status" });
-    return (await this.calls.run({ repetition: "read", shape: isStatusAnswer, send }, options))
+    const send = jsonRequest({ path: "/cluster/status" });
+    return (await this.calls.run({ retryPolicy: "read", shape: isStatusAnswer, send }, options))
       .data;
   }
 
@@ -482,16 +489,21 @@ export class Client {
   ): Promise<TransferAnswer> {
     this.calls.checkOptions("transferLeadership", options);
     const json = to === null ? {} : { to };
-    const send = ask({ method: "POST", path: "/v1/cluster/transfer-leadership", json });
-    const call = { repetition: "once", isLong: true, shape: isTransferAnswer, send } as const;
+    const send = jsonRequest({ method: "POST", path: "/v1/cluster/transfer-leadership", json });
+    const call = { retryPolicy: "once", isLong: true, shape: isTransferAnswer, send } as const;
     return (await this.calls.run({ ...call, probe: "/readyz" }, options)).data;
   }
 
   /** Takes a snapshot on the node that responds. */
   async snapshot(options: CallOptions = {}): Promise<SnapshotAnswer> {
     this.calls.checkOptions("snapshot", options);
-    const send = ask({ method: "POST", path: "/v1/snapshot" });
-    const call = { repetition: "repeatable", isLong: true, shape: isSnapshotAnswer, send } as const;
+    const send = jsonRequest({ method: "POST", path: "/v1/snapshot" });
+    const call = {
+      retryPolicy: "repeatable",
+      isLong: true,
+      shape: isSnapshotAnswer,
+      send,
+    } as const;
     return (await this.calls.run({ ...call, probe: "/livez" }, options)).data;
   }
 
@@ -514,13 +526,13 @@ export class Client {
     options: ReadOptions<Value>,
   ): Promise<StaleRead<Value>> {
     const { revision } = options;
-    const send = ask({ path: pathOfKey(key), query: { consistency, revision } });
-    const call = { repetition: "read", shape: aboutKey(key, isKeyValue), send } as const;
+    const send = jsonRequest({ path: keyPath(key), query: { consistency, revision } });
+    const call = { retryPolicy: "read", shape: aboutKey(key, isKeyValue), send } as const;
     try {
       const { data, response } = await this.calls.run(call, options);
-      const item = decodedItem(data);
+      const item = decodeItem(data);
       const value = await validated(key, item.value, options.schema);
-      return { item: { ...item, value }, staleness_ms: stalenessOf(response) };
+      return { item: { ...item, value }, staleness_ms: parseStaleness(response) };
     } catch (error) {
       if (!isClientError(error, "key_not_found")) throw error;
       return { item: null, staleness_ms: error.facts.staleness };
@@ -543,14 +555,16 @@ export class Client {
       // unconditional.
       ...(ifRevision !== undefined && ifRevision !== 0 && { "if-match": `"${ifRevision}"` }),
     };
-    const send = ask({ ...request, headers });
-    const call = { repetition: "repeatable", idempotencyKey, shape, send } as const;
+    const send = jsonRequest({ ...request, headers });
+    const call = { retryPolicy: "repeatable", idempotencyKey, shape, send } as const;
     return (await this.calls.run(call, options)).data;
   }
 
   private checkLock(call: string, work: unknown, options: unknown): void {
     if (typeof work !== "function") {
-      throw refused(`the second argument must be a function: ${call}(name, work, options)`);
+      throw invalidRequestError(
+        `the second argument must be a function: ${call}(name, work, options)`,
+      );
     }
     this.calls.checkOptions(call, options);
   }
@@ -562,7 +576,7 @@ export class Client {
   ): Promise<Result> {
     const { key, lease, token } = await this.waitForLock(path, options);
     const signals = options.signal === undefined ? [] : [options.signal];
-    void guardLock(this.calls.apart(), { key, lease, token });
+    void guardLock(this.calls.fork(), { key, lease, token });
     let result: Result;
     try {
       result = await work(token, AbortSignal.any([lease.signal, ...signals]), key, lease);
@@ -601,19 +615,20 @@ export class Client {
       try {
         const remainingMs = () => Math.max(0, endsAtMs - runtime.nowMs());
         // With `waitMs: 0` the normal timeout applies. Otherwise the remaining wait sets it.
-        const timeoutMs = () => (waitMs === 0 ? options.timeoutMs : timeoutOfWait(remainingMs()));
+        const timeoutMs = () =>
+          waitMs === 0 ? options.timeoutMs : waitRequestTimeoutMs(remainingMs());
         const bounded = hasWaited ? { ...options, timeoutMs: timeoutMs() } : options;
         lease ??= await this.grant(bounded, { outlastsOutages: true });
         hasWaited = true;
         const request = { ...options, timeoutMs: timeoutMs(), waitMs: remainingMs() };
         // Starts at the node that granted the lease, because it is known to respond.
-        calls ??= this.calls.apart();
+        calls ??= this.calls.fork();
         const acquired = await acquire(calls, { lease, path }, request);
         return { ...acquired, lease: await lease.afterWait(options) };
       } catch (error) {
         const isLost = isClientError(error, "lease_not_found");
         const hasTime = !signal?.aborted && runtime.nowMs() < endsAtMs;
-        const shouldRetry = hasTime && (isLost || (hasWaited && mayPass(error)));
+        const shouldRetry = hasTime && (isLost || (hasWaited && isRetryableLockError(error)));
         if (lease !== null && (isLost || !shouldRetry)) {
           await lease.abandon();
           lease = null;

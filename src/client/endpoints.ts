@@ -43,7 +43,7 @@ export class Endpoints {
   }
 
   /** All endpoints, starting with the current one. */
-  get inTurn(): readonly string[] {
+  get inOrder(): readonly string[] {
     const start = this.index % this.all.length;
     return [...this.all.slice(start), ...this.all.slice(0, start)];
   }
@@ -57,7 +57,7 @@ export class Endpoints {
   }
 
   /** Advances to the next endpoint, unless a concurrent call has already moved past `failed`. */
-  leave(failed: string): void {
+  failOver(failed: string): void {
     if (this.current === failed) this.index = (this.index + 1) % this.all.length;
   }
 }

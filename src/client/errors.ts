@@ -4,7 +4,7 @@
  */
 
 import type { Outcome, RequestErrorCode } from "../model/errors";
-import type { Staleness } from "./answers";
+import type { Staleness } from "./results";
 
 /** Error codes that only the client produces. */
 type ClientOnlyErrorCode =

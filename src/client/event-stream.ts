@@ -2,12 +2,12 @@
 import { createParser, type EventSourceMessage } from "eventsource-parser";
 import type { Attempt, CallOptions } from "./call";
 import type { Calls } from "./calls";
-import { isNodeFailure } from "./course";
+import { describeDisconnect } from "./error-mapping";
 import { type ClientError, isClientError } from "./errors";
-import { reasonOf } from "./faults";
-import { REOPEN_MS_MAX, SILENCE_MS_MAX } from "./limits";
+import { REOPEN_MS_MAX, STREAM_IDLE_MS_MAX } from "./limits";
 import { openStream, streamShape } from "./requests";
-import { pause } from "./surroundings";
+import { isNodeFailure } from "./retry-state";
+import { pause } from "./runtime";
 
 const EVENT_STREAM = "text/event-stream";
 
@@ -45,8 +45,8 @@ export class EventStream {
       }
     } catch (error) {
       this.reason = this.idleTimer.hasExpired
-        ? `no data was received for ${SILENCE_MS_MAX / 1_000} s`
-        : reasonOf(error);
+        ? `no data was received for ${STREAM_IDLE_MS_MAX / 1_000} s`
+        : describeDisconnect(error);
     } finally {
       this.close();
     }
@@ -67,7 +67,7 @@ export async function openEvents(
   buildRequest: (attempt: Attempt) => EventsRequest,
 ): Promise<EventStream | ClientError> {
   const { runtime } = calls;
-  const idleTimer = new IdleTimer((end) => runtime.after(SILENCE_MS_MAX, end));
+  const idleTimer = new IdleTimer((end) => runtime.after(STREAM_IDLE_MS_MAX, end));
   const signals = options.signal === undefined ? [] : [options.signal];
   const send = (attempt: Attempt) => {
     const { headers, path } = buildRequest(attempt);
@@ -80,7 +80,7 @@ export async function openEvents(
   };
   try {
     const { data } = await calls.run(
-      { repetition: "read", shape: streamShape, send },
+      { retryPolicy: "read", shape: streamShape, send },
       { ...options, signal: AbortSignal.any([...signals, idleTimer.signal]) },
     );
     return new EventStream(data.endpoint, data.number, data.body, idleTimer);
@@ -94,7 +94,7 @@ export async function openEvents(
 export const isTransient = (error: ClientError): boolean =>
   error.facts.retryable || error.code === "wrong_cluster" || isNodeFailure(error);
 
-export interface HearOptions extends CallOptions {
+export interface ReconnectOptions extends CallOptions {
   /** Called with the reason when the connection breaks or reconnecting fails. Retries continue. */
   readonly onLost?: ((reason: string) => void) | undefined;
 }
@@ -104,9 +104,9 @@ export interface HearOptions extends CallOptions {
  * `read` returns the reason for the close. Throws errors from `read`, and a `ClientError` if the
  * first connection fails.
  */
-export async function* hearOn<Item>(
+export async function* readWithReconnect<Item>(
   calls: Calls,
-  { onLost = () => {}, ...options }: HearOptions,
+  { onLost = () => {}, ...options }: ReconnectOptions,
   {
     read,
     isBoundToCluster = false,
@@ -130,7 +130,7 @@ export async function* hearOn<Item>(
       hasConnected = true;
       const reason = yield* read(opened);
       if (signal?.aborted) return;
-      endpoints.leave(opened.endpoint);
+      endpoints.failOver(opened.endpoint);
       onLost(reason);
     }
     await pause(runtime, runtime.random() * REOPEN_MS_MAX, signal);

@@ -1,14 +1,15 @@
 /** Performs one HTTP request, tracks whether it was sent, and checks that a node responded. */
-import type { Staleness } from "./answers";
+
 import type { KnownCluster } from "./known-cluster";
-import { describeAnswer } from "./stranger";
-import type { Fetch } from "./surroundings";
+import type { Staleness } from "./results";
+import type { Fetch } from "./runtime";
+import { describeResponse } from "./unexpected-server";
 
 /** The media types of a node's non-streaming responses. */
 const JSON_TYPES: readonly string[] = ["application/json", "application/problem+json"];
 
 /** The response did not come from a Balsa node. The message describes it. */
-export class StrangerError extends Error {
+export class UnexpectedServerError extends Error {
   override readonly name = "StrangerError";
   constructor(
     message: string,
@@ -19,7 +20,7 @@ export class StrangerError extends Error {
 }
 
 /** The server responds, but CORS prevents pages of `origin` from reading the response. */
-export class ForeignPageError extends Error {
+export class CorsError extends Error {
   override readonly name = "ForeignPageError";
   constructor(readonly origin: string) {
     super(`not for pages of ${origin}`);
@@ -55,7 +56,7 @@ export class Exchange {
    * Throws `UnexpectedServerError`, `CorsError` or any error of `fetch`. An invalid header throws a
    * `TypeError` and leaves `isSent` false.
    */
-  async ask(url: string, init: RequestInit, type?: string): Promise<Response> {
+  async send(url: string, init: RequestInit, type?: string): Promise<Response> {
     const { cluster, fetch, isOnce, isRead, signal } = this.options;
     const headers = new Headers(init.headers);
     const isGet = (init.method ?? "GET") === "GET";
@@ -79,7 +80,7 @@ export class Exchange {
     });
     const response = await sent.catch((thrown) => this.explain(thrown, new URL(url).origin));
     if (isNodeResponse(response, type)) return response;
-    throw new StrangerError(await describeAnswer(response), response.status);
+    throw new UnexpectedServerError(await describeResponse(response), response.status);
   }
 
   /**
@@ -96,7 +97,7 @@ export class Exchange {
         () => false,
       );
     if (!(await responds("no-cors")) || (await responds("cors"))) throw thrown;
-    throw new ForeignPageError(pageOrigin);
+    throw new CorsError(pageOrigin);
   }
 }
 
@@ -110,7 +111,7 @@ function isNodeResponse({ headers, ok, status }: Response, type: string | undefi
 }
 
 /** Parses the staleness header. Returns null for a linearizable read. */
-export function stalenessOf({ headers }: Response): Staleness {
+export function parseStaleness({ headers }: Response): Staleness {
   const header = headers.get("x-balsa-staleness-ms");
   if (header === null) return null;
   const ageMs = Number(header);

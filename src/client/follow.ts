@@ -8,7 +8,7 @@ import { type EventStream, openEvents } from "./event-stream";
 import { REOPEN_MS_MAX } from "./limits";
 import type { Transition } from "./responses";
 import { isTransition } from "./responses";
-import { pause } from "./surroundings";
+import { pause } from "./runtime";
 
 export interface FollowOptions extends CallOptions {
   /**
@@ -50,7 +50,7 @@ export async function* follow(
     } else {
       const reason = yield* readTransitions(opened, cursors);
       if (options.signal?.aborted) return;
-      endpoints.leave(opened.endpoint);
+      endpoints.failOver(opened.endpoint);
       yield { kind: "lost", endpoint: opened.endpoint, reason };
     }
     await pause(runtime, runtime.random() * REOPEN_MS_MAX, options.signal);

@@ -1,6 +1,5 @@
 /** The typed client of a Balsa cluster. */
 export type { Accounts, NewAccount } from "./accounts";
-export type { Backup, ListPage, Rights, Staleness, StaleRead, WatchedRevision } from "./answers";
 export type { CallOptions } from "./call";
 export { type Client, createClient } from "./client";
 export { parseEndpoint } from "./endpoints";
@@ -63,8 +62,9 @@ export type {
   WatchedChange,
   WhyAnswer,
 } from "./responses";
+export type { Backup, ListPage, Rights, Staleness, StaleRead, WatchedRevision } from "./results";
+export type { ClientRuntime, Fetch, Surroundings } from "./runtime";
 export type { StandardSchema } from "./schema";
-export type { ClientRuntime, Fetch, Surroundings } from "./surroundings";
 export type { Compared, Condition, Operation, Txn } from "./txn";
 export { JsonText, type JsonValue, type NewValue, type Storable, type StoredValue } from "./values";
 export type { WatchOptions } from "./watch";

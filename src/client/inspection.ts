@@ -1,11 +1,11 @@
 /** Diagnostics and state machine inspection. */
 import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
+import { cancellable } from "./cancellable";
 import type { Shape } from "./checks";
-import { type EventStream, type HearOptions, hearOn } from "./event-stream";
+import { type EventStream, type ReconnectOptions, readWithReconnect } from "./event-stream";
 import { type Followed, type FollowOptions, follow } from "./follow";
-import { leavable } from "./leavable";
-import { type ApiRequest, ask } from "./requests";
+import { type ApiRequest, jsonRequest } from "./requests";
 import type {
   ChartAnswer,
   InspectAnswer,
@@ -54,7 +54,7 @@ export class Inspection {
    * breaks. Each node reports only its own transitions. `timeoutMs` limits each connection attempt.
    */
   follow(options: FollowOptions = {}): AsyncGenerator<Followed, void, undefined> {
-    return leavable(this.calls, "inspection.follow", options, follow);
+    return cancellable(this.calls, "inspection.follow", options, follow);
   }
 
   /** Returns the statechart definition of a machine. */
@@ -76,10 +76,10 @@ export class Inspection {
    * Yields what `live` returns, twice a second, until the signal is aborted. If the connection is
    * lost it continues on the next endpoint, so check `node` in each sample.
    */
-  followLive(options: HearOptions = {}): AsyncGenerator<LiveAnswer, void, undefined> {
+  followLive(options: ReconnectOptions = {}): AsyncGenerator<LiveAnswer, void, undefined> {
     const buildRequest = () => ({ path: "/v1/inspect/live" });
-    return leavable(this.calls, "inspection.followLive", options, (calls, bounded) =>
-      hearOn(calls, bounded, { read: readSamples, buildRequest }),
+    return cancellable(this.calls, "inspection.followLive", options, (calls, bounded) =>
+      readWithReconnect(calls, bounded, { read: readSamples, buildRequest }),
     );
   }
 
@@ -96,8 +96,8 @@ export class Inspection {
   ): Promise<Data> {
     this.calls.checkOptions(`inspection.${name}`, options);
     // These routes respond immediately and accept no timeout.
-    const send = ask({ ...request, isUntimed: true });
-    return (await this.calls.run({ repetition: "read", shape, send }, options)).data;
+    const send = jsonRequest({ ...request, isUntimed: true });
+    return (await this.calls.run({ retryPolicy: "read", shape, send }, options)).data;
   }
 }
 

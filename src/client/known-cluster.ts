@@ -18,7 +18,7 @@ export class KnownCluster {
     return id !== null && id !== this.id;
   }
 
-  noteAbsent(endpoint: string): void {
+  markUnreachable(endpoint: string): void {
     this.absent.add(endpoint);
   }
 
@@ -32,7 +32,7 @@ export class KnownCluster {
    * cluster may have fewer nodes, so unreachable endpoints are ignored once the responding endpoint
    * has itself changed from the old cluster to the new one.
    */
-  meet({ headers }: Response, endpoint: string): string | null {
+  checkResponse({ headers }: Response, endpoint: string): string | null {
     const reported = headers.get("x-balsa-cluster");
     if (reported === null) return null;
     this.reportedIds.set(endpoint, reported);

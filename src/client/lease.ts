@@ -1,12 +1,12 @@
 /** A lease that the client renews in the background. */
 
 import type { CallOptions } from "./call";
+import { causeOfDenial, clientError, isDenial, readContext } from "./error-mapping";
 import { type ClientError, isClientError } from "./errors";
-import { causeOfDenial, fault, isDenial, readingFrom } from "./faults";
 import type { Leases } from "./leases";
 import { REOPEN_MS_MAX, TIMEOUT_MS_MAX } from "./limits";
 import type { LeaseAnswer } from "./responses";
-import { type ClientRuntime, pause } from "./surroundings";
+import { type ClientRuntime, pause } from "./runtime";
 
 /** Fractions of the TTL after which the client renews the lease, and considers it lost. */
 const RENEWED_AFTER = 1 / 3;
@@ -207,5 +207,9 @@ const deleted = (key: string): ClientError =>
 
 function leaseLostError(reason: string): ClientError {
   const detail = `the lease is lost: ${reason}`;
-  return fault("lease_not_found", readingFrom(""), { detail, outcome: null, retryable: false });
+  return clientError("lease_not_found", readContext(""), {
+    detail,
+    outcome: null,
+    retryable: false,
+  });
 }

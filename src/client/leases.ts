@@ -1,12 +1,12 @@
 /** The lease API. Keys attached to a lease are deleted when it expires or is revoked. */
 
-import type { CallOptions, Repetition } from "./call";
+import type { CallOptions, RetryPolicy } from "./call";
 import type { Calls } from "./calls";
 import type { Shape } from "./checks";
+import { clientError, invalidRequestError, readContext } from "./error-mapping";
 import { isClientError } from "./errors";
-import { fault, readingFrom, refused } from "./faults";
-import { LEASES_RENEWED_MAX, RENEWALS_GATHERED_MS, TIMEOUT_MS_DEFAULT } from "./limits";
-import { type ApiRequest, ask } from "./requests";
+import { LEASES_RENEWED_MAX, RENEWAL_BATCH_DELAY_MS, TIMEOUT_MS_DEFAULT } from "./limits";
+import { type ApiRequest, jsonRequest } from "./requests";
 import type { LeaseAnswer, LeasePage, LeaseStatus } from "./responses";
 import {
   isLeaseAnswer,
@@ -15,7 +15,7 @@ import {
   isRenewedAnswer,
   isRevokeAnswer,
 } from "./responses";
-import { pause } from "./surroundings";
+import { pause } from "./runtime";
 
 const PATH = "/v1/leases";
 
@@ -63,7 +63,8 @@ export class Leases {
    */
   async grant(ttlMs: number, options: CallOptions = {}): Promise<LeaseAnswer> {
     this.calls.checkOptions("leases.grant", options);
-    if (Number.isNaN(Number(ttlMs))) throw refused("ttlMs must be a number of milliseconds");
+    if (Number.isNaN(Number(ttlMs)))
+      throw invalidRequestError("ttlMs must be a number of milliseconds");
     const idempotencyKey = this.calls.runtime.drawIdempotencyKey();
     const headers = { "idempotency-key": idempotencyKey };
     const json = { ttl: formatDuration(ttlMs) };
@@ -134,7 +135,7 @@ export class Leases {
     const stop = AbortSignal.any([signal, settled.signal]);
     const timeout = pause(this.calls.runtime, timeoutMs, stop).then(() => {
       const detail = "no node has renewed the lease in time";
-      throw fault("outcome_unknown", readingFrom(""), {
+      throw clientError("outcome_unknown", readContext(""), {
         detail,
         outcome: "unknown",
         retryable: true,
@@ -146,7 +147,7 @@ export class Leases {
   private beginBatch(): Batch {
     const { runtime } = this.calls;
     const renewed = new Promise<void>((resolve) => {
-      runtime.after(RENEWALS_GATHERED_MS, resolve);
+      runtime.after(RENEWAL_BATCH_DELAY_MS, resolve);
     }).then(async () => {
       if (this.batch === batch) this.batch = null;
       const { leases, timeoutMs } = batch;
@@ -174,7 +175,12 @@ export class Leases {
     request: ApiRequest,
     options: CallOptions,
   ): Promise<Data> {
-    const call = { repetition: "read", confirmsDenial: true, shape, send: ask(request) } as const;
+    const call = {
+      retryPolicy: "read",
+      confirmsDenial: true,
+      shape,
+      send: jsonRequest(request),
+    } as const;
     return (await this.calls.run(call, options)).data;
   }
 
@@ -183,8 +189,10 @@ export class Leases {
     request: ApiRequest,
     options: CallOptions,
   ): Promise<Data> {
-    const repetition: Repetition = request.method === undefined ? "read" : "repeatable";
-    return (await this.calls.run({ repetition, shape, send: ask(request) }, options)).data;
+    const retryPolicy: RetryPolicy = request.method === undefined ? "read" : "repeatable";
+    return (
+      await this.calls.run({ retryPolicy: retryPolicy, shape, send: jsonRequest(request) }, options)
+    ).data;
   }
 }
 

@@ -25,18 +25,18 @@ export const TRY_MS_MIN = 300;
 export const BACKOFF_MS_MIN = 50;
 export const BACKOFF_MS_MAX = 1_000;
 /** A timer that fires this late means that the process was suspended or its event loop blocked. */
-export const STOPPED_MS_MIN = 500;
+export const SUSPENDED_MS_MIN = 500;
 /** The time allowed for reading pending responses after a suspension. */
-export const READ_MS = 100;
+export const RESUME_GRACE_MS = 100;
 /** The idle timeout of a stream. Nodes send a heartbeat every 5 s. */
-export const SILENCE_MS_MAX = 15_000;
+export const STREAM_IDLE_MS_MAX = 15_000;
 /** The maximum delay before a broken stream is reopened. */
 export const REOPEN_MS_MAX = 500;
 
 /** The default TTL of a lease. */
 export const LEASE_TTL_MS_DEFAULT = 10_000;
 /** How long a renewal waits for others to join its batch. */
-export const RENEWALS_GATHERED_MS = 10;
+export const RENEWAL_BATCH_DELAY_MS = 10;
 export { LEASES_RENEWED_MAX } from "../model/limits";
 /**
  * The timeout of one request that waits for a lock. If the node hangs, a free lock stays unused for

@@ -1,13 +1,13 @@
 /** Detects that a held lock's key is gone, which renewing its lease does not reveal. */
 
-import type { Acquired } from "./answers";
 import type { Calls } from "./calls";
+import { isDenial } from "./error-mapping";
 import { isClientError } from "./errors";
-import { isDenial } from "./faults";
 import type { Lease } from "./lease";
-import { ask } from "./requests";
+import { jsonRequest } from "./requests";
 import { isTxnAnswer } from "./responses";
-import { pause, type Timers } from "./surroundings";
+import type { Acquired } from "./results";
+import { pause, type Timers } from "./runtime";
 import { watch } from "./watch";
 
 /** Short work ends before its key is checked at all; the release then detects a deletion. */
@@ -48,8 +48,8 @@ export async function guardLock(calls: Calls, held: Guarded): Promise<void> {
 
 async function checkKey(calls: Calls, { key, lease, token }: Guarded) {
   const json = { if: [{ key, create_revision: token, lease: lease.id }] };
-  const send = ask({ method: "POST", path: "/v1/txn", json });
-  const call = { repetition: "read", confirmsDenial: true, shape: isTxnAnswer, send } as const;
+  const send = jsonRequest({ method: "POST", path: "/v1/txn", json });
+  const call = { retryPolicy: "read", confirmsDenial: true, shape: isTxnAnswer, send } as const;
   return (await calls.run(call, { signal: lease.signal })).data;
 }
 

@@ -1,16 +1,17 @@
 /** Locks and elections. Waiters acquire a lock one at a time, in arrival order. */
-import type { Acquired } from "./answers";
+
 import type { Attempt, CallOptions } from "./call";
 import type { Calls } from "./calls";
 import { isClientError } from "./errors";
-import { type EventStream, type HearOptions, hearOn } from "./event-stream";
+import { type EventStream, type ReconnectOptions, readWithReconnect } from "./event-stream";
 import type { Lease } from "./lease";
 import { LOCK_TRY_MS, LOCK_WAIT_MS_MAX } from "./limits";
-import { ask } from "./requests";
+import { jsonRequest } from "./requests";
 import type { Leader } from "./responses";
 import { isLeaderAnswer, isLockAnswer } from "./responses";
-import { type Given, txnBody } from "./txn";
-import { decodedItem } from "./values";
+import type { Acquired } from "./results";
+import { type InputValue, txnBody } from "./txn";
+import { decodeItem } from "./values";
 
 export interface LockOptions extends CallOptions {
   /** The TTL of the lock's lease, at least 2 s. Default: 10 s. */
@@ -18,7 +19,7 @@ export interface LockOptions extends CallOptions {
   /** How long to wait for the lock. 0 tries once without waiting. Default: no limit. */
   readonly waitMs?: number | undefined;
   /** A value that identifies the holder to other clients. */
-  readonly value?: Given | undefined;
+  readonly value?: InputValue | undefined;
 }
 
 /**
@@ -35,7 +36,7 @@ export type Work<Result> = (
 ) => Result | Promise<Result>;
 
 /** Whether a lock request should be retried after `error`, even if it may have been applied. */
-export const mayPass = (error: unknown): boolean =>
+export const isRetryableLockError = (error: unknown): boolean =>
   isClientError(error) &&
   error.code !== "lock_held" &&
   (error.facts.retryable || error.facts.outcome === "unknown" || error.code === "wrong_cluster");
@@ -44,7 +45,7 @@ export const mayPass = (error: unknown): boolean =>
 const WAIT_MARGIN_MS = 3_000;
 
 /** Returns the request timeout for a wait that has `remainingMs` left. */
-export const timeoutOfWait = (remainingMs: number): number =>
+export const waitRequestTimeoutMs = (remainingMs: number): number =>
   remainingMs > LOCK_TRY_MS ? LOCK_TRY_MS : remainingMs + WAIT_MARGIN_MS;
 
 /**
@@ -73,9 +74,9 @@ export async function acquire(
   const send = (attempt: Attempt) => {
     const remainingMs = Math.max(0, Math.ceil(endsAtMs - calls.runtime.nowMs()));
     const query = { wait: `${Math.min(remainingMs, LOCK_WAIT_MS_MAX)}ms` };
-    return ask({ method: "POST", path, query, headers, body })(attempt);
+    return jsonRequest({ method: "POST", path, query, headers, body })(attempt);
   };
-  const call = { repetition: "repeatable", isLong: true, shape: isLockAnswer, send } as const;
+  const call = { retryPolicy: "repeatable", isLong: true, shape: isLockAnswer, send } as const;
   try {
     return (await calls.run(call, { timeoutMs, signal: combinedSignal })).data;
   } catch (error) {
@@ -91,7 +92,7 @@ export async function acquire(
 export async function* leaders(
   calls: Calls,
   path: string,
-  { onLost, ...options }: HearOptions,
+  { onLost, ...options }: ReconnectOptions,
 ): AsyncGenerator<Leader | null, void, undefined> {
   let lastEvent = "";
   const read = async function* (stream: EventStream) {
@@ -101,7 +102,7 @@ export async function* leaders(
       const message = calls.readJson(data);
       if (!isLeaderAnswer(message)) return "the stream has an event of an unexpected shape";
       lastEvent = data;
-      yield message.leader && decodedItem(message.leader);
+      yield message.leader && decodeItem(message.leader);
     }
     return stream.reason;
   };
@@ -111,5 +112,5 @@ export async function* leaders(
     onLost(reason);
   };
   const buildRequest = ({ timeout }: Attempt) => ({ path: `${path}?timeout=${timeout}` });
-  yield* hearOn(calls, { ...options, onLost: handleDisconnect }, { read, buildRequest });
+  yield* readWithReconnect(calls, { ...options, onLost: handleDisconnect }, { read, buildRequest });
 }

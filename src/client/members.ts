@@ -3,7 +3,7 @@
 import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
 import type { Shape } from "./checks";
-import { type ApiRequest, ask } from "./requests";
+import { type ApiRequest, jsonRequest } from "./requests";
 import type { MemberAnswer, MembersAnswer, RemovedAnswer } from "./responses";
 import { isMemberAnswer, isMembersAnswer, isRemovedAnswer } from "./responses";
 
@@ -24,16 +24,16 @@ export class Members {
   /** Lists all members. */
   async list(options: CallOptions = {}): Promise<MembersAnswer> {
     this.calls.checkOptions("members.list", options);
-    const send = ask({ path: PATH });
-    return (await this.calls.run({ repetition: "read", shape: isMembersAnswer, send }, options))
+    const send = jsonRequest({ path: PATH });
+    return (await this.calls.run({ retryPolicy: "read", shape: isMembersAnswer, send }, options))
       .data;
   }
 
   /** Returns one member. */
   async get(id: number, options: CallOptions = {}): Promise<MemberAnswer> {
     this.calls.checkOptions("members.get", options);
-    const send = ask({ path: `${PATH}/${id}` });
-    return (await this.calls.run({ repetition: "read", shape: isMemberAnswer, send }, options))
+    const send = jsonRequest({ path: `${PATH}/${id}` });
+    return (await this.calls.run({ retryPolicy: "read", shape: isMemberAnswer, send }, options))
       .data;
   }
 
@@ -87,7 +87,7 @@ export class Members {
     request: ApiRequest,
     options: CallOptions,
   ): Promise<Data> {
-    const call = { repetition: "once", isLong: true, shape, send: ask(request) } as const;
+    const call = { retryPolicy: "once", isLong: true, shape, send: jsonRequest(request) } as const;
     return (await this.calls.run({ ...call, probe: "/readyz" }, options)).data;
   }
 }

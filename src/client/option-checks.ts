@@ -2,7 +2,7 @@
  * Checks the arguments of a call before anything is sent. Types do not protect JavaScript callers,
  * and a dropped option changes what a call does: a misspelled condition overwrites a key.
  */
-import { refused } from "./faults";
+import { invalidRequestError } from "./error-mapping";
 import type { ClientOptions } from "./options";
 
 interface Rule {
@@ -126,7 +126,7 @@ const TYPE_CHECKS: ReadonlyMap<string, TypeCheck> = new Map([
  * Describes what is wrong with the options of `call`, or returns null. `client` holds the options
  * of the client, which a call may repeat but not change.
  */
-export function flawInOptions(
+export function describeInvalidOptions(
   call: string,
   options: unknown,
   client: Partial<ClientOptions> = {},
@@ -177,10 +177,13 @@ export function checkFields(
   given: unknown,
   names: readonly string[],
 ): asserts given is Readonly<Record<string, unknown>> {
-  if (!isRecord(given)) throw refused(`${what} must be an object, not ${describeType(given)}`);
+  if (!isRecord(given))
+    throw invalidRequestError(`${what} must be an object, not ${describeType(given)}`);
   for (const [name, value] of Object.entries(given)) {
     if (value === undefined || names.includes(name)) continue;
-    throw refused(`${what} has no field ${JSON.stringify(name)}; ${suggestionFor(name, names)}`);
+    throw invalidRequestError(
+      `${what} has no field ${JSON.stringify(name)}; ${suggestionFor(name, names)}`,
+    );
   }
 }
 

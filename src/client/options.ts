@@ -1,8 +1,8 @@
 /** Options of the client and its calls. */
 import type { CallOptions } from "./call";
 import type { Certificates } from "./certificates";
+import type { ClientRuntime } from "./runtime";
 import type { StandardSchema } from "./schema";
-import type { ClientRuntime } from "./surroundings";
 
 export interface ClientOptions extends Certificates {
   /**

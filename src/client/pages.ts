@@ -1,11 +1,12 @@
 /** Lists keys, a page at a time. */
-import type { ListPage } from "./answers";
+
 import type { Calls } from "./calls";
-import { stalenessOf } from "./exchange";
+import { parseStaleness } from "./exchange";
 import type { PageOptions } from "./options";
-import { ask } from "./requests";
+import { jsonRequest } from "./requests";
 import { isListAnswer, type ListAnswer } from "./responses";
-import { decodedItem } from "./values";
+import type { ListPage } from "./results";
+import { decodeItem } from "./values";
 
 const hasValues = (part: unknown): part is ListAnswer =>
   isListAnswer(part) && part.items.every(({ value }) => value !== undefined);
@@ -15,8 +16,8 @@ export async function readPage(calls: Calls, options: PageOptions): Promise<List
   const { consistency, cursor, keysOnly, limit, prefix, revision } = options;
   const query = { consistency, cursor, keys_only: keysOnly, limit, prefix, revision };
   const shape = keysOnly === true ? isListAnswer : hasValues;
-  const send = ask({ path: "/v1/kv", query });
-  const { data, response } = await calls.run({ repetition: "read", shape, send }, options);
-  const items = data.items.map(decodedItem);
-  return { ...data, items, staleness_ms: stalenessOf(response) };
+  const send = jsonRequest({ path: "/v1/kv", query });
+  const { data, response } = await calls.run({ retryPolicy: "read", shape, send }, options);
+  const items = data.items.map(decodeItem);
+  return { ...data, items, staleness_ms: parseStaleness(response) };
 }

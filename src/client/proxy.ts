@@ -8,7 +8,7 @@ export const isLoopback = (url: string): boolean => LOOPBACK.test(url);
 type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Returns the proxy that `environment` sets for `endpoint`, without credentials, or null. */
-export function proxyIn(environment: Environment, endpoint: string): string | null {
+export function findProxy(environment: Environment, endpoint: string): string | null {
   const { host, hostname, protocol } = new URL(endpoint);
   const variable = (name: string) => environment[name] || environment[name.toUpperCase()] || "";
   const proxy = variable(`${protocol.slice(0, -1)}_proxy`) || variable("all_proxy");

@@ -1,13 +1,13 @@
 /** A key that exists as long as its process runs, such as the address of a service. */
 import type { CallOptions } from "./call";
 import type { Calls } from "./calls";
+import { causeOfDenial, clientError, isDenial, readContext } from "./error-mapping";
 import { type ClientError, isClientError } from "./errors";
-import { causeOfDenial, fault, isDenial, readingFrom } from "./faults";
 import type { Lease } from "./lease";
 import { REOPEN_MS_MAX } from "./limits";
-import { ask } from "./requests";
+import { jsonRequest } from "./requests";
 import { isTxnAnswer } from "./responses";
-import { pause } from "./surroundings";
+import { pause } from "./runtime";
 import { txnBody } from "./txn";
 import type { NewValue, Storable } from "./values";
 
@@ -71,7 +71,7 @@ export class Registration {
   async end(options: CallOptions = {}): Promise<void> {
     this.parts.calls.checkOptions("registration.end", options);
     const facts = { detail: "the registration was ended", outcome: null, retryable: false };
-    this.ended.abort(fault("aborted", readingFrom(""), facts));
+    this.ended.abort(clientError("aborted", readContext(""), facts));
     await this.lastWrite;
     if (this.refused.signal.aborted) await this.lease?.abandon();
     else await this.lease?.end(options);
@@ -122,8 +122,8 @@ export class Registration {
     const idempotencyKey = calls.runtime.drawIdempotencyKey();
     const headers = { "content-type": "application/json", "idempotency-key": idempotencyKey };
     const body = `{"then":[{"lease":"${lease}",${this.operation.slice(1)}]}`;
-    const send = ask({ method: "POST", path: "/v1/txn", headers, body });
-    const call = { repetition: "repeatable", idempotencyKey, shape: isTxnAnswer, send } as const;
+    const send = jsonRequest({ method: "POST", path: "/v1/txn", headers, body });
+    const call = { retryPolicy: "repeatable", idempotencyKey, shape: isTxnAnswer, send } as const;
     await calls.run(call, options);
   }
 
@@ -156,7 +156,7 @@ export class Registration {
     const detail = `the registration of ${this.parts.key} is lost: ${cause}`;
     const { endpoint, status } = error.facts;
     const facts = { detail, outcome: null, retryable: false, ...(status !== null && { status }) };
-    return fault(error.code, readingFrom(endpoint ?? ""), facts);
+    return clientError(error.code, readContext(endpoint ?? ""), facts);
   }
 }
 

@@ -1,8 +1,8 @@
 /** Builds HTTP requests and parses their responses. */
 import type { Attempt, Reply } from "./call";
 import { isObject, shape } from "./checks";
-import { StrangerError } from "./exchange";
-import { refused } from "./faults";
+import { invalidRequestError } from "./error-mapping";
+import { UnexpectedServerError } from "./exchange";
 
 export interface ApiRequest {
   /** Default: GET. */
@@ -20,25 +20,26 @@ export interface ApiRequest {
 }
 
 /** Returns the URL path of a key. Throws `invalid_request` if no URL can hold the key. */
-export const pathOfKey = (key: string): string => pathWith("/v1/kv/", key);
+export const keyPath = (key: string): string => pathWith("/v1/kv/", key);
 
 /** Appends the URL-encoded `key` to the path `start`, with the same validation as `keyPath`. */
 export function pathWith(start: string, key: string): string {
-  if (typeof key !== "string") throw refused(`the key is ${typeof key}; it must be a string`);
-  if (key === "") throw refused("the key is empty; a key has at least one byte");
-  if (!key.isWellFormed()) throw refused("the key has half a surrogate pair");
+  if (typeof key !== "string")
+    throw invalidRequestError(`the key is ${typeof key}; it must be a string`);
+  if (key === "") throw invalidRequestError("the key is empty; a key has at least one byte");
+  if (!key.isWellFormed()) throw invalidRequestError("the key has half a surrogate pair");
   // URL parsers treat these as relative path segments, even when they are escaped.
-  if (key === "." || key === "..") throw refused(`no URL can name the key ${key}`);
+  if (key === "." || key === "..") throw invalidRequestError(`no URL can name the key ${key}`);
   return start + encodeURIComponent(key);
 }
 
 /** Returns a function that sends `request` and parses the JSON response. */
-export const ask =
+export const jsonRequest =
   (request: ApiRequest) =>
   async ({ endpoint, exchange, timeout }: Attempt): Promise<Reply> => {
     const { body, headers, isUntimed, json, method = "GET", path, query } = request;
     const parameters = isUntimed ? query : { timeout, ...query };
-    const response = await exchange.ask(endpoint + path + formatQuery(parameters), {
+    const response = await exchange.send(endpoint + path + formatQuery(parameters), {
       method,
       headers: { ...(json !== undefined && { "content-type": "application/json" }), ...headers },
       ...(body !== undefined && { body }),
@@ -87,13 +88,16 @@ export async function openStream(
   { endpoint, exchange }: Attempt,
   { headers = {}, numberHeader, path, type }: StreamRequest,
 ): Promise<Reply> {
-  const response = await exchange.ask(endpoint + path, { headers }, type);
+  const response = await exchange.send(endpoint + path, { headers }, type);
   const { body } = response;
   if (!response.ok) return { data: null, error: await readErrorBody(response), response };
   const number = Number(response.headers.get(numberHeader) || Number.NaN);
   if (!Number.isSafeInteger(number) || number < 0) {
     await body?.cancel();
-    throw new StrangerError(`${response.status} with ${type} of another kind`, response.status);
+    throw new UnexpectedServerError(
+      `${response.status} with ${type} of another kind`,
+      response.status,
+    );
   }
   return { data: body && { endpoint, number, body }, error: null, response };
 }

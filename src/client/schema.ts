@@ -1,8 +1,8 @@
 /** Schemas that validate the values that are read. */
 
 import type { Outcome } from "../model/errors";
+import { invalidValue } from "./error-mapping";
 import type { SchemaIssue } from "./errors";
-import { invalidValue } from "./faults";
 import type { StoredValue } from "./values";
 
 /**

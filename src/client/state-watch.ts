@@ -1,6 +1,5 @@
 /** A watch that starts with the current keys, so that a consumer can maintain a local copy. */
 
-import type { WatchedRevision } from "./answers";
 import type { Calls } from "./calls";
 import { isClientError } from "./errors";
 import { isTransient } from "./event-stream";
@@ -8,8 +7,9 @@ import { REOPEN_MS_MAX } from "./limits";
 import type { PageOptions } from "./options";
 import { readPage } from "./pages";
 import type { KeyValue, WatchedChange } from "./responses";
-import { pause } from "./surroundings";
-import { spansOf, type WatchOptions, watch } from "./watch";
+import type { WatchedRevision } from "./results";
+import { pause } from "./runtime";
+import { parseWatchTargets, type WatchOptions, watch } from "./watch";
 
 /**
  * Yields all current keys, then each change. If changes were compacted, as after a long pause or a
@@ -56,7 +56,7 @@ async function readState(
   options: WatchOptions,
 ): Promise<{ readonly items: readonly KeyValue[]; readonly revision: number }> {
   const { signal, timeoutMs } = options;
-  const { keys, prefixes } = spansOf(options);
+  const { keys, prefixes } = parseWatchTargets(options);
   const items = new Map<string, KeyValue>();
   let revision: number | undefined;
   const read = async (pageOptions: PageOptions) => {

@@ -3,8 +3,8 @@
  * hold: NaN becomes null, a Map becomes {}, a function is left out.
  */
 import { JSON_DEPTH_MAX } from "../model/limits";
+import { invalidRequestError } from "./error-mapping";
 import type { ClientError } from "./errors";
-import { refused } from "./faults";
 import { JsonText, type JsonValue } from "./values";
 
 /**
@@ -29,7 +29,7 @@ function copyOfBytes(value: Uint8Array): Uint8Array<ArrayBuffer> {
   try {
     return new Uint8Array(new Uint8Array(value.buffer, value.byteOffset, value.byteLength));
   } catch {
-    throw refused("value is a buffer whose bytes were transferred elsewhere");
+    throw invalidRequestError("value is a buffer whose bytes were transferred elsewhere");
   }
 }
 
@@ -68,7 +68,7 @@ class JsonCopy {
     if (this.ancestors.includes(value)) throw this.error("is circular: it contains itself");
     // The depth limit also stops an endlessly recursive `toJSON`.
     if (this.ancestors.length === JSON_DEPTH_MAX) {
-      throw refused(`value is over ${JSON_DEPTH_MAX} levels deep`);
+      throw invalidRequestError(`value is over ${JSON_DEPTH_MAX} levels deep`);
     }
     this.ancestors.push(value);
     const copied = copy();
@@ -134,7 +134,7 @@ class JsonCopy {
         ? `.${name}`
         : `[${JSON.stringify(name)}]`,
     );
-    return refused(`value${steps.join("")} ${problem}`);
+    return invalidRequestError(`value${steps.join("")} ${problem}`);
   }
 }
 

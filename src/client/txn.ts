@@ -1,18 +1,18 @@
 /** Transaction types, and their validation and JSON encoding. */
 
-import { refused } from "./faults";
+import { invalidRequestError } from "./error-mapping";
 import { checkFields } from "./option-checks";
 import type { OperationAnswer } from "./responses";
 import { type StandardSchema, validatedItem, validatedItems } from "./schema";
 import { storable } from "./storable";
-import { base64OfBytes, decodedItem, JsonText, type NewValue } from "./values";
+import { base64OfBytes, decodeItem, JsonText, type NewValue } from "./values";
 
 /** A value to store. Objects that JSON would change are rejected at runtime. */
-export type Given = NewValue | object;
+export type InputValue = NewValue | object;
 
 /** The fields that a condition can compare. They are 0 for a key that does not exist. */
 export interface Compared {
-  readonly value?: Given | undefined;
+  readonly value?: InputValue | undefined;
   readonly version?: number | undefined;
   readonly create_revision?: number | undefined;
   readonly mod_revision?: number | undefined;
@@ -31,7 +31,7 @@ export interface Condition extends Compared {
   readonly ne?: Compared | undefined;
 }
 export type Operation = { readonly key_encoding?: "base64" } & (
-  | { readonly set: string; readonly value: Given; readonly lease?: string | undefined }
+  | { readonly set: string; readonly value: InputValue; readonly lease?: string | undefined }
   | { readonly delete: string }
   | { readonly delete_prefix: string }
   | { readonly get: string }
@@ -83,7 +83,7 @@ export function checkTxn(txn: unknown, path = "txn"): void {
   for (const branch of TXN_FIELDS) {
     const parts = txn[branch];
     if (parts === undefined || parts instanceof JsonText) continue;
-    if (!Array.isArray(parts)) throw refused(`${path}.${branch} must be an array`);
+    if (!Array.isArray(parts)) throw invalidRequestError(`${path}.${branch} must be an array`);
     const check = branch === "if" ? checkCondition : checkOperation;
     for (const [index, part] of parts.entries()) {
       if (!(part instanceof JsonText)) check(part, `${path}.${branch}[${index}]`);
@@ -127,7 +127,9 @@ function plainText(part: unknown): string {
   try {
     return JSON.stringify(part) ?? "null";
   } catch (error) {
-    throw refused(`the transaction cannot be sent: ${error instanceof Error ? error.message : ""}`);
+    throw invalidRequestError(
+      `the transaction cannot be sent: ${error instanceof Error ? error.message : ""}`,
+    );
   }
 }
 
@@ -139,12 +141,12 @@ function valueMembers(value: unknown): string {
 }
 
 /** Decodes the binary values in the results of a transaction. */
-export const decodedResults = (results: readonly OperationAnswer[]): readonly OperationAnswer[] =>
+export const decodeResults = (results: readonly OperationAnswer[]): readonly OperationAnswer[] =>
   results.map((result) => ({
     ...result,
-    ...(result.item && { item: decodedItem(result.item) }),
-    ...(result.items && { items: result.items.map(decodedItem) }),
-    ...(result.results && { results: decodedResults(result.results) }),
+    ...(result.item && { item: decodeItem(result.item) }),
+    ...(result.items && { items: result.items.map(decodeItem) }),
+    ...(result.results && { results: decodeResults(result.results) }),
   }));
 
 /** Validates the values that a transaction read. Throws `invalid_value` with outcome `applied`. */

@@ -40,7 +40,7 @@ type Unstorable =
   | Error;
 
 /** Decodes the value of a response item to bytes if it has an `encoding`. */
-export function decodedItem<Item extends object>(item: Item): Item {
+export function decodeItem<Item extends object>(item: Item): Item {
   if (!("encoding" in item && "value" in item)) return item;
   const { encoding: _, ...rest } = item;
   return { ...rest, value: decodeBase64(String(item.value)) } as Item;

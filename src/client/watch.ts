@@ -1,17 +1,17 @@
 /** Watches keys. If the stream breaks, resumes on another node after the last emitted revision. */
 
-import type { WatchedRevision } from "./answers";
 import type { Calls } from "./calls";
-import { type EventStream, type HearOptions, hearOn } from "./event-stream";
-import { fault, readingFrom, refused } from "./faults";
+import { clientError, invalidRequestError, readContext } from "./error-mapping";
+import { type EventStream, type ReconnectOptions, readWithReconnect } from "./event-stream";
 import { WATCH_SPANS_MAX } from "./limits";
 import type { WatchedChange } from "./responses";
 import { isWatchEvent, isWatchProgress } from "./responses";
+import type { WatchedRevision } from "./results";
 import { type StandardSchema, validatedItem } from "./schema";
-import { decodedItem } from "./values";
+import { decodeItem } from "./values";
 
 /** Options of a watch. It needs between 1 and 128 keys and prefixes. */
-export interface WatchOptions extends HearOptions {
+export interface WatchOptions extends ReconnectOptions {
   readonly key?: string | readonly string[] | undefined;
   /** Watches all keys with this prefix. An empty prefix matches every key. */
   readonly prefix?: string | readonly string[] | undefined;
@@ -40,7 +40,7 @@ export async function* watch(
   clusterId: string | null = null,
 ): AsyncGenerator<WatchedRevision, void, undefined> {
   const cursor: WatchCursor = { clusterId, next: options.from ?? null };
-  yield* hearOn(calls, options, {
+  yield* readWithReconnect(calls, options, {
     isBoundToCluster: true,
     read: (stream) => readRevisions(calls, stream, cursor, options.progress === true),
     buildRequest: ({ timeout }) => ({ path: watchPath(options, { from: cursor.next, timeout }) }),
@@ -67,7 +67,7 @@ async function* readRevisions(
     if (calls.cluster.isReplaced(cursor.clusterId)) {
       const detail = `cluster ${calls.cluster.id} has replaced cluster ${cursor.clusterId}`;
       const facts = { detail, outcome: null, retryable: false };
-      throw fault("wrong_cluster", readingFrom(stream.endpoint), facts);
+      throw clientError("wrong_cluster", readContext(stream.endpoint), facts);
     }
     cursor.clusterId = calls.cluster.id;
     for await (const { data, event } of stream.events()) {
@@ -76,7 +76,7 @@ async function* readRevisions(
         const { code, compacted_revision: compactedRevision, says: detail } = payload as EndEvent;
         if (code !== "compacted") return detail;
         const facts = { detail, outcome: null, retryable: false, compactedRevision };
-        throw fault(code, readingFrom(stream.endpoint), facts);
+        throw clientError(code, readContext(stream.endpoint), facts);
       }
       const isProgress = event !== "change" && isWatchProgress(payload);
       const message = isProgress ? { events: [], ...payload } : payload;
@@ -101,8 +101,8 @@ interface EndEvent {
 }
 
 const decodeChange = ({ previous, ...change }: WatchedChange): WatchedChange => ({
-  ...decodedItem(change),
-  ...(previous !== undefined && { previous: previous && decodedItem(previous) }),
+  ...decodeItem(change),
+  ...(previous !== undefined && { previous: previous && decodeItem(previous) }),
 });
 
 /** Validates the values of a revision, including previous values. Throws `invalid_value`. */
@@ -123,18 +123,18 @@ export async function validatedRevision<Value>(
 }
 
 /** Returns the watched keys and prefixes. Throws `invalid_request` if they are invalid. */
-export function spansOf({ key = [], prefix = [] }: WatchOptions): {
+export function parseWatchTargets({ key = [], prefix = [] }: WatchOptions): {
   readonly keys: readonly string[];
   readonly prefixes: readonly string[];
 } {
   const [keys, prefixes] = [[key].flat(), [prefix].flat()];
   const count = keys.length + prefixes.length;
   if (count === 0 || count > WATCH_SPANS_MAX) {
-    throw refused(`a watch is of 1 to ${WATCH_SPANS_MAX} keys and prefixes`);
+    throw invalidRequestError(`a watch is of 1 to ${WATCH_SPANS_MAX} keys and prefixes`);
   }
-  if (keys.includes("")) throw refused("a key is empty; a key has at least one byte");
+  if (keys.includes("")) throw invalidRequestError("a key is empty; a key has at least one byte");
   if (!keys.concat(prefixes).every((text) => text.isWellFormed())) {
-    throw refused("a key or a prefix has half a surrogate pair");
+    throw invalidRequestError("a key or a prefix has half a surrogate pair");
   }
   return { keys, prefixes };
 }
@@ -143,7 +143,7 @@ function watchPath(
   options: WatchOptions,
   { from, timeout }: { readonly from: number | null; readonly timeout: string },
 ): string {
-  const { keys, prefixes } = spansOf(options);
+  const { keys, prefixes } = parseWatchTargets(options);
   const query = new URLSearchParams();
   for (const key of keys) query.append("key", key);
   for (const prefix of prefixes) query.append("prefix", prefix);

@@ -1,5 +1,5 @@
 /** Encoding of accounts and their rights, shared by commands and snapshots. */
-import { type Access, type Account, CLUSTER_RIGHTS, type Proof } from "../model/account";
+import { type Access, type Account, type AuthMethod, CLUSTER_RIGHTS } from "../model/account";
 import { ACCOUNT_NAME_MAX, KEY_BYTES_MAX } from "../model/limits";
 import type { AccountId, Key } from "../model/types";
 import type { Field } from "./byte-writer";
@@ -32,7 +32,7 @@ const accessType = object<Access>({
       read: prefixes,
       write: prefixes,
       cluster: word(CLUSTER_RIGHTS),
-      proof: oneOf<Proof>({
+      proof: oneOf<AuthMethod>({
         token: { hash, expiresMs: orNull(integer()) },
         password: { hash },
         certificate: {},

@@ -146,17 +146,17 @@ export class ByteReader {
   }
   /** Consumes the next field if it is nil. */
   nil(): boolean {
-    return this.passes(MARK.nil);
+    return this.consume(MARK.nil);
   }
   /** Consumes the next byte if it equals `mark`. */
-  passes(mark: number): boolean {
+  consume(mark: number): boolean {
     if (this.bytes[this.position] !== mark) return false;
     this.position++;
     return true;
   }
   boolean(): boolean {
-    if (this.passes(MARK.true)) return true;
-    return this.passes(MARK.false) ? false : this.fail("a field is not a boolean");
+    if (this.consume(MARK.true)) return true;
+    return this.consume(MARK.false) ? false : this.fail("a field is not a boolean");
   }
   /** Reads an integer from 0 to 2^53 - 1. */
   integer(): number {
@@ -168,8 +168,8 @@ export class ByteReader {
   }
   /** Reads an integer up to 2^64 - 1. Returns a `bigint` for the 64-bit encodings. */
   longInteger(): number | bigint {
-    if (this.passes(MARK.integer64)) return this.view.getBigUint64(this.skip(8));
-    if (!this.passes(MARK.signed64)) return this.integer();
+    if (this.consume(MARK.integer64)) return this.view.getBigUint64(this.skip(8));
+    if (!this.consume(MARK.signed64)) return this.integer();
     // Leaders of earlier versions send numbers below 2^63 as signed integers.
     const value = this.view.getBigInt64(this.skip(8));
     return value >= 0n ? value : this.fail(NOT_INTEGER);

@@ -254,13 +254,13 @@ export class ByteWriter {
 const writer = new ByteWriter();
 
 /** Wraps a payload in a record. */
-export function recordOf(payload: Uint8Array): Uint8Array {
+export function encodeRecordPayload(payload: Uint8Array): Uint8Array {
   const start = writer.beginRecord();
   return writer.append(payload).endRecord(start).take();
 }
 
 /** Encodes a record of float64 numbers. Integers up to 2^53 are exact. */
-export function recordOfNumbers(numbers: readonly number[]): Uint8Array {
+export function encodeNumberRecord(numbers: readonly number[]): Uint8Array {
   const start = writer.beginRecord();
   for (const number of numbers) writer.f64(number);
   return writer.endRecord(start).take();

@@ -33,7 +33,7 @@ import {
   type AccountId,
   accountId,
   type Key,
-  NOBODY,
+  NO_ACCOUNT,
   revision,
   VALUE_KINDS,
   type Value,
@@ -84,7 +84,7 @@ const writer = new ByteWriter();
 const reader = new ByteReader("command");
 
 /** Encodes a command together with the account that issued it. Returns a new array. */
-export function encodeCommandOf(account: AccountId, command: Command): Uint8Array {
+export function encodeCommandWithAccount(account: AccountId, command: Command): Uint8Array {
   if (command.op !== "txn") return encodeLong(account, command);
   const write = singleWriteOf(command);
   if (write === null) return encodeLong(account, command);
@@ -96,7 +96,7 @@ export function encodeCommandOf(account: AccountId, command: Command): Uint8Arra
 
 function encodeLong(account: AccountId, command: Command): Uint8Array {
   const bytes = encodeCommandV2(command);
-  return account === NOBODY ? bytes : writeAccount(account).append(bytes).take();
+  return account === NO_ACCOUNT ? bytes : writeAccount(account).append(bytes).take();
 }
 
 function encodeShort(
@@ -105,7 +105,7 @@ function encodeShort(
   condition: BaseCondition,
   idempotencyKey: string | null,
 ): Uint8Array {
-  if (account !== NOBODY) writeAccount(account);
+  if (account !== NO_ACCOUNT) writeAccount(account);
   writer
     .list(value === null ? DELETE_FIELDS : SET_FIELDS)
     .integer(VERSION)
@@ -118,16 +118,17 @@ function encodeShort(
 }
 
 /** Encodes a command without an account. */
-export const encodeCommand = (command: Command): Uint8Array => encodeCommandOf(NOBODY, command);
+export const encodeCommand = (command: Command): Uint8Array =>
+  encodeCommandWithAccount(NO_ACCOUNT, command);
 
 const writeAccount = (account: AccountId): ByteWriter =>
   writer.list(WITH_ACCOUNT_FIELDS).integer(WITH_ACCOUNT_VERSION).integer(account);
 
 /** Returns the account of the command at `start`, or `NO_ACCOUNT`. Throws `MalformedError`. */
-export function accountIn(bytes: Uint8Array, start = 0): AccountId {
+export function decodeAccountId(bytes: Uint8Array, start = 0): AccountId {
   reader.open(bytes, start);
   reader.list();
-  return reader.integer() === WITH_ACCOUNT_VERSION ? accountId(reader.positive()) : NOBODY;
+  return reader.integer() === WITH_ACCOUNT_VERSION ? accountId(reader.positive()) : NO_ACCOUNT;
 }
 
 /**
@@ -180,7 +181,7 @@ export function decodeStored(bytes: Uint8Array, start = 0): StoredCommand {
 
 function readCondition(): BaseCondition {
   if (reader.nil()) return null;
-  return reader.passes(MARK.true) ? "absent" : revision(reader.integer());
+  return reader.consume(MARK.true) ? "absent" : revision(reader.integer());
 }
 
 function writeValue(value: Value): void {

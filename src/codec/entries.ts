@@ -21,7 +21,7 @@ import {
 } from "../model/types";
 import { asInteger, ByteReader } from "./byte-reader";
 import { ByteWriter, RECORD_HEADER_BYTES } from "./byte-writer";
-import { accountIn, decodeCommand, decodeStored, type StoredCommand } from "./commands";
+import { decodeAccountId, decodeCommand, decodeStored, type StoredCommand } from "./commands";
 import { configurationField, readConfiguration } from "./configurations";
 
 const ENTRY_VERSION = 1;
@@ -34,7 +34,7 @@ const BYTES_32 = 0xc6;
 export const COMMAND_OVERHEAD_BYTES = RECORD_HEADER_BYTES + 35;
 
 /** The index, term and time that the leader assigns to a new entry. */
-export interface EntryPlace {
+export interface EntryMetadata {
   readonly index: LogIndex;
   readonly term: Term;
   readonly timeMs: number;
@@ -45,7 +45,7 @@ const writer = new ByteWriter();
 const reader = new ByteReader("log entry");
 
 /** Encodes a draft as the log entry at the given index, term and time. */
-export function encodeEntry(draft: EntryDraft, { index, term, timeMs }: EntryPlace): LogEntry {
+export function encodeEntry(draft: EntryDraft, { index, term, timeMs }: EntryMetadata): LogEntry {
   const start = writer.beginRecord();
   writer
     .list(ENTRY_FIELDS)
@@ -63,16 +63,16 @@ export function encodeEntry(draft: EntryDraft, { index, term, timeMs }: EntryPla
 }
 
 /** Decodes the command of a command entry. Throws `MalformedError`. */
-export const decodeCommandIn = ({ record }: LogEntry): Command =>
+export const decodeEntryCommand = ({ record }: LogEntry): Command =>
   decodeCommand(record, COMMAND_OVERHEAD_BYTES);
 
 /** Decodes an entry's command to its stored form. Throws `MalformedError`. */
-export const openCommandIn = ({ record }: LogEntry): StoredCommand =>
+export const decodeStoredEntryCommand = ({ record }: LogEntry): StoredCommand =>
   decodeStored(record, COMMAND_OVERHEAD_BYTES);
 
 /** Returns the account that issued an entry's command, or `NO_ACCOUNT`. Throws `MalformedError`. */
-export const accountOf = ({ record }: LogEntry): AccountId =>
-  accountIn(record, COMMAND_OVERHEAD_BYTES);
+export const decodeEntryAccount = ({ record }: LogEntry): AccountId =>
+  decodeAccountId(record, COMMAND_OVERHEAD_BYTES);
 
 /** Concatenates the records of consecutive entries. */
 export function joinRecords(entries: readonly LogEntry[]): Uint8Array {
@@ -114,7 +114,7 @@ export function decodeEntryAt(reader: ByteReader, offset: number): LogEntry {
   let configuration: Configuration | null = null;
   if (kind === "configuration") configuration = readConfiguration(reader);
   else if (kind === "noop") reader.nil();
-  else if (reader.passes(BYTES_32)) reader.skip(reader.u32());
+  else if (reader.consume(BYTES_32)) reader.skip(reader.u32());
   else reader.fail("the command is missing");
   if (reader.position !== end) reader.fail("the body does not fill its record");
   const record = reader.bytes.subarray(offset, end);

@@ -78,7 +78,7 @@ export const list = <T>(type: FieldType<T>): FieldType<readonly T[]> => ({
   read: (reader) => reader.items(() => type.read(reader), reader.integer()),
 });
 /** A string that is truncated to `lengthMax` when written. */
-export const cutText = (lengthMax: number): FieldType<string> => ({
+export const truncatedText = (lengthMax: number): FieldType<string> => ({
   write: (fields, value) => fields.push(value.slice(0, lengthMax).toWellFormed()),
   read: (reader) => reader.text(lengthMax),
 });

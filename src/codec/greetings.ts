@@ -13,7 +13,6 @@ import type { Field } from "./byte-writer";
 import {
   appended,
   boolean,
-  cutText,
   type FieldType,
   integer,
   object,
@@ -21,6 +20,7 @@ import {
   packFields,
   positive,
   text,
+  truncatedText,
   unpackFields,
   word,
 } from "./field-types";
@@ -61,7 +61,7 @@ const REFUSAL_CODES: readonly RefusalCode[] = [
 ];
 const refusalType = object<Refusal>({
   code: word(REFUSAL_CODES),
-  detail: cutText(REFUSAL_DETAIL_MAX),
+  detail: truncatedText(REFUSAL_DETAIL_MAX),
 });
 
 function encode<T>(type: FieldType<T>, value: T): Uint8Array {

@@ -15,12 +15,12 @@ import type {
   InstallSnapshot,
   InstallSnapshotReply,
   NodeReport,
-  PeerAnswer,
   PeerMessage,
   PeerRequest,
+  PeerResponse,
   RaftMessage,
   SnapshotProgress,
-  StateMark,
+  StateCheckpoint,
 } from "../model/messages";
 import {
   type AccountId,
@@ -41,7 +41,6 @@ import {
   boolean,
   bytes,
   checked,
-  cutText,
   FIELDS_VERSION,
   type FieldType,
   integer,
@@ -55,6 +54,7 @@ import {
   orNull,
   positive,
   text,
+  truncatedText,
   word,
 } from "./field-types";
 import { GREETING_TEXT_MAX } from "./greetings";
@@ -207,7 +207,7 @@ const outcome: FieldType<Outcome> = {
 };
 /** Omits the facts that never occur in a leader's response to another node. */
 const facts = object<Omit<RequestErrorFacts, "compactedRevision" | "holder" | "token">>({
-  detail: cutText(FAILURE_DETAIL_MAX),
+  detail: truncatedText(FAILURE_DETAIL_MAX),
   outcome,
   retryable: boolean,
   currentRevision: optional(revision),
@@ -217,9 +217,9 @@ const facts = object<Omit<RequestErrorFacts, "compactedRevision" | "holder" | "t
   retryAfterSeconds: optional(integer()),
 });
 
-const stateMark = object<StateMark>({ index, hash: text(ID_MAX) });
+const stateMark = object<StateCheckpoint>({ index, hash: text(ID_MAX) });
 
-const responses = new MessageTypes<PeerAnswer>({
+const responses = new MessageTypes<PeerResponse>({
   proposed: [48, object({ result: commandResult })],
   readIndex: [49, object({ index })],
   report: [50, object({ report })],
@@ -240,7 +240,7 @@ export const KIND_MAX = 63;
 export const kindOf = (bytes: Uint8Array): number => (bytes[KIND_OFFSET] ?? 0) & KIND_MAX;
 
 /** Whether a kind belongs to a Raft message. */
-export const isOfRaft = (kind: number): boolean => kind > 0 && kind < requests.kinds.propose;
+export const isRaftKind = (kind: number): boolean => kind > 0 && kind < requests.kinds.propose;
 
 /** Named groups of kinds: one for each Raft message, one for requests and one for responses. */
 export const kindNames: readonly (readonly [name: string, kinds: readonly number[]])[] = [
@@ -285,7 +285,7 @@ export function decodePeerMessage(bytes: Uint8Array): PeerMessage {
 }
 
 function readMessage(kind: number): PeerMessage {
-  if (isOfRaft(kind)) {
+  if (isRaftKind(kind)) {
     const hasRoom = reader.boolean();
     return { kind: "raft", hasRoom, message: raft.read(reader, kind) };
   }

@@ -76,7 +76,7 @@ const STATUS_BY_CODE: Partial<Record<RequestError["code"], number>> = {
  * Translates an error for an etcd client. A write with an unknown outcome must be reported as a
  * timeout, because clients may retry after any other error.
  */
-export function etcdErrorOf({ code, facts }: RequestError): GrpcError {
+export function toEtcdError({ code, facts }: RequestError): GrpcError {
   if (code === "internal") return new GrpcError(STATUS.INTERNAL, "internal error");
   if (facts.outcome === "unknown") return etcdError("timeout");
   const name = ETCD_ERROR_BY_CODE[code];

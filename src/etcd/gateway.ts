@@ -11,10 +11,10 @@ import { challengeFor } from "../service/auth/challenge";
 import type { Service } from "../service/service";
 import type { Calls } from "./calls";
 import { etcdError } from "./errors";
-import { answerProbe, metricsResponse } from "./probes";
+import { handleProbe, metricsResponse } from "./probes";
 import { fromJson, type JsonObject, toJson } from "./protocol/json";
 import { METHODS, type MethodPath } from "./protocol/methods";
-import { admit, credentialsIn, isOpenCall, statusOf } from "./service";
+import { admit, isPublicMethod, readCallCredentials, toGrpcStatus } from "./service";
 
 /** Source: `runtime/errors.go` of grpc-gateway. */
 const HTTP_STATUS: Readonly<Record<number, number>> = {
@@ -55,7 +55,7 @@ export class Gateway {
     private readonly residentBytes: () => number | null = () => null,
   ) {}
 
-  async answer(request: Request): Promise<Response> {
+  async handle(request: Request): Promise<Response> {
     const response = await this.#route(request);
     if (response.status === 401) {
       response.headers.set("WWW-Authenticate", challengeFor(request.headers));
@@ -88,8 +88,8 @@ export class Gateway {
 
   /** Health probes need no account. `/metrics` needs one, as it does in the REST API. */
   async #probe(url: URL, { headers }: Request): Promise<Response | null> {
-    if (url.pathname !== "/metrics") return answerProbe(this.service.node, url);
-    const credentials = credentialsIn({ metadata: new Map(headers), certificateName: null });
+    if (url.pathname !== "/metrics") return handleProbe(this.service.node, url);
+    const credentials = readCallCredentials({ metadata: new Map(headers), certificateName: null });
     await this.service.call(credentials, { kind: "inspect" }, { timeoutMs: TIMEOUT_MS_DEFAULT });
     return metricsResponse(this.service, this.residentBytes());
   }
@@ -108,7 +108,7 @@ export class Gateway {
       abort: ({ code, message }) => client.abort(new GrpcError(code, message)),
       whenSent: (callback) => void onSent.push(callback),
     };
-    const bytesMax = isOpenCall(path) ? SMALL_BODY_BYTES_MAX : GATEWAY_BODY_BYTES_MAX;
+    const bytesMax = isPublicMethod(path) ? SMALL_BODY_BYTES_MAX : GATEWAY_BODY_BYTES_MAX;
     if (Number(request.headers.get("content-length")) > bytesMax) throw etcdError("tooLarge");
     await admit(this.service, path, context);
     const message = fromJson(method.request, await readBody(request, bytesMax));
@@ -168,7 +168,7 @@ export class Gateway {
   #toGrpcError(error: unknown): GrpcError {
     return error instanceof MalformedMessage
       ? new GrpcError(STATUS.INVALID_ARGUMENT, error.message)
-      : statusOf(this.service, error);
+      : toGrpcStatus(this.service, error);
   }
 }
 

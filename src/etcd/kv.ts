@@ -6,10 +6,10 @@ import type { Txn } from "../model/txn";
 import { summarize } from "../model/txn-summary";
 import type { Call, Handlers } from "./calls";
 import { etcdError, withErrors } from "./errors";
-import { fromEtcd, leaseOf, NO_KEYS, spanOf, valueFrom } from "./mapping";
+import { fromEtcd, fromEtcdLease, NO_KEYS, toKeySpan, valueFrom } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
-import { assertRange, readingOf, selected } from "./range";
-import { assertPut, responsesOf, txnOf } from "./txn";
+import { assertRange, rangeReadOptions, toRangeResponse } from "./range";
+import { assertPut, fromEtcdTxn, toEtcdResponses } from "./txn";
 
 export const keyHandlers = {
   "/etcdserverpb.KV/Range": range,
@@ -37,8 +37,8 @@ async function range(
   call: Call,
 ): Promise<Draft<"RangeResponse">> {
   assertRange(request);
-  const { end, key } = spanOf(request.key, request.range_end);
-  const { keysOnly, limit } = readingOf(request);
+  const { end, key } = toKeySpan(request.key, request.range_end);
+  const { keysOnly, limit } = rangeReadOptions(request);
   const revision = request.revision > 0 ? fromEtcd(request.revision) : null;
   const consistency = request.serializable ? "stale" : "linearizable";
   const found = await withErrors(
@@ -48,7 +48,7 @@ async function range(
   call.holdUntilSent(found.release);
   // As in etcd, the header of a historical read has the current revision.
   const header = call.headers.at(revision === null ? found.revision : undefined);
-  return { header, ...selected(request, found) };
+  return { header, ...toRangeResponse(request, found) };
 }
 
 async function put(request: Message<"PutRequest">, call: Call): Promise<Draft<"PutResponse">> {
@@ -58,7 +58,7 @@ async function put(request: Message<"PutRequest">, call: Call): Promise<Draft<"P
     const { header, responses } = await transactOne({ request_put: request }, call);
     return { header, prev_kv: responses?.[0]?.response_put?.prev_kv };
   }
-  const txn = setTxn(keyOfBytes(key), valueFrom(value), undefined, leaseOf(lease));
+  const txn = setTxn(keyOfBytes(key), valueFrom(value), undefined, fromEtcdLease(lease));
   const { revision } = await commit(txn, value.length, call);
   return { header: call.headers.at(revision) };
 }
@@ -79,7 +79,7 @@ async function deleteRange(
 }
 
 async function transact(request: Message<"TxnRequest">, call: Call): Promise<Draft<"TxnResponse">> {
-  const txn = txnOf(request);
+  const txn = fromEtcdTxn(request);
   const { bytes, readsHistory } = summarize(txn);
   const { release, results, revision, succeeded } = await withErrors(
     commit(txn, bytes, call),
@@ -88,7 +88,11 @@ async function transact(request: Message<"TxnRequest">, call: Call): Promise<Dra
   call.holdUntilSent(release);
   // The transaction was applied, but its results are no longer available.
   if (results === null) throw etcdError("timeout");
-  const responses = responsesOf(succeeded ? request.success : request.failure, results, revision);
+  const responses = toEtcdResponses(
+    succeeded ? request.success : request.failure,
+    results,
+    revision,
+  );
   return { header: call.headers.at(revision), succeeded, responses };
 }
 

@@ -4,7 +4,7 @@ import { LEASE_TTL_MS_MAX, LIST_ITEMS_MAX } from "../model/limits";
 import { NO_LEASE } from "../model/types";
 import type { Call, Handlers } from "./calls";
 import { etcdError, nullIfMissing, withErrors } from "./errors";
-import { bytesOf, idOfLease, leaseOf } from "./mapping";
+import { fromEtcdLease, keyToBytes, toEtcdLease } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
 
 export const leaseHandlers = {
@@ -28,18 +28,18 @@ async function grant(
   if (ttlMs > LEASE_TTL_MS_MAX) throw etcdError("leaseTtlTooLarge");
   // With an idempotency key, the node can retry the grant after losing its leader.
   const idempotencyKey = call.service.uniqueId();
-  const command = { op: "grant", idempotencyKey, lease: leaseOf(ID), ttlMs } as const;
+  const command = { op: "grant", idempotencyKey, lease: fromEtcdLease(ID), ttlMs } as const;
   const granted = await withErrors(call.send({ kind: "grant", command }), {
     precondition_failed: "leaseExists",
   });
-  return { header: call.headers.at(), ID: idOfLease(granted.id), TTL: toSeconds(granted.ttlMs) };
+  return { header: call.headers.at(), ID: toEtcdLease(granted.id), TTL: toSeconds(granted.ttlMs) };
 }
 
 async function revoke(
   { ID }: Message<"LeaseRevokeRequest">,
   call: Call,
 ): Promise<Draft<"LeaseRevokeResponse">> {
-  const leases = [leaseOf(ID)];
+  const leases = [fromEtcdLease(ID)];
   const command = { op: "revoke", idempotencyKey: null, leases, isExpiry: false } as const;
   const { revision } = await call.send({ kind: "revoke", command });
   // This node may not have applied it yet.
@@ -80,7 +80,7 @@ async function* keepAlive(
 async function renew(ID: bigint, call: Call): Promise<Draft<"LeaseKeepAliveResponse">> {
   // The header is taken first, so that its revision cannot be later than the lease's expiry.
   const header = call.headers.at();
-  const command = { op: "renew", idempotencyKey: null, leases: [leaseOf(ID)] } as const;
+  const command = { op: "renew", idempotencyKey: null, leases: [fromEtcdLease(ID)] } as const;
   const [renewed] = await call.send({ kind: "renew", command, isUrgent: false });
   return { header, ID, TTL: toSeconds(renewed?.ttlMs ?? 0) };
 }
@@ -91,7 +91,7 @@ async function timeToLive(
 ): Promise<Draft<"LeaseTimeToLiveResponse">> {
   const keysMax = keys ? Number.POSITIVE_INFINITY : 0;
   const lease = await nullIfMissing(
-    call.send({ kind: "lease", lease: leaseOf(ID), keysMax, consistency: "linearizable" }),
+    call.send({ kind: "lease", lease: fromEtcdLease(ID), keysMax, consistency: "linearizable" }),
   );
   if (lease === null) return { header: call.headers.at(), ID, TTL: -1 };
   return {
@@ -99,7 +99,7 @@ async function timeToLive(
     ID,
     TTL: toSeconds(lease.expiresInMs),
     grantedTTL: toSeconds(lease.ttlMs),
-    keys: lease.keys.map(bytesOf),
+    keys: lease.keys.map(keyToBytes),
   };
 }
 
@@ -109,7 +109,7 @@ async function list(call: Call): Promise<Draft<"LeaseLeasesResponse">> {
   for (let more = true; more; ) {
     const limit = LIST_ITEMS_MAX;
     const page = await call.send({ kind: "leases", after, limit, consistency: "linearizable" });
-    leases.push(...page.leases.map(({ id }) => ({ ID: idOfLease(id) })));
+    leases.push(...page.leases.map(({ id }) => ({ ID: toEtcdLease(id) })));
     after = page.leases.at(-1)?.id ?? after;
     more = page.more;
   }

@@ -13,13 +13,13 @@ import type { Watch } from "../model/watch";
 import type { Call, Handlers } from "./calls";
 import { type EtcdErrorName, etcdError, nullIfMissing } from "./errors";
 import {
-  bytesOf,
   bytesOfValue,
   fromEtcd,
-  idOfLease,
-  keyValueOf,
-  leaseOf,
+  fromEtcdLease,
+  keyToBytes,
   toEtcd,
+  toEtcdKeyValue,
+  toEtcdLease,
   valueFrom,
 } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
@@ -51,7 +51,7 @@ async function lock(
   call: Call,
 ): Promise<Draft<"LockResponse">> {
   const { key, token } = await acquire(keyOfBytes(name), lease, NO_VALUE, call);
-  return { header: headerAtLeast(token, call), key: bytesOf(key) };
+  return { header: headerAtLeast(token, call), key: keyToBytes(key) };
 }
 
 async function unlock(
@@ -84,9 +84,9 @@ async function campaign(
     header,
     leader: {
       name: request.name,
-      key: bytesOf(key),
+      key: keyToBytes(key),
       rev: toEtcd(token),
-      lease: idOfLease(lease.id),
+      lease: toEtcdLease(lease.id),
     },
   };
 }
@@ -108,7 +108,7 @@ async function currentLeader(
 ): Promise<Draft<"LeaderResponse">> {
   const [leader] = await call.send({ kind: "lockQueue", name: keyOfBytes(name) });
   if (leader === undefined) throw new GrpcError(STATUS.UNKNOWN, "election: no leader");
-  return { header: call.headers.at(), kv: keyValueOf(leader) };
+  return { header: call.headers.at(), kv: toEtcdKeyValue(leader) };
 }
 
 async function* observe(
@@ -135,7 +135,7 @@ const acquire = (name: Key, lease: bigint, value: Value, call: Call): Promise<He
   call.send({
     kind: "lock",
     name,
-    lease: lease === 0n ? { ttlMs: DEFAULT_TTL_MS } : { id: leaseOf(lease) },
+    lease: lease === 0n ? { ttlMs: DEFAULT_TTL_MS } : { id: fromEtcdLease(lease) },
     value,
     waitMs: Number.POSITIVE_INFINITY,
     idempotencyKey: null,
@@ -161,7 +161,7 @@ async function* watchLeaders(name: Key, call: Call): AsyncGenerator<Draft<"Leade
   try {
     for await (const leader of leaders) {
       if (leader instanceof GrpcError) throw leader;
-      yield { header: headerAtLeast(leader.modRevision, call), kv: keyValueOf(leader) };
+      yield { header: headerAtLeast(leader.modRevision, call), kv: toEtcdKeyValue(leader) };
     }
   } finally {
     watch.cancel();

@@ -2,7 +2,7 @@
 import { utf8Bytes } from "../base/bytes";
 import { crc32 } from "../base/crc32";
 import { nodeId } from "../model/types";
-import type { NodeFacts } from "../service/service";
+import type { PublicNodeState } from "../service/service";
 import type { Call, Handlers } from "./calls";
 import { LOCAL_VIEW } from "./cluster";
 import { etcdError, withErrors } from "./errors";
@@ -16,7 +16,7 @@ import type { Draft } from "./protocol/messages";
 export const ETCD_VERSION = { server: "3.5.36", cluster: "3.5.0" } as const;
 
 /** Returns the equivalent of etcd's database size, which includes the history. */
-export function databaseBytesOf(node: NodeFacts): number {
+export function databaseBytes(node: PublicNodeState): number {
   const { historyBytes, liveBytes } = node.status.holdings();
   return liveBytes + historyBytes;
 }
@@ -70,7 +70,7 @@ async function status(call: Call): Promise<Draft<"StatusResponse">> {
   const { id, leaderId, term } = node.status.vitals();
   const { nodes } = await call.send({ kind: "clusterStatus" }, LOCAL_VIEW);
   const own = nodes.find((one) => one.id === id);
-  const dbSize = databaseBytesOf(node);
+  const dbSize = databaseBytes(node);
   return {
     header: call.headers.at(),
     version: ETCD_VERSION.server,

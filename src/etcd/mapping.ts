@@ -12,7 +12,7 @@ import {
   revision,
   type Value,
 } from "../model/types";
-import type { NodeFacts } from "../service/service";
+import type { PublicNodeState } from "../service/service";
 import type { Draft } from "./protocol/messages";
 
 /** An empty store is at revision 1 for etcd, and at 0 here. */
@@ -22,7 +22,7 @@ export const fromEtcd = (at: number): Revision =>
   revision(Math.min(at - 1, Number.MAX_SAFE_INTEGER));
 
 /** An empty `rangeEnd` selects one key. A single zero byte selects all keys from `key` on. */
-export function spanOf(key: Uint8Array, rangeEnd: Uint8Array): KeySpan {
+export function toKeySpan(key: Uint8Array, rangeEnd: Uint8Array): KeySpan {
   const isOpen = rangeEnd.length === 1 && rangeEnd[0] === 0;
   const end = isOpen ? ("" as Key) : keyOfBytes(rangeEnd);
   return { key: keyOfBytes(key), end: rangeEnd.length === 0 ? null : end };
@@ -31,7 +31,7 @@ export function spanOf(key: Uint8Array, rangeEnd: Uint8Array): KeySpan {
 /** An empty range. */
 export const NO_KEYS: KeySpan = { key: "\0" as Key, end: "\0" as Key };
 
-export const bytesOf = (key: Key): Uint8Array => latin1Bytes(key);
+export const keyToBytes = (key: Key): Uint8Array => latin1Bytes(key);
 
 /** Stores valid UTF-8 as text, so that REST clients can read it, and anything else as bytes. */
 export function valueFrom(bytes: Uint8Array): Value {
@@ -46,27 +46,27 @@ export function bytesOfValue(value: Value): Uint8Array {
   return utf8Bytes(value.kind === "text" ? value.text : value.json);
 }
 
-export const keyValueOf = (item: KeyValue): Draft<"KeyValue"> => ({
-  key: bytesOf(item.key),
+export const toEtcdKeyValue = (item: KeyValue): Draft<"KeyValue"> => ({
+  key: keyToBytes(item.key),
   create_revision: toEtcd(item.createRevision),
   mod_revision: toEtcd(item.modRevision),
   version: item.version,
   value: bytesOfValue(item.value),
-  lease: idOfLease(item.lease ?? NO_LEASE),
+  lease: toEtcdLease(item.lease ?? NO_LEASE),
 });
 
 /** Lease IDs are signed in etcd and unsigned in Balsa. */
-export const leaseOf = (id: bigint): LeaseId => leaseId(BigInt.asUintN(64, id));
-export const idOfLease = (lease: LeaseId): bigint => BigInt.asIntN(64, BigInt(lease));
+export const fromEtcdLease = (id: bigint): LeaseId => leaseId(BigInt.asUintN(64, id));
+export const toEtcdLease = (lease: LeaseId): bigint => BigInt.asIntN(64, BigInt(lease));
 
 /** Builds the `ResponseHeader` of every response. */
 export class Headers {
-  readonly #node: NodeFacts;
+  readonly #node: PublicNodeState;
   /** Caches the numeric cluster ID. The ID changes once, after a restore. */
   #cluster = { id: "", number: 0n };
   readonly #memberId: bigint;
 
-  constructor(node: NodeFacts) {
+  constructor(node: PublicNodeState) {
     this.#node = node;
     this.#memberId = BigInt(node.status.vitals().id);
   }

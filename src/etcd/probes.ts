@@ -3,10 +3,10 @@
 import { GrpcError, STATUS } from "../grpc/calls";
 import { gauge, type Metric } from "../model/metric";
 import { renderMetric } from "../observe/metric-text";
-import type { NodeFacts, Service } from "../service/service";
+import type { PublicNodeState, Service } from "../service/service";
 import { sleep } from "../service/sleep";
 import type { Handlers } from "./calls";
-import { databaseBytesOf, ETCD_VERSION } from "./maintenance";
+import { databaseBytes, ETCD_VERSION } from "./maintenance";
 
 /** How often a health watch checks for a change. */
 const HEALTH_POLL_MS = 250;
@@ -37,7 +37,7 @@ export const healthHandlers = {
 } satisfies Handlers;
 
 function servingStatus(
-  node: NodeFacts,
+  node: PublicNodeState,
   name: string,
 ): "SERVING" | "NOT_SERVING" | "SERVICE_UNKNOWN" {
   if (name === "") return node.status.isCaughtUp ? "SERVING" : "NOT_SERVING";
@@ -45,8 +45,8 @@ function servingStatus(
 }
 
 /** Responds to a probe. Returns null if the path is not a probe. */
-export function answerProbe(
-  node: NodeFacts,
+export function handleProbe(
+  node: PublicNodeState,
   { pathname, searchParams }: Pick<URL, "pathname" | "searchParams">,
 ): Response | null {
   switch (pathname) {
@@ -60,7 +60,7 @@ export function answerProbe(
     case "/livez":
       return new Response("ok\n");
     case "/readyz": {
-      const reason = node.status.unreadiness();
+      const reason = node.status.notReadyReason();
       return reason === null ? new Response("ok\n") : new Response(`${reason}\n`, UNAVAILABLE);
     }
     default:
@@ -71,10 +71,10 @@ export function answerProbe(
 const UNAVAILABLE = { status: 503 } as const;
 
 /** `serializable=true` skips the check for a leader, and `exclude=NOSPACE` the disk check. */
-function health(node: NodeFacts, query: URLSearchParams): Response {
+function health(node: PublicNodeState, query: URLSearchParams): Response {
   const isFull =
     !node.status.holdings().hasDiskRoom && !query.getAll("exclude").includes("NOSPACE");
-  const unreadiness = query.get("serializable") === "true" ? null : node.status.unreadiness();
+  const unreadiness = query.get("serializable") === "true" ? null : node.status.notReadyReason();
   const hasNoLeader = unreadiness !== null && node.status.vitals().leaderId === null;
   const reason = isFull ? "ALARM NOSPACE" : hasNoLeader ? "RAFT NO LEADER" : (unreadiness ?? "");
   const body = { health: String(reason === ""), reason };
@@ -104,13 +104,13 @@ export function metricsResponse({ node, requests }: Service, residentBytes: numb
 }
 
 /** Returns the node's metrics, plus those that etcd dashboards and alerts expect. */
-function collectMetrics(node: NodeFacts): readonly Metric[] {
+function collectMetrics(node: PublicNodeState): readonly Metric[] {
   const own = node.status.metrics();
   const renamed = own.flatMap((metric) => {
     const name = ETCD_NAMES[metric.name];
     return name === undefined ? [] : [{ ...metric, name }];
   });
-  const bytes = databaseBytesOf(node);
+  const bytes = databaseBytes(node);
   return [
     ...own,
     ...renamed,

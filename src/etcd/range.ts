@@ -4,13 +4,13 @@ import { compareBytes } from "../base/bytes";
 import { UNRECOGNIZED } from "../grpc/schema";
 import type { KeyValue } from "../model/types";
 import { etcdError } from "./errors";
-import { bytesOfValue, keyValueOf, toEtcd } from "./mapping";
+import { bytesOfValue, toEtcd, toEtcdKeyValue } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
 
 type Request = Message<"RangeRequest">;
 
 /** Options for reading from the store. A request that filters or sorts reads the whole range. */
-export interface Reading {
+export interface RangeReadOptions {
   /** The maximum number of items to read. */
   readonly limit: number;
   readonly keysOnly: boolean;
@@ -22,7 +22,7 @@ export function assertRange({ key, sort_order, sort_target }: Request): void {
   if (sort_order === UNRECOGNIZED || sort_target === UNRECOGNIZED) throw etcdError("invalidSort");
 }
 
-export function readingOf(request: Request): Reading {
+export function rangeReadOptions(request: Request): RangeReadOptions {
   const { count_only, keys_only, limit, sort_order, sort_target } = request;
   const isInOrder = sort_target === "KEY" && sort_order !== "DESCEND";
   const isPlain = isInOrder && !hasFilters(request);
@@ -31,7 +31,7 @@ export function readingOf(request: Request): Reading {
 }
 
 /** Filters, sorts and limits the items that were read. `count` is the total in the range. */
-export function selected(
+export function toRangeResponse(
   request: Request,
   { count, items }: { readonly count: number; readonly items: readonly KeyValue[] },
 ): Draft<"RangeResponse"> {
@@ -43,7 +43,7 @@ export function selected(
     hasFilters(request) ? items.filter(revisionFilter(request)) : items,
   );
   const kept = limit > 0 ? matching.slice(0, limit) : matching;
-  const kvs = kept.map(keyValueOf);
+  const kvs = kept.map(toEtcdKeyValue);
   return {
     kvs: keys_only ? kvs.map((kv) => ({ ...kv, value: undefined })) : kvs,
     count,

@@ -7,7 +7,7 @@ import type { Credentials, Service } from "../service/service";
 import { authHandlers } from "./auth";
 import { Call, type Calls, type Handlers } from "./calls";
 import { clusterHandlers } from "./cluster";
-import { etcdError, etcdErrorOf } from "./errors";
+import { etcdError, toEtcdError } from "./errors";
 import { keyHandlers } from "./kv";
 import { leaseHandlers } from "./leases";
 import { lockHandlers } from "./locks";
@@ -44,22 +44,22 @@ export function etcdCalls(service: Service): Calls {
       if (!isOpen && lacksLeader(service, context)) throw etcdError("noLeader");
       try {
         // Authenticate once per call, because the session may expire while a campaign waits.
-        const caller = isOpen ? {} : service.authenticate(credentialsIn(context));
+        const caller = isOpen ? {} : service.authenticate(readCallCredentials(context));
         const credentials = caller instanceof Promise ? await caller : caller;
         return await handler(request, new Call(service, headers, context, credentials));
       } catch (error) {
-        throw statusOf(service, error, context);
+        throw toGrpcStatus(service, error, context);
       }
     };
   const streaming = (handler: StreamHandler, isOpen: boolean): Streaming<unknown, object> =>
     async function* (requests, context) {
       const cleanups = isOpen ? [] : [abortWithoutLeader(service, context)];
       try {
-        const credentials = isOpen ? {} : await service.authenticate(credentialsIn(context));
+        const credentials = isOpen ? {} : await service.authenticate(readCallCredentials(context));
         cleanups.push(abortWhenAuthIsEnabled(service, credentials, context));
         yield* handler(requests, new Call(service, headers, context, credentials));
       } catch (error) {
-        throw statusOf(service, error, context);
+        throw toGrpcStatus(service, error, context);
       } finally {
         for (const cleanup of cleanups) cleanup();
       }
@@ -67,22 +67,22 @@ export function etcdCalls(service: Service): Calls {
   const calls = (Object.keys(HANDLERS) as MethodPath[]).map((path) => [
     path,
     METHODS[path].kind === "unary"
-      ? unary(HANDLERS[path] as UnaryHandler, isOpenCall(path))
-      : streaming(HANDLERS[path] as StreamHandler, isOpenCall(path)),
+      ? unary(HANDLERS[path] as UnaryHandler, isPublicMethod(path))
+      : streaming(HANDLERS[path] as StreamHandler, isPublicMethod(path)),
   ]);
   return Object.fromEntries(calls);
 }
 
 /** Signing in and health checks need no account. Their requests are small and flat. */
-export const isOpenCall = (path: string): boolean =>
+export const isPublicMethod = (path: string): boolean =>
   path.startsWith("/etcdserverpb.Auth/") || path.startsWith("/grpc.health.v1.Health/");
 
 /** Refuses an unknown caller before its request is decoded. */
 export function admit(service: Service, path: string, headers: CallHeaders): ReturnType<Admit> {
-  if (!service.node.access.isEnabled || isOpenCall(path)) return null;
-  const caller = service.authenticate(credentialsIn(headers));
+  if (!service.node.access.isEnabled || isPublicMethod(path)) return null;
+  const caller = service.authenticate(readCallCredentials(headers));
   if (!(caller instanceof Promise)) return null;
-  const admitted = caller.catch((error) => Promise.reject(statusOf(service, error, headers)));
+  const admitted = caller.catch((error) => Promise.reject(toGrpcStatus(service, error, headers)));
   if (!lacksLeader(service, headers)) return admitted;
   // Authentication would wait for a leader, so the client should try another node at once.
   admitted.catch(() => {});
@@ -90,21 +90,21 @@ export function admit(service: Service, path: string, headers: CallHeaders): Ret
 }
 
 /** etcd's clients send a bare token. Others put the name of a scheme before it. */
-export function credentialsIn({ certificateName, metadata }: CallHeaders): Credentials {
+export function readCallCredentials({ certificateName, metadata }: CallHeaders): Credentials {
   const sent = metadata.get("token") ?? metadata.get("authorization");
   return { token: sent?.replace(/^(?:bearer|basic) +/i, ""), certificate: certificateName };
 }
 
 /** The status that the client gets for an error. An unexpected error is logged, not revealed. */
-export function statusOf(service: Service, error: unknown, headers?: CallHeaders): GrpcError {
+export function toGrpcStatus(service: Service, error: unknown, headers?: CallHeaders): GrpcError {
   if (error instanceof GrpcError) return error;
   const hasNoUser =
     error instanceof RequestError &&
     error.code === "unauthenticated" &&
     error.facts.outcome !== "unknown" &&
     headers !== undefined &&
-    !credentialsIn(headers).token;
-  return hasNoUser ? etcdError("noUser") : etcdErrorOf(service.hide(error));
+    !readCallCredentials(headers).token;
+  return hasNoUser ? etcdError("noUser") : toEtcdError(service.toClientError(error));
 }
 
 const requiresLeader = ({ metadata }: CallHeaders): boolean => metadata.get("hasleader") === "true";

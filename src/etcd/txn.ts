@@ -16,12 +16,20 @@ import type {
 import type { Revision } from "../model/types";
 import { assertWrittenOnce } from "../service/validation";
 import { etcdError } from "./errors";
-import { fromEtcd, keyValueOf, leaseOf, NO_KEYS, spanOf, toEtcd, valueFrom } from "./mapping";
+import {
+  fromEtcd,
+  fromEtcdLease,
+  NO_KEYS,
+  toEtcd,
+  toEtcdKeyValue,
+  toKeySpan,
+  valueFrom,
+} from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
-import { assertRange, readingOf, selected } from "./range";
+import { assertRange, rangeReadOptions, toRangeResponse } from "./range";
 
 /** Translates a transaction. Throws etcd's errors for an invalid request. */
-export function txnOf(request: Message<"TxnRequest">): Txn {
+export function fromEtcdTxn(request: Message<"TxnRequest">): Txn {
   const txn = translateTxn(request, TXN_OPERATIONS_MAX);
   try {
     assertWrittenOnce(txn);
@@ -56,14 +64,14 @@ function translateOperation(operation: Message<"RequestOp">, operationsMax: numb
   if (request_delete_range === null) throw etcdError("keyNotFound");
   const { key, prev_kv: wantsPrevious, range_end } = request_delete_range;
   if (key.length === 0) throw etcdError("emptyKey");
-  return { op: "delete", ...spanOf(key, range_end), wantsPrevious };
+  return { op: "delete", ...toKeySpan(key, range_end), wantsPrevious };
 }
 
 function translateRange(request: Message<"RangeRequest">): RangeOperation {
   assertRange(request);
-  const { limit, keysOnly } = readingOf(request);
+  const { limit, keysOnly } = rangeReadOptions(request);
   // etcd's revision 1 is the empty store.
-  const span = request.revision === 1 ? NO_KEYS : spanOf(request.key, request.range_end);
+  const span = request.revision === 1 ? NO_KEYS : toKeySpan(request.key, request.range_end);
   const options = {
     limit: Number.isSafeInteger(limit) ? limit : 0,
     keysOnly,
@@ -87,7 +95,7 @@ function translatePut(request: Message<"PutRequest">): PutOperation {
     op: "put",
     key: keyOfBytes(request.key),
     value: ignore_value ? null : valueFrom(value),
-    lease: ignore_lease ? null : leaseOf(request.lease),
+    lease: ignore_lease ? null : fromEtcdLease(request.lease),
     wantsPrevious,
   };
 }
@@ -104,7 +112,7 @@ function translateCompare(compare: Message<"Compare">): Compare {
   const relation = RELATIONS[compare.result];
   if (compare.key.length === 0) throw etcdError("emptyKey");
   if (relation === null) throw etcdError("keyNotFound");
-  const span = spanOf(compare.key, compare.range_end);
+  const span = toKeySpan(compare.key, compare.range_end);
   switch (compare.target) {
     case "VALUE":
       return { ...span, target: "value", relation, operand: compare.value };
@@ -115,7 +123,7 @@ function translateCompare(compare: Message<"Compare">): Compare {
     case "MOD":
       return { ...span, ...revisionCompare("mod", relation, compare.mod_revision) };
     case "LEASE":
-      return { ...span, target: "lease", relation, operand: leaseOf(compare.lease) };
+      return { ...span, target: "lease", relation, operand: fromEtcdLease(compare.lease) };
     case UNRECOGNIZED:
       throw etcdError("keyNotFound");
   }
@@ -147,7 +155,7 @@ function revisionCompare(target: "create" | "mod", relation: Relation, at: numbe
 }
 
 /** Translates the results of the branch that ran. `at` is the revision after the transaction. */
-export function responsesOf(
+export function toEtcdResponses(
   requests: readonly Message<"RequestOp">[],
   results: readonly OperationResult[],
   at: Revision,
@@ -168,13 +176,15 @@ export function responsesOf(
     switch (result.op) {
       case "range": {
         const read = request?.request_range;
-        return { response_range: { header: currentHeader, ...(read && selected(read, result)) } };
+        return {
+          response_range: { header: currentHeader, ...(read && toRangeResponse(read, result)) },
+        };
       }
       case "put":
         return {
           response_put: {
             header: currentHeader,
-            prev_kv: result.previous && keyValueOf(result.previous),
+            prev_kv: result.previous && toEtcdKeyValue(result.previous),
           },
         };
       case "delete": {
@@ -183,7 +193,7 @@ export function responsesOf(
           response_delete_range: {
             header: currentHeader,
             deleted,
-            prev_kvs: previous.map(keyValueOf),
+            prev_kvs: previous.map(toEtcdKeyValue),
           },
         };
       }

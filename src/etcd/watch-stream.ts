@@ -5,14 +5,14 @@
 
 import { type Deferred, deferred } from "../base/deferred";
 import { forbidden, RequestError } from "../model/errors";
-import { isNowhere, type KeySpan } from "../model/txn";
+import { isEmptySpan, type KeySpan } from "../model/txn";
 import { type Revision, revision } from "../model/types";
 import type { WatchMessage } from "../model/watch";
 import type { Call } from "./calls";
-import { etcdError, etcdErrorOf } from "./errors";
+import { etcdError, toEtcdError } from "./errors";
 import { fromEtcd, type Headers, toEtcd } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
-import { nextOf, valueBytes, WatchedKeys, watchedSpan } from "./watched-keys";
+import { revisionAfter, valueBytes, WatchedKeys, watchedSpan } from "./watched-keys";
 
 type WatchResponse = Draft<"WatchResponse">;
 
@@ -21,7 +21,7 @@ const QUEUE_MAX = 64;
 /** Watches also pause at this many bytes of values, because a client may have many streams. */
 const QUEUE_BYTES_MAX = 65_536;
 /** The stream stops reading requests at this many queued responses, because each adds one. */
-export const UNREAD_ANSWERS_MAX = 10_000;
+export const UNREAD_RESPONSES_MAX = 10_000;
 /** How long a watch on a future revision waits for a leader before it retries. */
 const START_TIMEOUT_MS = 5_000;
 const RETRY_MS = 1_000;
@@ -110,7 +110,7 @@ export class WatchStream {
         if (create_request !== null) await this.#create(create_request);
         else if (cancel_request !== null) this.#cancel(cancel_request.watch_id);
         else if (progress_request !== null) this.#requestProgress();
-        if (this.#queue.length < UNREAD_ANSWERS_MAX) continue;
+        if (this.#queue.length < UNREAD_RESPONSES_MAX) continue;
         this.#emptied = deferred();
         await this.#emptied.promise;
       }
@@ -133,7 +133,7 @@ export class WatchStream {
     const current = this.#headers.revision;
     const { start_revision: start } = request;
     // etcd's revision 1 is the empty store, so changes start at 2.
-    const from = start > 0 ? fromEtcd(Math.max(2, start)) : nextOf(current);
+    const from = start > 0 ? fromEtcd(Math.max(2, start)) : revisionAfter(current);
     const watched = new WatchedKeys(id, request, from);
     this.#watches.set(id, watched);
     // After a disconnect, a client resumes after the revision in this header. It must therefore not
@@ -149,7 +149,7 @@ export class WatchStream {
     if (request.watch_id !== 0 && this.#watches.has(request.watch_id)) {
       return "mvcc: duplicate watch ID provided on the WatchStream";
     }
-    return isNowhere(watchedSpan(request)) ? "mvcc: watcher range is empty" : null;
+    return isEmptySpan(watchedSpan(request)) ? "mvcc: watcher range is empty" : null;
   }
 
   /**
@@ -164,9 +164,9 @@ export class WatchStream {
       await service.authorize(credentials, { kind: "watch", ...request }, this.#startOptions);
       return null;
     } catch (error) {
-      const failure = service.hide(error);
+      const failure = service.toClientError(error);
       const isDenied = failure.code === "forbidden" || failure.code === "unauthenticated";
-      return isDenied ? etcdErrorOf(failure).message : null;
+      return isDenied ? toEtcdError(failure).message : null;
     }
   }
 
@@ -194,7 +194,7 @@ export class WatchStream {
       );
       watched.watch = watch;
       if (!isActive()) watch.cancel();
-      else if (this.#awaitingProgress.has(watched)) watch.tellProgress();
+      else if (this.#awaitingProgress.has(watched)) watch.requestProgress();
     } catch (error) {
       if (!isActive()) return;
       if (error instanceof RequestError && error.code !== "internal")
@@ -216,7 +216,7 @@ export class WatchStream {
       this.#fail(etcdError("stopped"));
     } else {
       this.#remove(watched);
-      const { message } = etcdErrorOf(error);
+      const { message } = toEtcdError(error);
       this.#send({ watch_id: watched.id, canceled: true, cancel_reason: message });
     }
   }
@@ -280,12 +280,12 @@ export class WatchStream {
   #requestProgress(): void {
     for (const watched of this.#watches.values()) {
       this.#awaitingProgress.add(watched);
-      watched.watch?.tellProgress();
+      watched.watch?.requestProgress();
     }
   }
 
   #onProgress(watched: WatchedKeys, at: Revision): void {
-    watched.next = nextOf(at);
+    watched.next = revisionAfter(at);
     if (this.#awaitingProgress.delete(watched)) this.#sendProgress();
     else if (watched.request.progress_notify && watched.hasCaughtUp) {
       this.#send({ watch_id: watched.id }, at);

@@ -2,7 +2,7 @@
 import type { KeySpan } from "../model/txn";
 import { type Key, type Revision, revision } from "../model/types";
 import type { Watch, WatchedChange, WatchMessage } from "../model/watch";
-import { bytesOf, keyValueOf, spanOf, toEtcd } from "./mapping";
+import { keyToBytes, toEtcd, toEtcdKeyValue, toKeySpan } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
 
 export type ChangesMessage = Extract<WatchMessage, { kind: "changes" }>;
@@ -13,7 +13,7 @@ const ZERO = new Uint8Array(1);
 
 /** An empty key means the smallest possible key. */
 export const watchedSpan = ({ key, range_end }: Message<"WatchCreateRequest">): KeySpan =>
-  spanOf(key.length === 0 ? ZERO : key, range_end);
+  toKeySpan(key.length === 0 ? ZERO : key, range_end);
 
 export class WatchedKeys {
   readonly span: KeySpan;
@@ -53,7 +53,7 @@ export class WatchedKeys {
       if (this.#toSkip > 0) this.#toSkip--;
       else this.#events.push(toEvent(change, at));
     }
-    if (!more) this.next = nextOf(at);
+    if (!more) this.next = revisionAfter(at);
     if (more && !fragment) return null;
     if (this.#events.length === 0 && (more || !this.#isWithinFragments)) return null;
     this.#isWithinFragments = more;
@@ -72,12 +72,12 @@ export class WatchedKeys {
 
 const toEvent = ({ item, key, previous }: WatchedChange, at: Revision): Event => ({
   type: item === null ? "DELETE" : "PUT",
-  kv: item === null ? tombstone(key, at) : keyValueOf(item),
-  prev_kv: previous && keyValueOf(previous),
+  kv: item === null ? tombstone(key, at) : toEtcdKeyValue(item),
+  prev_kv: previous && toEtcdKeyValue(previous),
 });
 
 const tombstone = (key: Key, at: Revision): Draft<"KeyValue"> => ({
-  key: bytesOf(key),
+  key: keyToBytes(key),
   mod_revision: toEtcd(at),
 });
 
@@ -88,4 +88,4 @@ export const valueBytes = ({ events = [] }: WatchResponse): number =>
   }, 0);
 
 /** The revision after `at`. */
-export const nextOf = (at: Revision): Revision => revision(at + 1);
+export const revisionAfter = (at: Revision): Revision => revision(at + 1);

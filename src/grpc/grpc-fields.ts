@@ -16,7 +16,7 @@ const UNITS_MS: Readonly<Record<string, number>> = {
 };
 
 /** Parses a `grpc-timeout` header to milliseconds. Returns null if it is invalid. */
-export function timeoutOf(text: string): number | null {
+export function parseGrpcTimeout(text: string): number | null {
   const unit = UNITS_MS[text.slice(-1)];
   if (unit === undefined || !/^\d{1,8}.$/.test(text)) return null;
   return Math.min(TIMER_MS_MAX, Number(text.slice(0, -1)) * unit);
@@ -43,7 +43,7 @@ const statusFields = ({ code, message }: Status): readonly HeaderField[] => [
 export const SUCCESS: Status = { code: STATUS.OK, message: "" };
 
 /** The header block that precedes the first message of a response. */
-export const ANSWER: Uint8Array = encodeHeaders(RESPONSE_FIELDS);
+export const RESPONSE_HEADERS: Uint8Array = encodeHeaders(RESPONSE_FIELDS);
 
 const successTrailers = encodeHeaders(statusFields(SUCCESS));
 /** Encodes the trailers that follow the last message of a response. */

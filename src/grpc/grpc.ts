@@ -3,7 +3,7 @@
  * Source: grpc/grpc, `doc/PROTOCOL-HTTP2.md`.
  */
 
-import { endIfAssertionFailed } from "../base/assert";
+import { crashIfAssertionFailed } from "../base/assert";
 import type { Admit } from "./calls";
 import {
   type CallContext,
@@ -13,7 +13,14 @@ import {
   type Streaming,
   type Unary,
 } from "./calls";
-import { ANSWER, httpStatus, SUCCESS, statusOnly, timeoutOf, trailers } from "./grpc-fields";
+import {
+  httpStatus,
+  parseGrpcTimeout,
+  RESPONSE_HEADERS,
+  SUCCESS,
+  statusOnly,
+  trailers,
+} from "./grpc-fields";
 import { DEFAULT_WINDOW } from "./h2/frames";
 import type { RequestFields } from "./h2/request-fields";
 import type { Http2Stream, StreamHandler } from "./h2/stream";
@@ -49,7 +56,7 @@ export interface GrpcService {
 
 /** The status of a call that has thrown `error`. */
 function errorToStatus(error: unknown, service: GrpcService): Status {
-  endIfAssertionFailed(error);
+  crashIfAssertionFailed(error);
   if (error instanceof GrpcError) return error;
   if (error instanceof TooManyMessages) return service.tooManyMessages;
   if (error instanceof MalformedMessage) {
@@ -92,7 +99,7 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
     readonly certificateName: string | null,
   ) {
     this.reader = new MessageReader(encodingOf(metadata));
-    const timeoutMs = timeoutOf(metadata.get("grpc-timeout") ?? "");
+    const timeoutMs = parseGrpcTimeout(metadata.get("grpc-timeout") ?? "");
     this.deadlineMs = timeoutMs === null ? null : performance.now() + timeoutMs;
     this.timer =
       timeoutMs === null
@@ -158,7 +165,7 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
 
   protected send(response: object): void {
     if (this.isFinished) return;
-    if (!this.hasResponded) this.stream.headers(ANSWER);
+    if (!this.hasResponded) this.stream.headers(RESPONSE_HEADERS);
     this.hasResponded = true;
     const message = this.method.service.protobuf.encode(this.method.answer, response, PREFIX_BYTES);
     writeLength(message);

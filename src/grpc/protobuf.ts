@@ -2,9 +2,9 @@
 import { assert } from "../base/assert";
 import {
   type EnumTables,
-  fieldsOf,
   MalformedMessage,
   type MessageTables,
+  messageFields,
   UNRECOGNIZED,
 } from "./schema";
 import { LENGTH_DELIMITED, Reader, TWO_POW_32, VARINT, Writer } from "./wire";
@@ -222,7 +222,7 @@ export class Protobuf {
     for (const [name, values] of Object.entries(enums)) codecs.set(name, enumCodec(values));
     for (const [message, codecOfMessage] of this.#messages) {
       codecOfMessage.define(
-        (fieldsOf(tables, message) ?? []).map(({ name, number, type, isRepeated }) => {
+        (messageFields(tables, message) ?? []).map(({ name, number, type, isRepeated }) => {
           const codec = codecs.get(type);
           assert(codec !== undefined, `${message}.${name} has an unknown type: ${type}`);
           return { name, tag: (number << 3) | codec.wireType, isRepeated, codec };

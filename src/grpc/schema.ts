@@ -25,7 +25,7 @@ export interface Field {
 }
 
 /** Returns null if `tables` has no such message. */
-export function fieldsOf(tables: MessageTables, message: string): readonly Field[] | null {
+export function messageFields(tables: MessageTables, message: string): readonly Field[] | null {
   const table = tables[message];
   if (table === undefined) return null;
   return Object.entries(table).map(([name, [number, type]]) => ({

@@ -12,9 +12,9 @@ import {
   type Rights,
 } from "./account";
 import { endOfPrefix } from "./key";
-import { isNowhere, type KeySpan } from "./txn";
+import { isEmptySpan, type KeySpan } from "./txn";
 import type { TxnSummary } from "./txn-summary";
-import { type AccountId, accountId, type Key, type LogIndex, logIndex, NOBODY } from "./types";
+import { type AccountId, accountId, type Key, type LogIndex, logIndex, NO_ACCOUNT } from "./types";
 
 /** An immutable, indexed view of the accounts as of one log entry. */
 export class AccessTable {
@@ -49,7 +49,7 @@ export class AccessTable {
 
 export const NO_ACCESS = new AccessTable(logIndex(0), {
   isEnabled: false,
-  lastId: NOBODY,
+  lastId: NO_ACCOUNT,
   accounts: [],
 });
 
@@ -77,7 +77,7 @@ export const mayChange = ({ read, write }: Rights, span: KeySpan): boolean =>
 
 const covers = (prefixes: readonly Key[], { end, key }: KeySpan): boolean =>
   // An empty span reveals nothing and changes nothing.
-  isNowhere({ end, key }) ||
+  isEmptySpan({ end, key }) ||
   prefixes.some((prefix) => {
     if (!key.startsWith(prefix)) return false;
     const limit = end === null ? "" : endOfPrefix(prefix);

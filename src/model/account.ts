@@ -14,7 +14,7 @@ export interface Rights {
 }
 
 /** The authentication method of an account. Secrets are stored only as hashes. */
-export type Proof =
+export type AuthMethod =
   | { readonly kind: "token"; readonly hash: string; readonly expiresMs: number | null }
   | { readonly kind: "password"; readonly hash: string }
   /** A client certificate whose common name is the account name. */
@@ -24,7 +24,7 @@ export interface Account extends Rights {
   /** IDs are never reused. An account gets a new ID when its secret changes. */
   readonly id: AccountId;
   readonly name: string;
-  readonly proof: Proof;
+  readonly proof: AuthMethod;
 }
 
 /**

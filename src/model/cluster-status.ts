@@ -61,14 +61,14 @@ export interface Members {
 }
 
 /** The result of a membership change that the leader has appended to its log. */
-export interface ChangeAnswer {
+export interface MembershipResult {
   readonly index: LogIndex;
   /** True if the change is uncommitted because too few of the remaining members are connected. */
   readonly isPending: boolean;
 }
 
 /** Basic node status that is included in the headers of every response. */
-export interface NodeVitals {
+export interface NodeSummary {
   readonly id: NodeId;
   readonly clusterId: ClusterId;
   readonly leaderId: NodeId | null;
@@ -77,7 +77,7 @@ export interface NodeVitals {
 }
 
 /** How much data a node stores, in bytes of keys and values. */
-export interface Holdings {
+export interface StorageUsage {
   readonly liveBytes: number;
   readonly historyBytes: number;
   /** False while its disk is full. */

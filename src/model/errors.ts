@@ -79,7 +79,7 @@ export const refused = (
 /** The request is invalid. `detail` names the invalid part. */
 export const invalidRequest = (detail: string) => refused("invalid_request", detail);
 /** Marks an error as `not_applied`, for a write that failed before it was proposed. */
-export const beforeWrite = ({ code, facts }: RequestError): RequestError =>
+export const asNotApplied = ({ code, facts }: RequestError): RequestError =>
   new RequestError(code, { ...facts, outcome: "not_applied" });
 export const noLeader = (detail: string, outcome: Outcome = "not_applied") =>
   new RequestError("no_leader", { detail, outcome, retryable: true });

@@ -227,7 +227,7 @@ export interface SnapshotProgress {
 }
 
 /** The hash of a node's state after an entry. */
-export interface StateMark {
+export interface StateCheckpoint {
   readonly index: LogIndex;
   readonly hash: string;
 }
@@ -251,11 +251,11 @@ export type PeerRequest =
   /** Requests a leadership transfer to `to`, or to the most up-to-date voter if it is null. */
   | ({ readonly type: "transfer"; readonly to: NodeId | null } & OperatorRequest);
 
-export type PeerAnswer =
+export type PeerResponse =
   | { readonly type: "proposed"; readonly result: CommandResult }
   | { readonly type: "readIndex"; readonly index: LogIndex }
   | { readonly type: "report"; readonly report: NodeReport }
-  | { readonly type: "stateMarks"; readonly marks: readonly StateMark[] }
+  | { readonly type: "stateMarks"; readonly marks: readonly StateCheckpoint[] }
   /** The change is the entry at `index`; committed unless `isPending`. */
   | {
       readonly type: "membersChanged";
@@ -285,4 +285,4 @@ export type PeerMessage =
       readonly timeoutMs: number;
       readonly request: PeerRequest;
     }
-  | { readonly kind: "answer"; readonly id: number; readonly answer: PeerAnswer };
+  | { readonly kind: "answer"; readonly id: number; readonly answer: PeerResponse };

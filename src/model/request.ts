@@ -3,7 +3,7 @@
  * for each kind: its right, level, audit line, retries and behavior on a full disk.
  */
 import type { ReadAccess } from "./account";
-import type { ChangeAnswer, ClusterStatus, Members } from "./cluster-status";
+import type { ClusterStatus, Members, MembershipResult } from "./cluster-status";
 import type {
   AccessCommand,
   CommandResult,
@@ -187,7 +187,7 @@ export interface Responses {
   catchUp: null;
   clusterStatus: ClusterStatus;
   members: Members;
-  changeMembers: ChangeAnswer;
+  changeMembers: MembershipResult;
   /** false if the timeout came first. */
   awaitMember: boolean;
   /** The new leader. */

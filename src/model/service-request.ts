@@ -2,7 +2,7 @@
  * Every request that a client can make, and the response to each: those of the node
  * (`request.ts`), and those that the service builds from several of them.
  */
-import type { Proof, Rights } from "./account";
+import type { AuthMethod, Rights } from "./account";
 import type { MemberStatus } from "./cluster-status";
 import type { CommandResult, TxnResult } from "./command";
 import type { LeaseStatus } from "./lease";
@@ -51,7 +51,7 @@ export interface Login {
 }
 
 /** The authentication method of a new account. */
-export type NewProof =
+export type NewAuthMethod =
   | { readonly kind: "token"; readonly expiresMs: number | null }
   | { readonly kind: "password"; readonly password: string }
   | { readonly kind: "certificate" };
@@ -59,7 +59,7 @@ export type NewProof =
 /** An account without its secret. */
 export interface AccountInfo extends Rights {
   readonly name: string;
-  readonly kind: Proof["kind"];
+  readonly kind: AuthMethod["kind"];
   readonly expiresMs: number | null;
 }
 
@@ -125,7 +125,7 @@ export type ServiceRequest =
       readonly kind: "addAccount";
       readonly name: string;
       readonly rights: Rights;
-      readonly proof: NewProof;
+      readonly proof: NewAuthMethod;
     }
   | { readonly kind: "setRights"; readonly name: string; readonly rights: Rights }
   /** Also revokes the account's session tokens and closes its streams. */

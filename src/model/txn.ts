@@ -147,5 +147,5 @@ export const isWithin = (key: Key, { end, key: start }: KeySpan): boolean =>
   end === null ? key === start : key >= start && (end === "" || key < end);
 
 /** Whether no key can lie in a span. */
-export const isNowhere = ({ end, key }: KeySpan): boolean =>
+export const isEmptySpan = ({ end, key }: KeySpan): boolean =>
   end !== null && end !== "" && end <= key;

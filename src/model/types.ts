@@ -51,7 +51,7 @@ export const incarnation = (value: number): Incarnation => value as Incarnation;
 export const leaseId = (id: number | bigint) => (id < 2 ** 53 ? Number(id) : id) as LeaseId;
 export const NO_LEASE = leaseId(0);
 export const accountId = (value: number): AccountId => value as AccountId;
-export const NOBODY = accountId(0);
+export const NO_ACCOUNT = accountId(0);
 export const startId = (value: number): StartId => value as StartId;
 /** Exclusive upper bound. Request IDs count up from the start ID and must remain safe integers. */
 export const START_ID_LIMIT = 2 ** 48;
@@ -117,7 +117,7 @@ export interface Configuration {
 }
 
 /** Returns an initial configuration, which has only voters. */
-export const foundedBy = (voters: readonly Member[]): Configuration => ({
+export const initialConfiguration = (voters: readonly Member[]): Configuration => ({
   voters,
   learners: [],
   removed: [],
@@ -161,7 +161,7 @@ export interface LogEntry {
   readonly timeMs: number;
   /** Present exactly when `kind` is "configuration". */
   readonly configuration: Configuration | null;
-  /** Length, CRC-32 and payload. A command is at the end; see `decodeCommandIn`. */
+  /** Length, CRC-32 and payload. A command is at the end; see `decodeEntryCommand`. */
   readonly record: Uint8Array;
 }
 

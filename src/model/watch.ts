@@ -54,7 +54,7 @@ export interface Watch {
   /** Resumes delivery after backpressure. */
   resume(): void;
   /** Requests a progress message, which is sent once the watch has caught up. */
-  tellProgress(): void;
+  requestProgress(): void;
   /** Stops the watch. No further messages are sent. */
   cancel(): void;
 }

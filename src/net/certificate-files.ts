@@ -3,27 +3,27 @@ import { createSecureContext } from "node:tls";
 import type { Logger } from "../actors/logger";
 import {
   type CertificatePaths,
-  type CertificateTerm,
+  type CertificateStatus,
   type CertificateUse,
   type Credentials,
-  describeTerm,
+  describeExpiry,
   isExpiring,
-  portOf,
-  trusting,
+  portLabel,
+  trustOptions,
 } from "../base/certificates";
 import {
   authoritiesInUse,
-  certificateIn,
-  certificatesOf,
-  expiryMsOf,
+  certificateExpiryMs,
   isIssuedBy,
-  ownFirst,
-  privateKeyIn,
+  parseCertificates,
+  parseFirstCertificate,
+  parsePrivateKey,
+  putLeafFirst,
   readPem,
 } from "../base/pem";
 import { StartupError } from "../model/errors";
 import type { NodeId } from "../model/types";
-import { withOwnFiles } from "../platform/open-files";
+import { retryWithReservedFiles } from "../platform/open-files";
 import { nodesNamedIn } from "./tls";
 
 export interface CertificateFilesOptions {
@@ -83,11 +83,11 @@ const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
 const EXPIRED = "it has expired";
 
 /** The certificate in use that expires first, and the file that holds it. */
-interface Expiry extends Pick<CertificateTerm, "authority" | "expiryMs"> {
+interface Expiry extends Pick<CertificateStatus, "authority" | "expiryMs"> {
   readonly file: string;
 }
 
-export class CertificateFiles implements CertificateTerm {
+export class CertificateFiles implements CertificateStatus {
   readonly use: CertificateUse;
   #credentials: Credentials;
   #expiry: Expiry;
@@ -153,7 +153,7 @@ export class CertificateFiles implements CertificateTerm {
     this.#recordReloadError(this.#renew(nowMs));
     if (!isExpiring(this, nowMs) || nowMs - this.#warnedMs < WARN_AGAIN_MS) return;
     this.#warnedMs = nowMs;
-    logger("warn", `${describeTerm(this, nowMs)}: replace its file`, { file: this.#expiry.file });
+    logger("warn", `${describeExpiry(this, nowMs)}: replace its file`, { file: this.#expiry.file });
   }
 
   /** Returns why the files cannot be used, or null if they were loaded or are unchanged. */
@@ -181,8 +181,8 @@ export class CertificateFiles implements CertificateTerm {
   /** Returns why peers or clients would reject a well-formed certificate, or null. */
   #validate({ ca = "", cert }: Credentials, nowMs: number): string | null {
     const { node, paths, twin } = this.options;
-    const certificate = certificateIn(cert, paths.cert);
-    if (expiryMsOf(certificate) <= nowMs) return EXPIRED;
+    const certificate = parseFirstCertificate(cert, paths.cert);
+    if (certificateExpiryMs(certificate) <= nowMs) return EXPIRED;
     if (Date.parse(certificate.validFrom) > nowMs) return "it is not valid yet: compare the clocks";
     // A certificate without extended key usages is valid for all of them.
     const isFor = (usage: string) => certificate.keyUsage?.includes(usage) ?? true;
@@ -211,14 +211,14 @@ export class CertificateFiles implements CertificateTerm {
   /** Throws a readable error if a file is invalid or the key does not match the certificate. */
   #read(): Credentials {
     const { ca, cert, key } = this.options.paths;
-    const text = (path: string) => withOwnFiles(() => readPem(path));
+    const text = (path: string) => retryWithReservedFiles(() => readPem(path));
     const own = { cert: text(cert), key: text(key) };
-    const chain = ownFirst(own.cert, cert, privateKeyIn(own.key, key));
-    return { cert: chain, key: own.key, ...(ca !== null && trusting(text(ca))) };
+    const chain = putLeafFirst(own.cert, cert, parsePrivateKey(own.key, key));
+    return { cert: chain, key: own.key, ...(ca !== null && trustOptions(text(ca))) };
   }
 
   get #port(): string {
-    return portOf(this.use);
+    return portLabel(this.use);
   }
 }
 
@@ -228,19 +228,19 @@ function findEarliestExpiry(
   paths: CertificatePaths,
   nowMs: number,
 ): Expiry {
-  const certificate = certificateIn(cert, paths.cert);
+  const certificate = parseFirstCertificate(cert, paths.cert);
   // With an empty CA list, TLS would fall back to the public root CAs.
-  if (ca !== undefined) certificateIn(ca, paths.ca ?? "");
+  if (ca !== undefined) parseFirstCertificate(ca, paths.ca ?? "");
   // This also validates the rest of the chain.
   createSecureContext({ cert, key, ...(ca !== undefined && { ca }) });
-  const presented = certificatesOf(cert);
-  let first: Expiry = { expiryMs: expiryMsOf(certificate), file: paths.cert };
+  const presented = parseCertificates(cert);
+  let first: Expiry = { expiryMs: certificateExpiryMs(certificate), file: paths.cert };
   for (const one of authoritiesInUse({ ca: ca ?? "", chain: cert }, nowMs)) {
-    if (expiryMsOf(one) >= first.expiryMs) continue;
+    if (certificateExpiryMs(one) >= first.expiryMs) continue;
     const isPresented = presented.some(({ raw }) => raw.equals(one.raw));
     first = {
       authority: (one.subject ?? "").replaceAll("\n", ", "),
-      expiryMs: expiryMsOf(one),
+      expiryMs: certificateExpiryMs(one),
       file: isPresented ? paths.cert : (paths.ca ?? ""),
     };
   }

@@ -7,7 +7,7 @@ import { ptr } from "bun:ffi";
 import { parseHostAndPort } from "../base/addresses";
 import type { Address } from "../model/types";
 import { type CLibrary, cLibrary } from "../platform/libc";
-import { connectionFilesMax, isShortOfFiles, keepFilesBack } from "../platform/open-files";
+import { connectionFilesMax, isShortOfFiles, reserveFileDescriptors } from "../platform/open-files";
 import type { Listener } from "./listener";
 
 /** How often descriptor usage is checked. */
@@ -21,7 +21,7 @@ const ETCD_IDLE_MS = 65_000;
 
 /** Starts closing idle client connections whenever the process is short of file descriptors. */
 export function limitConnections(api: Listener, etcd: Listener | null): void {
-  keepFilesBack();
+  reserveFileDescriptors();
   const check = () => {
     if (!isShortOfFiles()) return;
     const { server } = api;

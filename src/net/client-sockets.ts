@@ -10,8 +10,8 @@ import { NO_BYTES, PREFACE } from "../grpc/h2/frames";
 import type { RequestFields } from "../grpc/h2/request-fields";
 import type { Http2Stream, StreamHandler } from "../grpc/h2/stream";
 import type { Pipe, Relay } from "./relay";
-import { endAfterDelivery, run, waitAtMost } from "./sockets";
-import { flawOf, type PeerTls, TLS_HANDSHAKE, upgrade } from "./tls";
+import { endAfterDelivery, runSocketHandler, waitAtMost } from "./sockets";
+import { type PeerTls, TLS_HANDSHAKE, upgrade, verifyRemoteCertificate } from "./tls";
 
 /** The result of verifying a client's certificate. */
 export interface ClientIdentity {
@@ -79,7 +79,7 @@ export class ClientSockets {
       hostname: at.host,
       port: at.port ?? 0,
       exclusive: true,
-      socket: { ...this.#handlers, open: (socket) => run(() => open(socket)) },
+      socket: { ...this.#handlers, open: (socket) => runSocketHandler(() => open(socket)) },
     });
     this.port = this.#listener.port;
     this.#check = setInterval(() => {
@@ -107,14 +107,14 @@ export class ClientSockets {
     binaryType: "uint8array",
     data: ({ data }, bytes) => {
       this.#hasTraffic = true;
-      run(() => data?.onData(bytes));
+      runSocketHandler(() => data?.onData(bytes));
     },
     drain: ({ data }) => {
       this.#hasTraffic = true;
-      run(() => data?.onDrain());
+      runSocketHandler(() => data?.onDrain());
     },
     close: (socket) =>
-      run(() => {
+      runSocketHandler(() => {
         socket.data?.onClose();
         this.#release(socket);
       }),
@@ -152,7 +152,7 @@ export class ClientSockets {
     const { credentials } = certificate;
     const requestCert = credentials.ca !== undefined;
     const handshake = (secured: ClientSocket, isDone: boolean, error: unknown) => {
-      const flaw = requestCert ? flawOf(secured, isDone, error) : null;
+      const flaw = requestCert ? verifyRemoteCertificate(secured, isDone, error) : null;
       if (flaw !== null && !acceptsUnverified) return secured.terminate();
       const name = requestCert && flaw === null ? readCommonName(secured) : null;
       secured.data = this.#http(secured, { name, flaw });
@@ -168,7 +168,10 @@ export class ClientSockets {
         requestCert,
         rejectUnauthorized: requestCert && !acceptsUnverified,
       },
-      socket: { ...this.#handlers, handshake: (...event) => run(() => handshake(...event)) },
+      socket: {
+        ...this.#handlers,
+        handshake: (...event) => runSocketHandler(() => handshake(...event)),
+      },
     });
     // A negative state means that the first bytes have already failed the handshake.
     if (secured.readyState <= 0) return;

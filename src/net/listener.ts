@@ -13,7 +13,7 @@ import { BODY_BYTES_MAX } from "../model/limits";
 import type { Address } from "../model/types";
 import { type AcceptStream, type ClientIdentity, ClientSockets } from "./client-sockets";
 import { RELAY_HOST, Relay } from "./relay";
-import { codeOf } from "./socket-errors";
+import { systemErrorCode } from "./socket-errors";
 import { waitAtMost } from "./sockets";
 
 type Server = Bun.Server<undefined>;
@@ -79,7 +79,7 @@ export function listen(options: ListenOptions): Listener {
     return needsSockets ? listenWithRelay(options) : listenDirectly(options);
   } catch (error) {
     const address = formatAddress(at.host, at.port ?? 0);
-    if (codeOf(error) === "EADDRINUSE") {
+    if (systemErrorCode(error) === "EADDRINUSE") {
       const advice = `stop what listens there or choose another ${flag}`;
       throw new StartupError("port_in_use", `${name} ${address} is in use; ${advice}`);
     }

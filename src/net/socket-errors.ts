@@ -1,7 +1,7 @@
 /** Converts socket errors to readable messages. */
 
 /** Returns the code of a system error, or an empty string if it has none. */
-export const codeOf = (error: unknown): string =>
+export const systemErrorCode = (error: unknown): string =>
   error instanceof Error && "code" in error && typeof error.code === "string" ? error.code : "";
 
 const reasons: Readonly<Record<string, string>> = {
@@ -17,8 +17,8 @@ const reasons: Readonly<Record<string, string>> = {
   EACCES: "not permitted",
 };
 
-export function reasonOf(error: unknown): string {
+export function describeSocketError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  const code = codeOf(error);
+  const code = systemErrorCode(error);
   return reasons[code] ?? (code === "" ? error.message : code);
 }

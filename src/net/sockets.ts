@@ -6,7 +6,7 @@ import type { Socket } from "bun";
  * socket errors. They are bugs, so they are rethrown outside the callback, which terminates the
  * process.
  */
-export function run(work: () => void): void {
+export function runSocketHandler(work: () => void): void {
   try {
     work();
   } catch (error) {

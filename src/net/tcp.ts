@@ -10,11 +10,18 @@ import type {
 import { formatAddress, parseAddress } from "../base/addresses";
 import { StartupError } from "../model/errors";
 import type { Address, NodeId } from "../model/types";
-import { withAllFiles } from "../platform/open-files";
+import { withReservedFiles } from "../platform/open-files";
 import { HostResolver } from "./dns";
-import { codeOf, reasonOf } from "./socket-errors";
-import { run } from "./sockets";
-import { flawOf, newsFilter, type PeerTls, TLS_HANDSHAKE, upgrade, whyNotNode } from "./tls";
+import { describeSocketError, systemErrorCode } from "./socket-errors";
+import { runSocketHandler } from "./sockets";
+import {
+  checkNodeIdentity,
+  createRepeatFilter,
+  type PeerTls,
+  TLS_HANDSHAKE,
+  upgrade,
+  verifyRemoteCertificate,
+} from "./tls";
 
 /** The data attached to each Bun socket. */
 interface SocketData {
@@ -29,7 +36,7 @@ export function tcpNetwork(
   { acceptsPlain }: { readonly acceptsPlain: boolean },
 ): StreamNetwork {
   const tls = certificate && { certificate, acceptsPlain };
-  const shouldReport = newsFilter();
+  const shouldReport = createRepeatFilter();
   /** Peers with which the last TLS attempt failed. */
   const withoutTls = new Set<Address>();
   const resolver = new HostResolver();
@@ -101,13 +108,13 @@ class TcpStream implements ByteStream {
     this.socket?.terminate();
   }
 
-  whyNot(node: NodeId, address: Address): string | null {
-    return this.certificate && whyNotNode(this.certificate, node, address);
+  checkCertificate(node: NodeId, address: Address): string | null {
+    return this.certificate && checkNodeIdentity(this.certificate, node, address);
   }
 
   /** Handles the end of the TLS handshake. Returns whether the peer is accepted. */
   secured(socket: Socket<SocketData>, isDone: boolean, error: unknown): boolean {
-    const flaw = flawOf(socket, isDone, error);
+    const flaw = verifyRemoteCertificate(socket, isDone, error);
     if (flaw === null) this.certificate = socket.getPeerX509Certificate();
     else this.reject(flaw);
     return flaw === null;
@@ -159,11 +166,13 @@ class TcpStream implements ByteStream {
  */
 const commonHandlers = {
   binaryType: "uint8array",
-  data: ({ data }, bytes) => run(() => data?.stream.received(bytes)),
-  drain: ({ data }) => run(() => data?.stream.drained()),
+  data: ({ data }, bytes) => runSocketHandler(() => data?.stream.received(bytes)),
+  drain: ({ data }) => runSocketHandler(() => data?.stream.drained()),
   close: ({ data }, error) =>
-    run(() => data?.stream.lost(error ? reasonOf(error) : "closed by the peer")),
-  error: ({ data }, error) => run(() => data?.stream.lost(reasonOf(error))),
+    runSocketHandler(() =>
+      data?.stream.lost(error ? describeSocketError(error) : "closed by the peer"),
+    ),
+  error: ({ data }, error) => runSocketHandler(() => data?.stream.lost(describeSocketError(error))),
 } satisfies SocketHandler<SocketData | undefined>;
 
 /** Resolves the stream's host again, and tries its addresses until one accepts. */
@@ -180,13 +189,13 @@ async function connect(
     if (stream.closed) return;
     try {
       // Peer links may use the reserved file descriptors, like log files.
-      await withAllFiles(() => connectTo({ ...parsed, ip }, stream, tls));
+      await withReservedFiles(() => connectTo({ ...parsed, ip }, stream, tls));
       return;
     } catch (error) {
-      reason = reasonOf(error);
+      reason = describeSocketError(error);
     }
   }
-  run(() => stream.lost(reason));
+  runSocketHandler(() => stream.lost(reason));
 }
 
 /** Rejects if the TCP connection fails; later events go to `stream`. */
@@ -196,7 +205,7 @@ function connectTo(
   tls: PeerTls | null,
 ): Promise<unknown> {
   const open = (socket: Socket<SocketData>) =>
-    run(() => {
+    runSocketHandler(() => {
       socket.setNoDelay(true);
       stream.adopt(socket);
       if (tls === null) stream.opened();
@@ -213,7 +222,7 @@ function connectTo(
       ...commonHandlers,
       open,
       handshake: (socket, isDone, error) =>
-        run(() => {
+        runSocketHandler(() => {
           if (stream.secured(socket, isDone, error)) stream.opened();
         }),
     },
@@ -233,9 +242,11 @@ function bind(
       port,
       socket: {
         ...commonHandlers,
-        ...(tls !== null && { data: (socket, bytes) => run(() => secure(socket, bytes, tls)) }),
+        ...(tls !== null && {
+          data: (socket, bytes) => runSocketHandler(() => secure(socket, bytes, tls)),
+        }),
         open: (socket) =>
-          run(() => {
+          runSocketHandler(() => {
             socket.setNoDelay(true);
             const stream = new TcpStream(formatRemote(socket), noHandlers).adopt(socket);
             socket.data = { stream };
@@ -244,8 +255,8 @@ function bind(
       },
     });
   } catch (error) {
-    const message = `cannot listen on ${address}: ${reasonOf(error)}`;
-    if (codeOf(error) === "EADDRINUSE") {
+    const message = `cannot listen on ${address}: ${describeSocketError(error)}`;
+    if (systemErrorCode(error) === "EADDRINUSE") {
       throw new StartupError(
         "port_in_use",
         `${message}; stop what uses it, or choose another port`,
@@ -274,7 +285,7 @@ function secure(socket: Socket<SocketData>, bytes: Uint8Array, tls: PeerTls): vo
       socket: {
         ...commonHandlers,
         handshake: (secured, isDone, error) =>
-          run(() => {
+          runSocketHandler(() => {
             if (stream.secured(secured, isDone, error)) stream.adopt(secured);
           }),
       },

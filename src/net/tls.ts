@@ -4,7 +4,7 @@ import type { Socket } from "bun";
 import { isIpAddress, parseAddress } from "../base/addresses";
 import type { Credentials } from "../base/certificates";
 import type { Address, NodeId } from "../model/types";
-import { codeOf } from "./socket-errors";
+import { systemErrorCode } from "./socket-errors";
 
 /** The first byte of a TLS connection. No peer frame or HTTP request starts with it. */
 export const TLS_HANDSHAKE = 22;
@@ -22,7 +22,7 @@ const REPEAT_AFTER_MS = 60_000;
 const TRACKED_MESSAGES_MAX = 1_000;
 
 /** Returns a filter that suppresses repeated messages. A rejected peer retries every second. */
-export function newsFilter(): (message: string) => boolean {
+export function createRepeatFilter(): (message: string) => boolean {
   const reportedAtMs = new Map<string, number>();
   return (message) => {
     const nowMs = performance.now();
@@ -65,10 +65,14 @@ const CERTIFICATE_ERRORS: Readonly<Record<string, string>> = {
  * Returns why the remote certificate is rejected, or null if it is accepted. A name mismatch, which
  * Bun reports only if all other checks pass, is left to `checkNodeIdentity`.
  */
-export function flawOf(socket: Socket<unknown>, isDone: boolean, error: unknown): string | null {
+export function verifyRemoteCertificate(
+  socket: Socket<unknown>,
+  isDone: boolean,
+  error: unknown,
+): string | null {
   const certificate = socket.getPeerX509Certificate() as X509Certificate | undefined;
   if (certificate === undefined) return "it shows no certificate";
-  const code = codeOf(error);
+  const code = systemErrorCode(error);
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") return null;
   if (isDone && error === null && socket.authorized) return null;
   return (
@@ -81,7 +85,7 @@ export function flawOf(socket: Socket<unknown>, isDone: boolean, error: unknown)
  * names such as `node-2` identifies only those nodes. Any other certificate must name the host of
  * the node's peer address.
  */
-export function whyNotNode(
+export function checkNodeIdentity(
   certificate: X509Certificate,
   node: NodeId,
   address: Address,

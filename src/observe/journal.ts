@@ -6,7 +6,7 @@
 import type { Clock } from "../actors/clock";
 import type { Logger } from "../actors/logger";
 import { ByteReader, MalformedError } from "../codec/byte-reader";
-import { RECORD_HEADER_BYTES, recordOf } from "../codec/byte-writer";
+import { encodeRecordPayload, RECORD_HEADER_BYTES } from "../codec/byte-writer";
 import { packFields, unpackFields } from "../codec/field-types";
 import { nodeId, term } from "../model/types";
 import { encodePreamble, hasPreamble, PREAMBLE_BYTES } from "../store/directory/data-files";
@@ -149,7 +149,7 @@ export function encodeTransition(transition: Transition): Uint8Array {
     transition;
   const truncated = reason.slice(0, REASON_LENGTH_MAX).toWellFormed();
   const fields = [seq, node, machine, from, event, to];
-  return recordOf(packFields([...fields, term, index, truncated, monotonicMs, wallMs]));
+  return encodeRecordPayload(packFields([...fields, term, index, truncated, monotonicMs, wallMs]));
 }
 
 /**

@@ -1,15 +1,15 @@
 /** Produces the frames of the live view: the node's current state, request rates and latencies. */
 import type { Clock } from "../actors/clock";
-import type { Reach } from "../actors/members/peer-reach";
-import type { Situation } from "../actors/status/situation";
+import type { PeerReachability } from "../actors/members/peer-reach";
+import type { Diagnostics } from "../actors/status/diagnostics";
 import { entriesInFlight, type Progress } from "../machines/raft/progress";
-import type { Facts } from "./machine-track";
+import { transferFacts } from "./describers/replicator";
+import type { JsonFields } from "./machine-tracker";
 import type { MessageCounts } from "./message-counts";
 import type { Recorder } from "./recorder";
-import { percentiles, type RequestTallies, type RequestTally } from "./requests";
+import { percentiles, type RequestCounter, type RequestCounters } from "./requests";
 import type { RecentTransitions } from "./transitions";
-import type { Place } from "./watchers";
-import { transferFacts } from "./words/replicator";
+import type { WatcherCursor } from "./watchers";
 
 /** Interval between frames. */
 export const FRAME_MS = 500;
@@ -23,8 +23,8 @@ export interface LiveOptions {
   readonly counts: MessageCounts;
   readonly recorder: Recorder;
   readonly recent: RecentTransitions;
-  readonly requests: RequestTallies;
-  look(): Situation;
+  readonly requests: RequestCounters;
+  diagnostics(): Diagnostics;
   /** Returns a summary of the most severe problem, or null if the node is healthy. */
   trouble(): string | null;
   /** Called when a new frame is available. */
@@ -35,14 +35,14 @@ interface Sample {
   readonly nowMs: number;
   readonly commitIndex: number;
   readonly syncs: number;
-  readonly writes: ReturnType<RequestTally["read"]>;
-  readonly reads: ReturnType<RequestTally["read"]>;
+  readonly writes: ReturnType<RequestCounter["read"]>;
+  readonly reads: ReturnType<RequestCounter["read"]>;
 }
 
-export class Live {
+export class LiveSampler {
   readonly #options: LiveOptions;
   #last: Sample | null = null;
-  #frame: Facts = {};
+  #frame: JsonFields = {};
   #frameNumber = 0;
   #watchers = 0;
   #timer: unknown = null;
@@ -52,13 +52,13 @@ export class Live {
   }
 
   /** Returns the current frame. Without watchers, rates cover the time since the last call. */
-  now(): Facts {
+  now(): JsonFields {
     const ageMs = this.#options.clock.nowMs() - (this.#last?.nowMs ?? Number.NEGATIVE_INFINITY);
     return ageMs < INTERVAL_MS_MIN ? this.#frame : this.#sample();
   }
 
   /** Returns a cursor for a new watcher. A slow watcher skips frames. */
-  follow(): Place {
+  follow(): WatcherCursor {
     this.#watchers += 1;
     if (this.#watchers === 1) this.#tick();
     // The watcher starts with the latest frame.
@@ -88,8 +88,8 @@ export class Live {
     this.#timer = this.#options.clock.setTimeout(() => this.#tick(), FRAME_MS);
   }
 
-  #sample(): Facts {
-    const { look, requests } = this.#options;
+  #sample(): JsonFields {
+    const { diagnostics: look, requests } = this.#options;
     const diagnostics = look();
     const sample: Sample = {
       nowMs: diagnostics.nowMs,
@@ -104,7 +104,7 @@ export class Live {
     return this.#frame;
   }
 
-  #status(diagnostics: Situation): Facts {
+  #status(diagnostics: Diagnostics): JsonFields {
     const { recent, recorder, trouble } = this.#options;
     const { appliedIndex, context, disk, id, leaderId, peers, role, store } = diagnostics;
     return {
@@ -134,7 +134,7 @@ export class Live {
     };
   }
 
-  #rates({ readsUnderWay, writes }: Situation, now: Sample, before: Sample | null): Facts {
+  #rates({ readsUnderWay, writes }: Diagnostics, now: Sample, before: Sample | null): JsonFields {
     const intervalMs = before && now.nowMs - before.nowMs;
     const perSecond = (count: (sample: Sample) => number): number | null =>
       before === null || !intervalMs || intervalMs < 0
@@ -156,7 +156,10 @@ export class Live {
     };
   }
 
-  #peer({ healthy, id, link, silenceMs, voter }: Reach, progress: Progress | undefined): Facts {
+  #peer(
+    { healthy, id, link, silenceMs, voter }: PeerReachability,
+    progress: Progress | undefined,
+  ): JsonFields {
     const { counts } = this.#options;
     return {
       id,

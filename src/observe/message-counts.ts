@@ -38,7 +38,7 @@ export class MessageCounts {
   }
 
   /** Wraps a transport so that its messages are counted. */
-  over(transport: Transport): Transport {
+  wrapTransport(transport: Transport): Transport {
     return {
       start: (handlers) =>
         transport.start({

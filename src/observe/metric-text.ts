@@ -2,7 +2,11 @@
 import type { Metric } from "../model/metric";
 
 /** Returns the HELP and TYPE lines of a metric. */
-export const headOf = (metric: { name: string; help: string; type: string }): readonly string[] => [
+export const renderMetricHeader = (metric: {
+  name: string;
+  help: string;
+  type: string;
+}): readonly string[] => [
   `# HELP ${metric.name} ${metric.help.replace(/\\/g, "\\\\").replace(/\n/g, "\\n")}`,
   `# TYPE ${metric.name} ${metric.type}`,
 ];
@@ -12,7 +16,7 @@ export function renderMetric(metric: Metric): readonly string[] {
     const pairs = Object.entries(labels).map(([name, text]) => `${name}="${escapeLabel(text)}"`);
     return `${metric.name}${pairs.length > 0 ? `{${pairs.join(",")}}` : ""} ${value}`;
   });
-  return [...headOf(metric), ...samples];
+  return [...renderMetricHeader(metric), ...samples];
 }
 
 const escapeLabel = (text: string): string =>

@@ -6,26 +6,26 @@ import type { Clock } from "../actors/clock";
 import type { Transport } from "../actors/links/transport";
 import type { Logger } from "../actors/logger";
 import type { MachineWatch } from "../actors/machine-watch";
-import type { Situation } from "../actors/status/situation";
-import type { CertificateTerm } from "../base/certificates";
+import type { Diagnostics } from "../actors/status/diagnostics";
+import type { CertificateStatus } from "../base/certificates";
 import { charts } from "../machines/chart/charts";
 import { type ChartDefinition, defineChart } from "../machines/chart/definition";
 import { drawChart } from "../machines/chart/markdown";
 import { notFound } from "../model/errors";
 import type { FileSystem, Identity, Recovered } from "../store/ports";
+import { summarizeRecovery } from "./describers/recovery";
 import { Journal } from "./journal";
-import { Live } from "./live";
-import type { Facts } from "./machine-track";
+import { LiveSampler } from "./live";
+import type { JsonFields } from "./machine-tracker";
 import { MessageCounts } from "./message-counts";
-import { Pulse } from "./pulse";
-import { type LifeEnd, Recorder } from "./recorder";
+import { type ExitEvent, Recorder } from "./recorder";
 import { RequestMetrics } from "./requests";
-import { RecentTransitions, TransitionPlace, type Wanted } from "./transitions";
+import { StallDetector } from "./stall-detector";
+import { RecentTransitions, TransitionCursor, type TransitionFilter } from "./transitions";
 import { type Subscription, Watchers } from "./watchers";
 import type { Evidence } from "./why/evidence";
 import { describeExposure, type Reachability } from "./why/exposure";
 import { explain, type Why } from "./why/why";
-import { startOf } from "./words/recovery";
 
 export interface ObservatoryOptions {
   /** Absent if the node has no client ports. */
@@ -37,13 +37,13 @@ export interface ObservatoryOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   /** The certificates that the node presents, if any. */
-  readonly certificates?: readonly CertificateTerm[];
+  readonly certificates?: readonly CertificateStatus[];
   /** Returns the node's diagnostics. It is a callback because the node is created later. */
-  look(): Situation;
+  diagnostics(): Diagnostics;
 }
 
 /** A statechart's definition and its Mermaid diagram. */
-export interface ShownChart extends ChartDefinition {
+export interface RenderedChart extends ChartDefinition {
   readonly chart: string;
   readonly mermaid: string;
 }
@@ -59,16 +59,16 @@ export class Observatory {
   readonly #journal: Journal | null;
   readonly #counts = new MessageCounts();
   readonly #watchers: Watchers;
-  readonly #stallDetector: Pulse;
-  readonly #live: Live;
+  readonly #stallDetector: StallDetector;
+  readonly #live: LiveSampler;
   /** Public because the metrics report their expiry. */
-  readonly certificates: readonly CertificateTerm[];
+  readonly certificates: readonly CertificateStatus[];
   #hasEnded = false;
 
   constructor(options: ObservatoryOptions) {
     this.#options = options;
     this.certificates = options.certificates ?? [];
-    const { clock, files, identity, look, recovered } = options;
+    const { clock, files, identity, diagnostics: look, recovered } = options;
     this.#watchers = new Watchers(clock);
     const journal = files && new Journal({ ...options, files });
     this.#journal = journal;
@@ -76,7 +76,7 @@ export class Observatory {
     for (const transition of found) this.#recent.add(transition);
     this.#recorder = new Recorder({
       node: identity.nodeId,
-      recovery: startOf(identity, recovered, found),
+      recovery: summarizeRecovery(identity, recovered, found),
       recent: this.#recent,
       clock,
       onTransition: (transition) => {
@@ -88,10 +88,10 @@ export class Observatory {
       },
     });
     this.watch = this.#recorder;
-    this.#stallDetector = new Pulse({ clock, look });
-    this.#live = new Live({
+    this.#stallDetector = new StallDetector({ clock, diagnostics: look });
+    this.#live = new LiveSampler({
       clock,
-      look,
+      diagnostics: look,
       counts: this.#counts,
       recent: this.#recent,
       recorder: this.#recorder,
@@ -105,8 +105,8 @@ export class Observatory {
   }
 
   /** Wraps the peer transport so that its messages are counted. */
-  over(transport: Transport): Transport {
-    return this.#counts.over(transport);
+  wrapTransport(transport: Transport): Transport {
+    return this.#counts.wrapTransport(transport);
   }
 
   /** Starts sampling. Call it once the node exists. */
@@ -115,7 +115,7 @@ export class Observatory {
   }
 
   /** Records why the node stopped, then closes all streams and the journal. Idempotent. */
-  end(event: LifeEnd, reason: string): void {
+  end(event: ExitEvent, reason: string): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     this.#stallDetector.stop();
@@ -125,7 +125,7 @@ export class Observatory {
   }
 
   /** Returns the state of every running machine and the range of retained transitions. */
-  inspect(): Facts {
+  inspect(): JsonFields {
     const { clock, identity } = this.#options;
     const { firstSeq, lastSeq } = this.#recent;
     return {
@@ -139,24 +139,24 @@ export class Observatory {
   }
 
   /** Returns up to `limit` matching transitions. Throws `compacted` if `from` is too old. */
-  transitions(filter: Wanted, limit: number) {
+  transitions(filter: TransitionFilter, limit: number) {
     const { firstSeq, lastSeq } = this.#recent;
     return { ...this.#recent.read(filter, limit), firstSeq, lastSeq };
   }
 
   /** Resumes after `lastSeenSeq` if it is given. **Errors**: `compacted`, `overloaded`. */
   followTransitions(
-    filter: Wanted,
+    filter: TransitionFilter,
     lastSeenSeq: number | null,
     onAvailable: () => void,
   ): Subscription {
     const from = lastSeenSeq === null ? filter.from : null;
-    const cursor = new TransitionPlace(this.#recent, { ...filter, from });
+    const cursor = new TransitionCursor(this.#recent, { ...filter, from });
     if (lastSeenSeq !== null) cursor.resumeAfter(lastSeenSeq);
     return this.#watchers.add(() => cursor, onAvailable);
   }
 
-  live(): Facts {
+  live(): JsonFields {
     return this.#live.now();
   }
 
@@ -166,7 +166,7 @@ export class Observatory {
   }
 
   /** Finds a chart by chart name, machine name or machine kind. **Errors**: `not_found`. */
-  chart(name: string): ShownChart {
+  chart(name: string): RenderedChart {
     const kind = name.split("/", 1)[0] ?? name;
     const chart = kind === "link" ? "connection" : kind;
     const machine = Object.hasOwn(charts, chart) ? charts[chart] : undefined;
@@ -176,14 +176,14 @@ export class Observatory {
     return { chart, ...defineChart(machine), mermaid: drawChart(machine) };
   }
 
-  why(): { readonly why: Why } & Pick<Situation, "id" | "nowMs" | "wallMs"> {
+  why(): { readonly why: Why } & Pick<Diagnostics, "id" | "nowMs" | "wallMs"> {
     const evidence = this.#evidence();
     const { id, nowMs, wallMs } = evidence.diagnostics;
     return { id, nowMs, wallMs, why: explain(evidence) };
   }
 
   #evidence(): Evidence {
-    const { look, reach } = this.#options;
+    const { diagnostics: look, reach } = this.#options;
     const diagnostics = look();
     const { inStateMs, path } = this.#recorder.raftState;
     return {

@@ -10,14 +10,20 @@ import type { Progress } from "../machines/raft/progress";
 import type { RaftContext, RaftEvent } from "../machines/raft/types";
 import type { CompactionContext, CompactionEvent } from "../machines/snapshots/compaction-setup";
 import type { NodeId, Term } from "../model/types";
+import { acceptanceDescriber, connectionDescriber } from "./describers/links";
+import { membershipDescriber, membershipState, raftDescriber } from "./describers/raft";
+import { type RecoveryContext, recoveryDescriber, recoveryState } from "./describers/recovery";
+import { replicatorDescriber, whyReplicatorEnded } from "./describers/replicator";
+import { snapshotterDescriber } from "./describers/snapshotter";
 import { type Election, Elections } from "./elections";
-import { type Facts, type Look, MachineTrack, type Told, type Words } from "./machine-track";
+import {
+  type JsonFields,
+  type MachineDescriber,
+  type MachineState,
+  MachineTracker,
+  type TransitionFields,
+} from "./machine-tracker";
 import type { RecentTransitions, Transition } from "./transitions";
-import { compactionWords } from "./words/compaction";
-import { acceptanceWords, connectionWords } from "./words/links";
-import { membershipState, membershipWords, raftWords } from "./words/raft";
-import { type RecoveryContext, recoveryState, recoveryWords } from "./words/recovery";
-import { replicatorWords, whyReplicatorEnded } from "./words/replicator";
 
 export interface RecorderOptions {
   readonly node: NodeId;
@@ -33,17 +39,17 @@ export interface RecorderOptions {
 export class Recorder implements MachineWatch {
   readonly #options: RecorderOptions;
   readonly #elections: Elections;
-  readonly #raft = this.#createTracker("raft", "raft", raftWords);
-  readonly #membership = this.#createTracker("membership", null, membershipWords);
+  readonly #raft = this.#createTracker("raft", "raft", raftDescriber);
+  readonly #membership = this.#createTracker("membership", null, membershipDescriber);
   readonly #recovery = this.#createTracker<RecoveryContext, RaftEvent>(
     "recovery",
     null,
-    recoveryWords,
+    recoveryDescriber,
   );
-  readonly #compaction = this.#createTracker("compaction", "compaction", compactionWords);
-  readonly #replicators = new Map<NodeId, MachineTrack<Progress, RaftEvent>>();
-  readonly #connections = new Map<NodeId, MachineTrack<ConnectionContext, ConnectionEvent>>();
-  readonly #acceptances = new Map<NodeId, MachineTrack<AcceptanceContext, AcceptanceEvent>>();
+  readonly #compaction = this.#createTracker("compaction", "compaction", snapshotterDescriber);
+  readonly #replicators = new Map<NodeId, MachineTracker<Progress, RaftEvent>>();
+  readonly #connections = new Map<NodeId, MachineTracker<ConnectionContext, ConnectionEvent>>();
+  readonly #acceptances = new Map<NodeId, MachineTracker<AcceptanceContext, AcceptanceEvent>>();
   #term: Term;
   #progress: ReadonlyMap<NodeId, Progress> = new Map();
 
@@ -65,7 +71,7 @@ export class Recorder implements MachineWatch {
   }
 
   /** Describes every running machine. */
-  describe(): readonly Facts[] {
+  describe(): readonly JsonFields[] {
     const tracks = [
       this.#recovery,
       this.#raft,
@@ -79,7 +85,7 @@ export class Recorder implements MachineWatch {
   }
 
   /** Records how the node stopped, so that the next run can report it. */
-  end(event: LifeEnd, reason: string): void {
+  end(event: ExitEvent, reason: string): void {
     const { state } = this.#raft;
     if (state !== null) this.#trackRecovery(state.context, "a timer");
     this.#recovery.end(event, reason);
@@ -97,25 +103,33 @@ export class Recorder implements MachineWatch {
     return transition?.reason ?? null;
   }
 
-  compaction(state: Look<CompactionContext>, cause: Cause<CompactionEvent>): void {
+  compaction(state: MachineState<CompactionContext>, cause: Cause<CompactionEvent>): void {
     this.#compaction.observe(state, cause);
   }
 
-  connection(peer: NodeId, state: Look<ConnectionContext>, cause: Cause<ConnectionEvent>): void {
+  connection(
+    peer: NodeId,
+    state: MachineState<ConnectionContext>,
+    cause: Cause<ConnectionEvent>,
+  ): void {
     const track =
       this.#connections.get(peer) ??
-      this.#createTracker(`link/${peer}`, "connection", connectionWords(peer));
+      this.#createTracker(`link/${peer}`, "connection", connectionDescriber(peer));
     this.#connections.set(peer, track);
     track.observe(state, cause);
     if (state.value === "stopped") this.#connections.delete(peer);
   }
 
-  acceptance(peer: NodeId, state: Look<AcceptanceContext>, cause: Cause<AcceptanceEvent>): void {
+  acceptance(
+    peer: NodeId,
+    state: MachineState<AcceptanceContext>,
+    cause: Cause<AcceptanceEvent>,
+  ): void {
     // The peer has reconnected. The existing tracker continues with the new link.
     if (typeof cause !== "string" && cause.type === "link.replaced") return;
     const track =
       this.#acceptances.get(peer) ??
-      this.#createTracker(`acceptance/${peer}`, "acceptance", acceptanceWords(peer));
+      this.#createTracker(`acceptance/${peer}`, "acceptance", acceptanceDescriber(peer));
     this.#acceptances.set(peer, track);
     track.observe(state, cause);
     if (state.value === "closed") this.#acceptances.delete(peer);
@@ -135,7 +149,7 @@ export class Recorder implements MachineWatch {
     for (const [peer, context] of progress) {
       const track =
         this.#replicators.get(peer) ??
-        this.#createTracker(`replicator/${peer}`, "replicator", replicatorWords);
+        this.#createTracker(`replicator/${peer}`, "replicator", replicatorDescriber);
       this.#replicators.set(peer, track);
       track.observe({ value: context.state, context }, cause);
     }
@@ -161,14 +175,14 @@ export class Recorder implements MachineWatch {
   #createTracker<Context, Event>(
     machine: string,
     chart: string | null,
-    describer: Words<Context, Event>,
+    describer: MachineDescriber<Context, Event>,
   ) {
     const nowMs = () => this.#options.clock.nowMs();
-    const record = (fields: Told) => this.#record(fields);
-    return new MachineTrack<Context, Event>({ machine, chart, describer, nowMs, record });
+    const record = (fields: TransitionFields) => this.#record(fields);
+    return new MachineTracker<Context, Event>({ machine, chart, describer, nowMs, record });
   }
 
-  #record({ machine, from, event, to, index, reason }: Told): Transition {
+  #record({ machine, from, event, to, index, reason }: TransitionFields): Transition {
     const { clock, node, onTransition, recent } = this.#options;
     const transition: Transition = {
       seq: recent.lastSeq + 1,
@@ -185,4 +199,4 @@ export class Recorder implements MachineWatch {
 }
 
 /** The event of a run's last transition: a clean stop or a failure. */
-export type LifeEnd = "stopped" | "failed";
+export type ExitEvent = "stopped" | "failed";

@@ -1,5 +1,5 @@
 /** A Prometheus counter and histogram of requests. */
-import { headOf } from "./metric-text";
+import { renderMetricHeader } from "./metric-text";
 
 /** Upper bounds of the histogram's buckets, in seconds. */
 const BUCKETS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
@@ -37,13 +37,13 @@ export function renderSeries(all: readonly RequestSeries[], names: SeriesNames):
   const total = `${names.prefix}_requests_total`;
   const duration = `${names.prefix}_request_duration_seconds`;
   return [
-    ...headOf({ name: total, help: names.totalHelp, type: "counter" }),
+    ...renderMetricHeader({ name: total, help: names.totalHelp, type: "counter" }),
     ...all.flatMap(({ byResult, labels }) =>
       [...byResult].map(
         ([result, count]) => `${total}{${labels},${names.resultLabel}="${result}"} ${count}`,
       ),
     ),
-    ...headOf({ name: duration, help: names.durationHelp, type: "histogram" }),
+    ...renderMetricHeader({ name: duration, help: names.durationHelp, type: "histogram" }),
     ...all.flatMap((series) => renderHistogram(duration, series)),
   ];
 }

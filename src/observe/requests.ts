@@ -17,7 +17,7 @@ const FAILURES: ReadonlySet<string> = new Set<RequestErrorCode>([
 /** Latency buckets from a microsecond to about a minute, four per power of two. */
 const BUCKETS = 26 * 4;
 
-export class RequestTally {
+export class RequestCounter {
   /** Number of completed requests. */
   total = 0;
   /** Number of requests that ended with one of `FAILURES`. */
@@ -38,19 +38,19 @@ export class RequestTally {
   }
 }
 
-export interface RequestTallies {
-  readonly reads: RequestTally;
-  readonly writes: RequestTally;
+export interface RequestCounters {
+  readonly reads: RequestCounter;
+  readonly writes: RequestCounter;
 }
 
 /** Counts the calls of the service, whichever front end made them. */
-export class RequestMetrics implements RequestTallies {
-  readonly reads = new RequestTally();
-  readonly writes = new RequestTally();
+export class RequestMetrics implements RequestCounters {
+  readonly reads = new RequestCounter();
+  readonly writes = new RequestCounter();
   readonly #byKind = new Map<string, RequestSeries>();
 
   /** `rate` is null unless the call read or wrote keys. */
-  count(kind: string, code: string, seconds: number, rate: keyof RequestTallies | null): void {
+  count(kind: string, code: string, seconds: number, rate: keyof RequestCounters | null): void {
     let series = this.#byKind.get(kind);
     if (series === undefined) {
       series = new RequestSeries(`kind="${kind}"`);

@@ -1,7 +1,7 @@
 /** The in-memory history of a node's state transitions, and a cursor for streaming it. */
 import { compacted } from "../model/errors";
 import type { NodeId, Term } from "../model/types";
-import type { Place, Said } from "./watchers";
+import type { WatcherCursor, WatcherMessage } from "./watchers";
 
 export interface Transition {
   /** Sequence number. It keeps increasing across restarts. */
@@ -34,7 +34,7 @@ export const transitionJson = ({ monotonicMs, wallMs, ...rest }: Transition): st
 /** Enough for more than a day of elections; takes about a megabyte. */
 export const TRANSITIONS_MAX = 4096;
 
-export interface Wanted {
+export interface TransitionFilter {
   /** A machine name or kind (`replicator` matches `replicator/2`), or null for all machines. */
   readonly machine: string | null;
   /** The first sequence number to return, or null for the oldest retained one. */
@@ -65,7 +65,7 @@ export class RecentTransitions {
   }
 
   /** Returns up to `limit` matches and the next sequence number. **Errors**: `compacted`. */
-  read({ from, machine }: Wanted, limit: number) {
+  read({ from, machine }: TransitionFilter, limit: number) {
     const { firstSeq, lastSeq } = this;
     const start = from ?? firstSeq;
     if (start < firstSeq) {
@@ -83,15 +83,15 @@ export class RecentTransitions {
 const BATCH_MAX = 64;
 
 /** A watcher's position in the transition history. */
-export class TransitionPlace implements Place {
+export class TransitionCursor implements WatcherCursor {
   readonly #recent: RecentTransitions;
   readonly #machine: string | null;
   #next: number;
   /** A pending `gap` event, which is sent before any transition. */
-  #gap: readonly Said[] = [];
+  #gap: readonly WatcherMessage[] = [];
 
   /** **Errors**: `compacted`. */
-  constructor(recent: RecentTransitions, filter: Wanted) {
+  constructor(recent: RecentTransitions, filter: TransitionFilter) {
     this.#recent = recent;
     this.#machine = filter.machine;
     this.#next = filter.from ?? recent.firstSeq;
@@ -116,7 +116,7 @@ export class TransitionPlace implements Place {
     return this.#next < this.#recent.firstSeq;
   }
 
-  take(): readonly Said[] {
+  take(): readonly WatcherMessage[] {
     if (this.isLost) {
       const says =
         `transitions from number ${this.#next} on were not read in time: the node keeps them ` +
@@ -130,7 +130,7 @@ export class TransitionPlace implements Place {
     this.#gap = [];
     return [
       ...gap,
-      ...items.map((item): Said => {
+      ...items.map((item): WatcherMessage => {
         return { kind: "event", event: "transition", id: item.seq, data: transitionJson(item) };
       }),
     ];

@@ -9,13 +9,13 @@ import { overloaded } from "../model/errors";
 /** Maximum number of concurrent watchers of all kinds on one node. */
 export const WATCHERS_MAX = 64;
 /** Interval between heartbeats on an idle stream. */
-export const BEAT_MS = 5_000;
+export const WATCHER_HEARTBEAT_MS = 5_000;
 
 /** Why a stream ends. */
 export type StreamEnd = "too_slow" | "shutting_down" | "forbidden";
 
 /** A message for a watcher. */
-export type Said =
+export type WatcherMessage =
   | { readonly kind: "event"; readonly event: string; readonly id?: number; readonly data: string }
   /** A heartbeat. */
   | { readonly kind: "beat" }
@@ -23,16 +23,16 @@ export type Said =
   | { readonly kind: "end"; readonly code: StreamEnd; readonly says: string };
 
 /** A watcher's position in a stream. */
-export interface Place {
+export interface WatcherCursor {
   /** Returns the messages since the last call. */
-  take(): readonly Said[];
+  take(): readonly WatcherMessage[];
   /** Whether the next message is no longer retained. If so, `take` returns only an `end`. */
   readonly isLost: boolean;
   /** Called once, when the watcher disconnects. */
   leave?(): void;
 }
 
-export interface Subscription extends Omit<Place, "leave"> {
+export interface Subscription extends Omit<WatcherCursor, "leave"> {
   cancel(): void;
 }
 
@@ -53,7 +53,7 @@ export class Watchers {
   }
 
   /** `onAvailable` is called when `take` may have new messages. **Errors**: `overloaded`. */
-  add(createCursor: () => Place, onAvailable: () => void): Subscription {
+  add(createCursor: () => WatcherCursor, onAvailable: () => void): Subscription {
     if (this.#watchers.size >= WATCHERS_MAX) {
       throw overloaded(`${WATCHERS_MAX} streams are already open on this node`, null);
     }
@@ -101,11 +101,11 @@ export class Watchers {
         watcher.onAvailable();
       }
       this.#heartbeatTimer = this.#watchers.size > 0 ? this.#scheduleHeartbeat() : null;
-    }, BEAT_MS);
+    }, WATCHER_HEARTBEAT_MS);
   }
 }
 
-function takeMessages(watcher: Watcher, cursor: Place): readonly Said[] {
+function takeMessages(watcher: Watcher, cursor: WatcherCursor): readonly WatcherMessage[] {
   const messages = cursor.take();
   const isHeartbeatDue = watcher.isHeartbeatDue && messages.length === 0;
   watcher.isHeartbeatDue = false;

@@ -8,7 +8,7 @@
 import { closeSync, ftruncateSync, openSync, readFileSync, writeSync } from "node:fs";
 import { constants } from "node:os";
 import { StartupError } from "../model/errors";
-import { adviceOnCode } from "../store/directory/data-files";
+import { adviceForCode } from "../store/directory/data-files";
 import { cLibrary } from "./libc";
 
 const LOCK_EX = 2;
@@ -56,6 +56,6 @@ function alreadyLocked(path: string): StartupError {
 export function notLockable(path: string, errno: number): StartupError {
   const known = Object.entries(constants.errno).find(([, number]) => number === errno);
   const code = known?.[0] ?? `error ${errno}`;
-  const advice = adviceOnCode(code) ?? "name another --data directory";
+  const advice = adviceForCode(code) ?? "name another --data directory";
   return new StartupError("data_unreadable", `${path} cannot be locked (${code}): ${advice}`);
 }

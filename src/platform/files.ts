@@ -17,11 +17,11 @@ import {
 import { dirname, join, resolve } from "node:path";
 import { assert } from "../base/assert";
 import { StartupError } from "../model/errors";
-import { adviceOn, temporaryName } from "../store/directory/data-files";
+import { adviceForError, temporaryName } from "../store/directory/data-files";
 import { type File, type FileSystem, NoSpaceError } from "../store/ports";
 import type { SnapshotSource } from "../store/snapshots/snapshot-loader";
 import { type DirectoryLock, lockDirectory } from "./directory-lock";
-import { withOwnFiles } from "./open-files";
+import { retryWithReservedFiles } from "./open-files";
 
 const LOCK_FILE = "lock";
 const TRIAL_FILE = temporaryName("trial");
@@ -69,7 +69,7 @@ export class DataDirectory implements FileSystem {
   }
 
   list(): readonly string[] {
-    return withOwnFiles(() => readdirSync(this.#path, { withFileTypes: true }))
+    return retryWithReservedFiles(() => readdirSync(this.#path, { withFileTypes: true }))
       .filter((entry) => entry.isFile())
       .map((entry) => entry.name)
       .sort();
@@ -83,7 +83,7 @@ export class DataDirectory implements FileSystem {
     const path = this.describe(name);
     const isNew = options.create && !existsSync(path);
     const open = () => openSync(path, isNew ? "wx+" : "r+", FILE_MODE);
-    return new OpenFile(mapNoSpace(() => withOwnFiles(open)));
+    return new OpenFile(mapNoSpace(() => retryWithReservedFiles(open)));
   }
 
   rename(from: string, to: string): void {
@@ -177,7 +177,7 @@ function createDirectory(path: string): void {
     first = firstParent ?? own;
   } catch (error) {
     const message = `${path} cannot be created as a data directory: ${errorMessage(error)}`;
-    const advice = adviceOn(error) ?? "name another with --data";
+    const advice = adviceForError(error) ?? "name another with --data";
     throw new StartupError("data_unreadable", `${message}; ${advice}`);
   }
   if (first === undefined) return;
@@ -188,7 +188,7 @@ function createDirectory(path: string): void {
 }
 
 function syncDirectory(path: string): void {
-  const descriptor = withOwnFiles(() => openSync(path, "r"));
+  const descriptor = retryWithReservedFiles(() => openSync(path, "r"));
   try {
     fsyncSync(descriptor);
   } finally {

@@ -24,20 +24,20 @@ const WAIT_MS = 2_000;
 let isReserveEnabled = false;
 
 /** Lowers the soft limit, so that incoming connections cannot use the reserved descriptors. */
-export function keepFilesBack(): void {
+export function reserveFileDescriptors(): void {
   isReserveEnabled = true;
   limitFilesTo(connectionFilesMax);
 }
 
 /** Runs `work`, which opens a file, and retries with the reserved descriptors if necessary. */
-export function withOwnFiles<Result>(work: () => Result): Result {
+export function retryWithReservedFiles<Result>(work: () => Result): Result {
   const endMs = performance.now() + WAIT_MS;
   for (;;) {
     try {
       return work();
     } catch (error) {
       const code = findErrorCode(error);
-      if (code === "EMFILE") return withAllFiles(work);
+      if (code === "EMFILE") return withReservedFiles(work);
       // The system-wide table is full. Other processes may close files soon.
       if (code !== "ENFILE" || performance.now() > endMs) throw error;
       Bun.sleepSync(10);
@@ -65,7 +65,7 @@ export function isShortOfFiles(): boolean {
 }
 
 /** Runs `work` with the reserved descriptors available. */
-export function withAllFiles<Result>(work: () => Result): Result {
+export function withReservedFiles<Result>(work: () => Result): Result {
   if (!isReserveEnabled) return work();
   limitFilesTo(filesMax);
   try {

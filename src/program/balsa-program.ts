@@ -50,7 +50,7 @@ export function runBalsa(args: readonly string[], inheritance: Inheritance): Pro
         handOver();
         return (await import("./dev-cluster")).runDev(options);
       },
-      askDev: async (...request) => (await import("./dev")).askDev(...request),
+      controlDev: async (...request) => (await import("./dev")).controlDev(...request),
       run: async (args) => {
         handOver();
         // Imported lazily, so that client commands start quickly.
@@ -65,7 +65,7 @@ export function runBalsa(args: readonly string[], inheritance: Inheritance): Pro
     ignoredSettings,
     findNodes: findSingleNode,
     speaksTls,
-    holdUntilStopped: () => {
+    trapStopSignals: () => {
       process.off("SIGINT", interrupt);
       for (const name of stopSignals()) process.on(name, interrupt);
     },

@@ -1,8 +1,8 @@
 /** Opens the listeners for the HTTP API and the etcd API. */
 
 import type { Api } from "../api/app";
-import { isOpen } from "../api/http/callers";
-import { problemOf } from "../api/http/problem";
+import { isPublicRequest } from "../api/http/credentials";
+import { toProblem } from "../api/http/problem";
 import type { HostAndPort } from "../base/addresses";
 import type { Calls } from "../etcd/calls";
 import { etcdGrpc } from "../etcd/grpc";
@@ -23,7 +23,7 @@ export const listenApi = (api: Api, at: HostAndPort, tls: ListenerTls | null = n
     fetch: api.fetch,
     idleTimeoutSeconds: IDLE_TIMEOUT_SECONDS,
     fetchUnverified: (request, reason) =>
-      isOpen(request) ? api.fetch(request) : notAdmitted(reason, request.method),
+      isPublicRequest(request) ? api.fetch(request) : notAdmitted(reason, request.method),
     onServer(server) {
       api.server = server;
     },
@@ -31,7 +31,7 @@ export const listenApi = (api: Api, at: HostAndPort, tls: ListenerTls | null = n
 
 function notAdmitted(reason: string, method: string): Response {
   const error = unauthenticated(`this client is not admitted: ${reason}`);
-  const { body, headers, status } = problemOf(error, method);
+  const { body, headers, status } = toProblem(error, method);
   return new Response(body, {
     status,
     headers: { ...headers, "content-type": "application/problem+json" },

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { CertificateFolder } from "../cli/certs/folder";
-import { runNodes, socketIn } from "./dev";
+import { controlSocketPath, runNodes } from "./dev";
 
 const NODES = [1, 2, 3];
 /** The offset from a node's API port to its peer port. */
@@ -11,7 +11,7 @@ const CERTIFICATE_DAYS = 365;
 /** The flags with which `balsa.sh` makes Bun ignore the settings of the current folder. */
 const ISOLATION_FLAG = /^--(no-env-file$|config=|tsconfig-override=)/;
 
-export interface DevPlace {
+export interface DevClusterOptions {
   /** The parent folder of the nodes' data directories. */
   readonly data: string;
   readonly firstPort: number;
@@ -20,7 +20,7 @@ export interface DevPlace {
 }
 
 /** Runs three local nodes and returns the exit code. Throws if the ports or the data are in use. */
-export async function runDev({ data, firstPort, hasTls }: DevPlace): Promise<number> {
+export async function runDev({ data, firstPort, hasTls }: DevClusterOptions): Promise<number> {
   // A compiled binary runs itself. Otherwise Bun runs the source.
   const isCompiled = import.meta.dir.startsWith("/$bunfs");
   const isolation = process.execArgv.filter((flag) => ISOLATION_FLAG.test(flag));
@@ -44,7 +44,7 @@ export async function runDev({ data, firstPort, hasTls }: DevPlace): Promise<num
   });
   mkdirSync(data, { recursive: true });
   if (hasTls) process.stdout.write(`for the commands: export BALSA_CA=${folder}/ca.crt\n`);
-  return runNodes(nodes, { folder: resolve(""), socket: socketIn(data) });
+  return runNodes(nodes, { folder: resolve(""), socket: controlSocketPath(data) });
 }
 
 /** Returns the CA certificate, and first creates all certificates if the folder is missing. */

@@ -35,14 +35,14 @@ const COLOURS = ["cyan", "magenta", "yellow", "green", "blue"] as const;
 const ALLOCATOR_ENV = { MIMALLOC_PURGE_DELAY: "-1", MIMALLOC_PURGE_HOLES: "0" };
 
 /** Returns the control socket's path. It is relative, because socket paths have a length limit. */
-export const socketIn = (data: string): string => relative("", join(data, "dev.sock"));
+export const controlSocketPath = (data: string): string => relative("", join(data, "dev.sock"));
 
 /**
  * Sends `kill` or `start` to the runner. `node` is an ID, `leader` or `all`. Throws if no runner
  * responds or it rejects the request.
  */
-export async function askDev(data: string, action: string, node: string): Promise<string> {
-  const unix = socketIn(data);
+export async function controlDev(data: string, action: string, node: string): Promise<string> {
+  const unix = controlSocketPath(data);
   const missing = `no balsa dev or npm start runs the nodes under ${resolve(data)}`;
   if (!existsSync(unix)) throw new Error(missing);
   const init = { unix, method: "POST", proxy: false };

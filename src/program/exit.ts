@@ -24,7 +24,7 @@ export const exitReason = (): string | null => reason;
 /** Logs `error` on one line and exits. */
 export function exitWith(error: unknown): never {
   if (reason === null) {
-    reason = describeEnd(error);
+    reason = describeFatalError(error);
     standardError.write(`balsa: ${reason}\n`);
     standardError.finish(FINISH_MS);
   }
@@ -32,7 +32,7 @@ export function exitWith(error: unknown): never {
 }
 
 /** Formats an error's code, message and next step as a single line. */
-export function describeEnd(error: unknown): string {
+export function describeFatalError(error: unknown): string {
   if (error instanceof StartupError) return `${error.code}: ${quote(error.message)}`;
   if (error instanceof FatalError) {
     return `${error.code}: ${quote(error.message)}; next: ${quote(error.facts.nextStep)}`;

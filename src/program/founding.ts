@@ -2,7 +2,13 @@
 import { createHash } from "node:crypto";
 import { assert } from "../base/assert";
 import { MEMBERS_MAX } from "../machines/raft/change-members";
-import { type ClusterId, clusterId, foundedBy, type Member, type NodeId } from "../model/types";
+import {
+  type ClusterId,
+  clusterId,
+  initialConfiguration,
+  type Member,
+  type NodeId,
+} from "../model/types";
 import { badFlag } from "./flags";
 import type { JoinInfo } from "./join";
 
@@ -10,7 +16,7 @@ import type { JoinInfo } from "./join";
  * Returns the first 128 bits of the SHA-256 of the token, the sorted founding members and the
  * checksum of the restored backup, if any.
  */
-export function clusterIdOf(
+export function deriveClusterId(
   token: string,
   founders: readonly Member[],
   backup: number | null = null,
@@ -38,8 +44,8 @@ export function joinInfoOfFounder(founder: Founder): JoinInfo {
     throw badFlag(`${what} ${MEMBERS_MAX} members`);
   }
   return {
-    clusterId: clusterIdOf(clusterToken, founders),
-    founders: foundedBy(founders),
+    clusterId: deriveClusterId(clusterToken, founders),
+    founders: initialConfiguration(founders),
     peerAddress: own.peerAddress,
   };
 }

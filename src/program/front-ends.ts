@@ -27,7 +27,7 @@ import { catchUp } from "../service/auth/catch-up";
 import { type Audit, Service } from "../service/service";
 import { listenApi, listenEtcd } from "./client-ports";
 import type { Config } from "./config";
-import { describeEnd } from "./exit";
+import { describeFatalError } from "./exit";
 import { badFlag } from "./flags";
 import { type LogStream, logStreamAt } from "./log-stream";
 import { staticFiles } from "./static-files";
@@ -68,7 +68,7 @@ export function serveClients(
   { certificate, cryptography, logger, observatory }: FrontEndDependencies,
 ): FrontEnds {
   const onInternalError = (error: unknown) =>
-    logger("error", "a request failed", { error: describeEnd(error) });
+    logger("error", "a request failed", { error: describeFatalError(error) });
   const audit = config.auditLog === null ? null : openAuditLog(config.auditLog, config.nodeId);
   const service = new Service(node, {
     clock: bunClock,
@@ -126,12 +126,12 @@ async function prepareAccess(
     const failed = "could not turn authentication off: restart this node";
     logger("warn", outcome === "applied" ? done : failed);
   }
-  const exposure = describeExposure(reachOf(config), node.access.isEnabled);
+  const exposure = describeExposure(clientReachability(config), node.access.isEnabled);
   if (exposure !== null) logger("warn", exposure);
 }
 
 /** Returns whether the client ports are reachable from other machines, and whether they use TLS. */
-export const reachOf = ({ api, apiCertificate, etcd }: Config): Reachability => ({
+export const clientReachability = ({ api, apiCertificate, etcd }: Config): Reachability => ({
   isReachable: [api, etcd].some((port) => port !== null && !isLoopback(port.host)),
   hasTls: apiCertificate !== null,
 });
@@ -142,7 +142,7 @@ function openAuditLog(file: string, node: NodeId): Audit {
   try {
     stream = logStreamAt(file);
   } catch (error) {
-    throw badFlag(`--audit-log ${file} cannot be written: ${describeEnd(error)}`);
+    throw badFlag(`--audit-log ${file} cannot be written: ${describeFatalError(error)}`);
   }
   return (record) => {
     const time = new Date(bunClock.wallMs()).toISOString();
@@ -161,7 +161,7 @@ function serveEtcd(
     at,
     calls,
     admit: (path, headers) => admit(service, path, headers),
-    gateway: (request) => gateway.answer(request),
+    gateway: (request) => gateway.handle(request),
     certificate,
   });
 }

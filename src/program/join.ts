@@ -4,14 +4,14 @@ import { Value } from "@sinclair/typebox/value";
 import type { Logger } from "../actors/logger";
 import { MembersAnswer, type Problem } from "../api/schemas";
 import type { Credentials } from "../base/certificates";
-import { authorizationOf } from "../client/authorization";
+import { authorizationHeader } from "../client/authorization";
 import { StartupError } from "../model/errors";
 import {
   type Address,
   type ClusterId,
   type Configuration,
   clusterId,
-  foundedBy,
+  initialConfiguration,
   type NodeId,
   nodeId,
 } from "../model/types";
@@ -38,7 +38,7 @@ export interface JoinOptions {
   readonly addresses: readonly Address[];
   readonly logger: Logger;
   /** Fetches the member list. Its error messages are logged. */
-  ask(address: Address): Promise<MembersView>;
+  fetchMembers(address: Address): Promise<MembersView>;
   pause(delayMs: number): Promise<void>;
 }
 
@@ -66,7 +66,7 @@ export async function awaitMembership(options: JoinOptions): Promise<JoinInfo> {
 async function joinThrough(address: Address, options: JoinOptions): Promise<JoinInfo | string> {
   let view: MembersView;
   try {
-    view = await options.ask(address);
+    view = await options.fetchMembers(address);
   } catch (error) {
     return `${address} does not answer (${describeError(error)})`;
   }
@@ -109,13 +109,13 @@ function extractJoinInfo(view: MembersView, id: NodeId): JoinInfo | null {
   }));
   return {
     clusterId: clusterId(view.cluster_id),
-    founders: foundedBy(founders),
+    founders: initialConfiguration(founders),
     peerAddress: member.peer_address,
   };
 }
 
 /** Options for fetching the member list. */
-export interface Asking {
+export interface FetchMembersOptions {
   readonly token?: string | undefined;
   /** This node's certificate and trusted CAs, or null without TLS. */
   readonly credentials?: Credentials | null;
@@ -126,15 +126,20 @@ export interface Asking {
 }
 
 /** Fetches the member list over HTTP. Throws an error with a one-line message. */
-export async function askMembers(
+export async function fetchMembers(
   address: Address,
-  { acceptsPlain = false, credentials = null, electionTimeoutMs = 0, token }: Asking = {},
+  {
+    acceptsPlain = false,
+    credentials = null,
+    electionTimeoutMs = 0,
+    token,
+  }: FetchMembersOptions = {},
 ): Promise<MembersView> {
   // One round trip each for TCP, TLS, the request, and the reports that the member gathers.
   const timeoutMs = Math.max(REQUEST_TIMEOUT_MS, 4 * electionTimeoutMs);
   const request = (scheme: string, tls = {}) =>
     fetch(`${scheme}://${address}/v1/cluster/members`, {
-      ...(token && { headers: { authorization: authorizationOf(token) } }),
+      ...(token && { headers: { authorization: authorizationHeader(token) } }),
       signal: AbortSignal.timeout(timeoutMs),
       // Nodes connect directly, regardless of `http_proxy`.
       proxy: false,

@@ -12,7 +12,7 @@ import { PeerLinks, type PeerLinksOptions } from "../actors/links/peer-links";
 import type { StreamNetwork } from "../actors/links/stream";
 import type { LogFacts, Logger } from "../actors/logger";
 import { NodeActor } from "../actors/node.actor";
-import type { CertificateTerm } from "../base/certificates";
+import type { CertificateStatus } from "../base/certificates";
 import { escapeControls } from "../base/control-characters";
 import { StartupError } from "../model/errors";
 import { type Address, diskId, START_ID_LIMIT, startId } from "../model/types";
@@ -21,11 +21,11 @@ import { disableDnsCache } from "../net/dns";
 import { tcpNetwork } from "../net/tcp";
 import { logLines } from "../observe/log-lines";
 import { Observatory } from "../observe/observatory";
-import { tellStart } from "../observe/start-lines";
+import { logStartup } from "../observe/startup-log";
 import { bunClock } from "../platform/clock";
 import { createCryptography } from "../platform/cryptography";
 import { backupFile, DataDirectory } from "../platform/files";
-import { IDENTITY_FILE, noteMove } from "../store/directory/identity";
+import { IDENTITY_FILE, recordAddressChange } from "../store/directory/identity";
 import { openStore } from "../store/directory/open-store";
 import { BufferingLog } from "../store/log/buffering-log";
 import type { Identity } from "../store/ports";
@@ -33,9 +33,15 @@ import { type Config, readInvocation, VARIABLES } from "./config";
 import { describeIgnoredSettings } from "./env-files";
 import { EXIT_STARTUP, exitReason, exitWith, standardError } from "./exit";
 import type { RecoverCommand } from "./flags";
-import { clusterIdOf, joinInfoOfFounder } from "./founding";
-import { apiAddressOf, etcdUrlOf, type FrontEnds, reachOf, serveClients } from "./front-ends";
-import { askMembers, awaitMembership, type JoinInfo } from "./join";
+import { deriveClusterId, joinInfoOfFounder } from "./founding";
+import {
+  apiAddressOf,
+  clientReachability,
+  etcdUrlOf,
+  type FrontEnds,
+  serveClients,
+} from "./front-ends";
+import { awaitMembership, fetchMembers, type JoinInfo } from "./join";
 import { announcedAddress, firstPeerPort, givenAddresses, listenAddress } from "./peer-port";
 import { recover } from "./recover";
 import { onStopSignal } from "./stop-signals";
@@ -98,15 +104,15 @@ async function resolveJoinInfo(
   const pause = (delayMs: number) => Bun.sleep(delayMs);
   const { credentials = null } = certificates.peer ?? certificates.api ?? {};
   const requestOptions = { acceptsPlain, credentials, token: process.env.BALSA_TOKEN };
-  const ask = (address: Address) => askMembers(address, { ...requestOptions, electionTimeoutMs });
-  return awaitMembership({ nodeId, addresses, logger, ask, pause });
+  const ask = (address: Address) => fetchMembers(address, { ...requestOptions, electionTimeoutMs });
+  return awaitMembership({ nodeId, addresses, logger, fetchMembers: ask, pause });
 }
 
 interface NodeDependencies {
   readonly directory: DataDirectory;
   readonly logger: Logger;
   readonly network: StreamNetwork;
-  readonly certificates: readonly CertificateTerm[];
+  readonly certificates: readonly CertificateStatus[];
   readonly joinInfo: JoinInfo | null;
   readonly sessionKey: string;
   readonly onRemoved: (line: string) => void;
@@ -126,7 +132,7 @@ function createNode(config: Config, dependencies: NodeDependencies): WatchedNode
     clusterId: joinInfo?.clusterId ?? null,
     founders: joinInfo?.founders ?? null,
     ...(joinInfo && { peerPort: firstPeerPort(config, joinInfo.peerAddress) }),
-    clusterIdOf: ({ voters }, backup) => clusterIdOf(clusterToken, voters, backup),
+    clusterIdOf: ({ voters }, backup) => deriveClusterId(clusterToken, voters, backup),
     restoreFrom: restoreFile === null ? null : backupFile(restoreFile),
     drawDiskId: () => diskId(randomBytes(16).toString("hex")),
     onDurable: (lastIndex, generation) => node.onLogDurable(lastIndex, generation),
@@ -135,19 +141,20 @@ function createNode(config: Config, dependencies: NodeDependencies): WatchedNode
     onFatal: exitWith,
   });
   const { identity, projection, recovered, snapshots, store } = opened;
-  tellStart(logger, identity, recovered);
+  logStartup(logger, identity, recovered);
   const given = givenAddresses(config, identity, recovered);
   const listen = listenAddress(config, identity, given);
-  if (identity.listen !== null && identity.listen !== listen) noteMove(directory, identity, listen);
+  if (identity.listen !== null && identity.listen !== listen)
+    recordAddressChange(directory, identity, listen);
   const observatory = new Observatory({
-    reach: reachOf(config),
+    reach: clientReachability(config),
     identity,
     recovered,
     files: directory,
     clock: bunClock,
     logger,
     certificates,
-    look: () => node.situation(),
+    diagnostics: () => node.diagnostics(),
   });
   // Records why the process exited, so that the next start can report it.
   process.on("exit", () => {
@@ -166,7 +173,7 @@ function createNode(config: Config, dependencies: NodeDependencies): WatchedNode
     snapshots,
     compaction: config,
     history: config,
-    transport: observatory.over(createLinks(listen, identity, { limits, network, watch })),
+    transport: observatory.wrapTransport(createLinks(listen, identity, { limits, network, watch })),
     watch,
     clock: bunClock,
     logger,
@@ -207,7 +214,7 @@ async function runRecovery(command: RecoverCommand): Promise<number> {
   }
   const isDone = await recover(new DataDirectory(dataDirectory), command, {
     wallMs: bunClock.wallMs(),
-    tell: (line) => process.stdout.write(`${line}\n`),
+    print: (line) => process.stdout.write(`${line}\n`),
     onFatal: exitWith,
   });
   return isDone ? 0 : EXIT_STARTUP;

@@ -4,11 +4,11 @@ import { formatAddress, isWildcard, parseHostAndPort } from "../base/addresses";
 import { hasBindings } from "../machines/raft/context";
 import { StartupError } from "../model/errors";
 import { type Address, type Member, membersOf, type NodeId } from "../model/types";
-import type { FirstPeerPort, Identity, Recovered } from "../store/ports";
+import type { Identity, PeerAddresses, Recovered } from "../store/ports";
 import type { Config } from "./config";
 
 /** Returns the peer port for the first start. `configured` is its address in the membership. */
-export const firstPeerPort = ({ peer }: Config, configured: Address): FirstPeerPort => ({
+export const firstPeerPort = ({ peer }: Config, configured: Address): PeerAddresses => ({
   listen: peer === null ? configured : formatAddress(peer.host, peer.port ?? 0),
   configured,
 });
@@ -68,14 +68,14 @@ export function listenAddress(
 }
 
 /** Whether `listen` differs from the node's earlier listen address. */
-const hasMoved = (listen: Address, before: FirstPeerPort): boolean =>
+const hasMoved = (listen: Address, before: PeerAddresses): boolean =>
   before.listen !== null && (listen !== before.listen || before.configured === null);
 
 /**
  * Returns the address to advertise, or null to keep the configured one. A node that has never moved
  * advertises nothing, because the operator may have configured a proxy or another host name.
  */
-export function announcedAddress(listen: Address, before: FirstPeerPort): Address | null {
+export function announcedAddress(listen: Address, before: PeerAddresses): Address | null {
   const { host, port } = parseHostAndPort(listen) ?? { host: "", port: null };
   if (port === null || port === 0 || isWildcard(host)) return null;
   return hasMoved(listen, before) ? listen : null;

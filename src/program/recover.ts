@@ -16,7 +16,7 @@ import {
   type Term,
   term,
 } from "../model/types";
-import { readDistrust, removeDistrust } from "../store/directory/distrust";
+import { readCorruptionMarker, removeCorruptionMarker } from "../store/directory/corruption-marker";
 import { readIdentity } from "../store/directory/identity";
 import { type OpenedStore, openStore } from "../store/directory/open-store";
 import type { FileSystem, Identity, Recovered } from "../store/ports";
@@ -28,16 +28,16 @@ export interface Recovery {
   readonly index: LogIndex;
   readonly term: Term;
   /** Warnings that block the recovery unless it is forced. */
-  readonly doubts: readonly string[];
+  readonly warnings: readonly string[];
   /** Lines that describe the recovery and its risks. */
-  readonly story: readonly string[];
+  readonly summary: readonly string[];
 }
 
-export interface RecoverySurroundings {
+export interface RecoveryDependencies {
   /** The wall time in ms since the epoch. */
   readonly wallMs: number;
   /** Prints a line for the operator. */
-  tell(line: string): void;
+  print(line: string): void;
   /** Called at most once, on a fatal storage error. */
   onFatal(error: FatalError): void;
 }
@@ -49,10 +49,10 @@ export interface RecoverySurroundings {
 export async function recover(
   directory: FileSystem,
   command: RecoverCommand,
-  { onFatal, tell, wallMs }: RecoverySurroundings,
+  { onFatal, print: tell, wallMs }: RecoveryDependencies,
 ): Promise<boolean> {
   const { isConfirmed, isForced, peerAddress } = command;
-  const distrust = readDistrust(directory);
+  const distrust = readCorruptionMarker(directory);
   let onDurable = () => {};
   const opened = openStore(directory, {
     keepsDistrusted: true,
@@ -67,8 +67,8 @@ export async function recover(
   });
   const close = (done: () => void) => opened.store.close(done);
   const recovery = planRecovery(opened, peerAddress);
-  const { story } = recovery;
-  const doubts = [...recovery.doubts];
+  const { summary: story } = recovery;
+  const doubts = [...recovery.warnings];
   if (distrust !== null) doubts.push(`${distrust.reason}: another survivor holds the right one`);
   for (const line of story) tell(line);
   for (const warning of doubts) tell(`warning: ${warning}`);
@@ -78,11 +78,11 @@ export async function recover(
     return false;
   }
   // This must come first, or the next start would discard the recovered data.
-  removeDistrust(directory);
+  removeCorruptionMarker(directory);
   const whenDurable = (then: () => void) => {
     onDurable = then;
   };
-  await new Promise<void>((done) => carryOut(recovery, opened, { wallMs, whenDurable, done }));
+  await new Promise<void>((done) => applyRecovery(recovery, opened, { wallMs, whenDurable, done }));
   tell("done: start the node as usual, then add new ones");
   return true;
 }
@@ -120,8 +120,8 @@ export function planRecovery(
   const ids = lost.map((member) => member.id);
   return {
     ...recovery,
-    doubts: findWarnings(recovered, id, before),
-    story: describeRecovery(recovery, { identity, recovered, lost: ids }),
+    warnings: findWarnings(recovered, id, before),
+    summary: describeRecovery(recovery, { identity, recovered, lost: ids }),
   };
 }
 
@@ -129,7 +129,7 @@ export function planRecovery(
  * Applies the recovery durably, closes the store and calls `done`. A crash leaves the node either
  * unchanged or in a higher term without a vote.
  */
-export function carryOut(
+export function applyRecovery(
   recovery: Recovery,
   { recovered, store }: Pick<OpenedStore, "recovered" | "store">,
   {

@@ -98,7 +98,7 @@ export class Caller {
     const rules = rulesOf<Kind>(request.kind);
     const handler: Handler<Kind> = handlers[request.kind as Kind];
     // Leaders of earlier versions do not check the right, so this node must be up to date.
-    const isLastCheck = rules.isCheckedByLeader && !node.status.leaderJudgesOperators;
+    const isLastCheck = rules.isCheckedByLeader && !node.status.leaderAuthorizesOperators;
     let done =
       isLastCheck || this.refusal(request) !== null
         ? this.confirm(request, timeoutMs).then(() => handler(this, request, timeoutMs))

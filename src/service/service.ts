@@ -1,12 +1,12 @@
 /** The single entry point for all front ends, which only translate requests and responses. */
 import type { Clock } from "../actors/clock";
 import type { NodeHandle } from "../actors/node-handle";
-import { endIfAssertionFailed } from "../base/assert";
+import { crashIfAssertionFailed } from "../base/assert";
 import { invalidRequest, RequestError, type RequestErrorCode, timedOut } from "../model/errors";
 import { SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../model/limits";
 import { rulesOf } from "../model/request-kinds";
 import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "../model/service-request";
-import { type AccountId, NOBODY } from "../model/types";
+import { type AccountId, NO_ACCOUNT } from "../model/types";
 import { Authenticator, type AuthenticatorOptions, type Credentials } from "./auth/authenticator";
 import { type Audit, Caller, type CallOptions, type Environment, uniqueId } from "./caller";
 import { HANDLERS } from "./handlers/index";
@@ -41,10 +41,10 @@ export interface ServiceOptions extends AuthenticatorOptions {
 }
 
 /** The node state that a front end may read without authorization. */
-export type NodeFacts = Pick<NodeHandle, "access" | "status">;
+export type PublicNodeState = Pick<NodeHandle, "access" | "status">;
 
 export class Service {
-  readonly node: NodeFacts;
+  readonly node: PublicNodeState;
   readonly clock: Clock;
   readonly requests: CallCounter;
   readonly #environment: Environment;
@@ -81,7 +81,7 @@ export class Service {
     let release: (() => void) | undefined;
     try {
       const account = isOpen
-        ? NOBODY
+        ? NO_ACCOUNT
         : (authenticator.identify(credentials) ?? (await authenticator.authenticate(credentials)));
       if (isTxn && this.#mustWait(options)) release = await this.#admit(options, startMs);
       const request = isUnread(pending) ? await pending.read() : pending;
@@ -91,14 +91,14 @@ export class Service {
       try {
         return await this.#createCaller(account, options).run<Kind>(request, timeoutMs);
       } catch (error) {
-        if (isOpen || account !== NOBODY || !isDenial(error)) throw error;
+        if (isOpen || account !== NO_ACCOUNT || !isDenial(error)) throw error;
         // Authentication is on, but this node had not applied that yet, as can happen at startup.
         const known = await authenticator.authenticateAfterCatchUp(credentials);
         const leftMs = isTxn ? this.#timeLeftMs(options, startMs) : timeoutMs;
         return await this.#createCaller(known, options).run<Kind>(request, leftMs);
       }
     } catch (error) {
-      const failure = this.hide(error);
+      const failure = this.toClientError(error);
       code = failure.code;
       throw failure;
     } finally {
@@ -116,12 +116,12 @@ export class Service {
    */
   authenticate(credentials: Credentials): Credentials | Promise<Credentials> {
     const { authenticator } = this.#environment;
-    const resultFor = (account: AccountId) => (account === NOBODY ? credentials : { account });
+    const resultFor = (account: AccountId) => (account === NO_ACCOUNT ? credentials : { account });
     const account = authenticator.identify(credentials);
     if (account !== null) return resultFor(account);
     const startMs = this.clock.nowMs();
     return authenticator.authenticate(credentials).then(resultFor, (error) => {
-      const failure = this.hide(error);
+      const failure = this.toClientError(error);
       const seconds = (this.clock.nowMs() - startMs) / 1_000;
       this.requests.count("authenticate", failure.code, seconds, null);
       throw failure;
@@ -134,7 +134,7 @@ export class Service {
     request: ServiceRequestOf<Kind>,
     options: CallOptions,
   ): Promise<void> {
-    const { account = NOBODY } = await this.authenticate(credentials);
+    const { account = NO_ACCOUNT } = await this.authenticate(credentials);
     const caller = this.#createCaller(account, options);
     if (caller.refusal(request) !== null) await caller.confirm(request, options.timeoutMs);
   }
@@ -145,7 +145,7 @@ export class Service {
     request: ServiceRequestOf<Kind>,
     end: () => void,
   ): () => void {
-    const account = this.#environment.authenticator.identify(credentials) ?? NOBODY;
+    const account = this.#environment.authenticator.identify(credentials) ?? NO_ACCOUNT;
     return this.#createCaller(account, { timeoutMs: TIMEOUT_MS_DEFAULT }).whileAllowed(
       request,
       end,
@@ -153,9 +153,9 @@ export class Service {
   }
 
   /** Returns the error for the client. An unexpected one may contain secrets, so it is logged. */
-  hide(error: unknown): RequestError {
+  toClientError(error: unknown): RequestError {
     if (error instanceof RequestError) return error;
-    endIfAssertionFailed(error);
+    crashIfAssertionFailed(error);
     this.#onInternalError(error);
     return new RequestError("internal", {
       detail: "internal error; see this node's log for details",

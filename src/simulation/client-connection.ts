@@ -1,7 +1,7 @@
 /** One TCP connection between a simulated client and a node. It carries one request or stream. */
 import type { SimulatedCluster } from "./cluster";
-import type { Life } from "./life";
 import type { SimulatedNode } from "./node";
+import type { SimulatedProcess } from "./simulated-process";
 
 /** Retry interval of a blocked direction. */
 const RETRANSMIT_MS = 200;
@@ -11,7 +11,7 @@ export type Direction = "toNode" | "toClient";
 /** The client, the node and the network path between them. */
 export interface Route {
   readonly cluster: SimulatedCluster;
-  readonly clientLife: Life;
+  readonly clientLife: SimulatedProcess;
   readonly node: SimulatedNode;
   delayMs(): number;
   isBlocked(direction: Direction): boolean;
@@ -35,7 +35,7 @@ export class ClientConnection {
   readonly #clientGone = new AbortController();
   readonly #onBroken: (error: Error) => void;
   /** The process that accepted the connection. */
-  #nodeLife: Life | null = null;
+  #nodeLife: SimulatedProcess | null = null;
   #isClosed = false;
   #isClientSilent = false;
 
@@ -135,7 +135,7 @@ export class ClientConnection {
     }
   }
 
-  #deliver(life: Life | null, work: () => void): void {
+  #deliver(life: SimulatedProcess | null, work: () => void): void {
     if (life !== null) this.#route.cluster.network.happenTo(life, work);
   }
 }

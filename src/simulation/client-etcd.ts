@@ -87,7 +87,7 @@ export class EtcdCall<Path extends MethodPath> {
       end();
     } catch (error) {
       if (error instanceof GrpcError) return end(error);
-      service.hide(error);
+      service.toClientError(error);
       connection.reset();
     } finally {
       for (const callback of whenSent) callback();

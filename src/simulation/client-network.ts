@@ -1,7 +1,7 @@
 /** Simulated machines that run the production client, and their connections to the nodes. */
 import { type Client, createClient } from "../client/client";
 import type { ClientOptions } from "../client/options";
-import { pause, type Surroundings } from "../client/surroundings";
+import { pause, type Surroundings } from "../client/runtime";
 import type { MethodPath } from "../etcd/protocol/methods";
 import { GrpcError, STATUS } from "../grpc/calls";
 import { ClientConnection, type Direction, socketError } from "./client-connection";
@@ -9,9 +9,9 @@ import { EtcdCall, type EtcdRequest, type EtcdResponse } from "./client-etcd";
 import { type Connect, exchange } from "./client-http";
 import type { SimulatedCluster } from "./cluster";
 import { type FrontEndOptions, type FrontEnds, frontEndsOf } from "./front-ends";
-import { Life } from "./life";
 import type { SimulatedNode } from "./node";
 import type { Seeded } from "./seeded";
+import { SimulatedProcess } from "./simulated-process";
 
 /** Clients have the same mean network delay as nodes, up to this limit. */
 const DELAY_MS_MEAN_MAX = 30;
@@ -23,7 +23,7 @@ export class ClientNetwork {
   /** A node for which this is false refuses clients, and resets them instead of responding. */
   isListening: (node: SimulatedNode) => boolean = () => true;
   readonly hosts: ClientHost[] = [];
-  readonly #frontEnds = new WeakMap<Life, FrontEnds>();
+  readonly #frontEnds = new WeakMap<SimulatedProcess, FrontEnds>();
 
   constructor(
     readonly cluster: SimulatedCluster,
@@ -62,7 +62,7 @@ export class ClientNetwork {
 
 /** One client process on a machine of its own. */
 export class ClientHost {
-  readonly life = new Life((error) => {
+  readonly life = new SimulatedProcess((error) => {
     throw error;
   });
   readonly random: Seeded;
@@ -72,7 +72,8 @@ export class ClientHost {
   readonly #connections = new Set<ClientConnection>();
   /** Connections that a node still considers open, even if the client has closed them. */
   readonly #accepted = new Set<ClientConnection>();
-  readonly #discarded = new AbortController();
+  /** One controller per listener, because Node warns about more than ten listeners on a signal. */
+  readonly #discards: AbortController[] = [];
   readonly #blocked: Record<Direction, Set<SimulatedNode>> = {
     toNode: new Set(),
     toClient: new Set(),
@@ -91,7 +92,7 @@ export class ClientHost {
       fetch: async (url, init) => {
         const node = cluster.nodes.find((node) => url.startsWith(`${endpointOf(node)}/`));
         if (node === undefined) throw socketError("ECONNREFUSED");
-        return exchange(this.#connector(node), this.#discarded.signal, url, init);
+        return exchange(this.#connector(node), this.#discardSignal(), url, init);
       },
       proxyOf: () => null,
       pageOrigin: null,
@@ -101,7 +102,7 @@ export class ClientHost {
         const timer = clock.setTimeout(callback, delayMs);
         return () => clock.clearTimeout(timer);
       },
-      discarded: this.#discarded.signal,
+      discardSignal: () => this.#discardSignal(),
       random: this.random.next,
       drawIdempotencyKey: () => `${name}-${++keys}`,
     };
@@ -185,8 +186,14 @@ export class ClientHost {
   /** Stops the process and closes both sides of its connections. See `ClientNetwork.close`. */
   discard(): void {
     this.losePower();
-    this.#discarded.abort();
+    for (const controller of this.#discards.splice(0)) controller.abort();
     for (const connection of this.#accepted) connection.discard();
+  }
+
+  #discardSignal(): AbortSignal {
+    const controller = new AbortController();
+    this.#discards.push(controller);
+    return controller.signal;
   }
 
   #connector(node: SimulatedNode): Connect {

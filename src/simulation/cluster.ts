@@ -11,14 +11,19 @@ import type { RaftContext, RaftTiming } from "../machines/raft/types";
 import {
   type Address,
   clusterId,
-  foundedBy,
+  initialConfiguration,
   type LogIndex,
   type NodeId,
   nodeId,
 } from "../model/types";
 import { IDEMPOTENCY_LIMITS } from "../store/kv/idempotency";
 import { MessageNetwork } from "./message-network";
-import { homeOf, type NetworkOptions, type Sending, type SimulatedNetwork } from "./network";
+import {
+  initialAddress,
+  type NetworkOptions,
+  type Sending,
+  type SimulatedNetwork,
+} from "./network";
 import type { ClusterObserver, ClusterParts, NodeRecipe } from "./node";
 import { SimulatedNode } from "./node";
 import { isRaftMessage, Observers, SentMessage } from "./observer";
@@ -83,7 +88,9 @@ export class SimulatedCluster {
     this.clock = new VirtualClock(random.fork("clock"));
     this.recipe = {
       clusterId: clusterId("51e0ba15a0000000"),
-      founders: foundedBy(ids.map((id) => ({ id, peerAddress: homeOf(id), diskId: null }))),
+      founders: initialConfiguration(
+        ids.map((id) => ({ id, peerAddress: initialAddress(id), diskId: null })),
+      ),
       timing: simulatedTiming,
       limits: defaultLimits,
       storeLimits: tinyStore,
@@ -221,20 +228,20 @@ export class SimulatedCluster {
     const before = this.#lastContexts.get(node);
     if (before === after) return;
     this.#lastContexts.set(node, after);
-    if (this.#violation === null) this.#observers.tell("onChanged", node, after, before ?? null);
+    if (this.#violation === null) this.#observers.emit("onChanged", node, after, before ?? null);
   }
 
   #notifyObservers(): void {
     for (const node of this.nodes) this.#reportChange(node);
-    if (this.#violation === null) this.#observers.tell("onEvent");
+    if (this.#violation === null) this.#observers.emit("onEvent");
     if (this.#violation !== null) throw this.#violation;
   }
 
   #onSend({ connection, from, message, to }: Sending): void {
     const sender = this.node(from);
     sender.beginSend();
-    if (this.#observers.wants("onSent")) {
-      this.#observers.tell("onSent", sender, new SentMessage(from, to, message, connection));
+    if (this.#observers.hasListeners("onSent")) {
+      this.#observers.emit("onSent", sender, new SentMessage(from, to, message, connection));
     }
   }
 }

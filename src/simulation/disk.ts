@@ -9,7 +9,7 @@ import type { Clock } from "../actors/clock";
 import { StartupError } from "../model/errors";
 import { type File, type FileSystem, NoSpaceError } from "../store/ports";
 import { type DiskFault, type DiskOperation, ProcessDiedError } from "./disk-faults";
-import { extremesOften, type Random, StoredFile } from "./stored-file";
+import { drawKeepProbability, type Random, StoredFile } from "./stored-file";
 
 export type { DiskFault, DiskOperation } from "./disk-faults";
 
@@ -53,7 +53,7 @@ export class SimulatedDisk {
   /** Simulates a power loss. Each unsynced change is kept, dropped or torn. */
   crash(random: Random): void {
     this.kill();
-    const keepChance = extremesOften(random);
+    const keepChance = drawKeepProbability(random);
     for (const change of this.#unsynced) {
       if (random() < keepChance) apply(this.#durableNames, change);
     }

@@ -33,10 +33,17 @@ export function frontEndsOf(node: SimulatedNode, options: FrontEndOptions) {
   const onInternalError = (error: unknown) => {
     if (!life.isOver) options.onInternalError(error);
   };
-  const look = () => actor.situation();
+  const look = () => actor.diagnostics();
   const observatory =
     options.observatory ??
-    new Observatory({ identity, recovered, files: null, clock, logger: () => {}, look });
+    new Observatory({
+      identity,
+      recovered,
+      files: null,
+      clock,
+      logger: () => {},
+      diagnostics: look,
+    });
   const cryptography = seededCryptography(`${identity.diskId}:${clock.wallMs()}:${clock.nowMs()}`);
   const { requests } = observatory;
   const service = new Service(handle, { clock, cryptography, requests, audit, onInternalError });

@@ -95,7 +95,7 @@ export function mutationRevision({ outcome }: Operation): number | null {
 }
 
 /** Returns the key's revision after this operation, if the response reports it. */
-export function revisionSpokenOf(operation: Operation): number | null {
+export function reportedKeyRevision(operation: Operation): number | null {
   const { outcome } = operation;
   const isSeen = outcome.kind === "ok" && "modRevision" in outcome.answer;
   // An absent key has no revision, although some responses report 0.

@@ -1,5 +1,5 @@
 /** The public test kit: see the README beside this file. */
-export { Asked, NobodyAnswersError, NodeUnavailableError, PendingRequest } from "./asked";
+
 export { type ClientHost, ClientNetwork } from "./client-network";
 export {
   type ClusterOptions,
@@ -12,6 +12,7 @@ export type { DiskFault, DiskOperation } from "./disk-faults";
 export { calmNetwork, type NetworkFaults } from "./network";
 export type { ClusterObserver, SimulatedNode } from "./node";
 export type { LifeEnd, SentMessage } from "./observer";
+export { Asked, NobodyAnswersError, NodeUnavailableError, PendingRequest } from "./pending-request";
 export { runUntilSettled } from "./run-async";
 export {
   type NodeRef,

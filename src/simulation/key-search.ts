@@ -10,9 +10,9 @@
  * - Unanswered operations are optional and tried last, one per equivalence class.
  */
 import { assert } from "../base/assert";
-import { mutationRevision, type Operation, revisionSpokenOf } from "./history";
+import { mutationRevision, type Operation, reportedKeyRevision } from "./history";
 import { ABSENT_KEY, type KeyState, stepKey } from "./key-model";
-import { isAnswered, sortUnanswered } from "./unanswered";
+import { groupUnanswered, isAnswered } from "./unanswered";
 
 export type SearchResult =
   | { readonly kind: "found"; readonly steps: number }
@@ -106,7 +106,7 @@ class KeySearch {
     const byInvocation = operations.toSorted((one, other) => one.invokedAt - other.invokedAt);
     const answered = byInvocation.filter(isAnswered);
     this.#answeredLeft = answered.length;
-    this.#unansweredGroups = sortUnanswered(byInvocation).map((alike) => ({
+    this.#unansweredGroups = groupUnanswered(byInvocation).map((alike) => ({
       operations: alike,
       used: 0,
     }));
@@ -191,7 +191,7 @@ class KeySearch {
     if (revision === null || datedBefore === this.#datedPlaced)
       return { operation, waitsFor: null };
     let left = this.#head.next;
-    while (left !== null && (revisionSpokenOf(left.operation) ?? revision) >= revision) {
+    while (left !== null && (reportedKeyRevision(left.operation) ?? revision) >= revision) {
       left = left.next;
     }
     return { operation, waitsFor: left === null ? null : left.operation };
@@ -254,7 +254,7 @@ class KeySearch {
 
 /** Links the operations after `head`, in order. */
 function link(head: Link, operations: readonly Operation[]): void {
-  const dates = sorted(operations.map(revisionSpokenOf));
+  const dates = sorted(operations.map(reportedKeyRevision));
   const before = new Map<number, number>();
   for (const [count, date] of dates.entries()) if (!before.has(date)) before.set(date, count);
   let previous = head;
@@ -263,7 +263,7 @@ function link(head: Link, operations: readonly Operation[]): void {
     const node: Answered = {
       operation,
       rank,
-      isDated: revisionSpokenOf(operation) !== null,
+      isDated: reportedKeyRevision(operation) !== null,
       datedBefore: revision === null ? null : (before.get(revision) ?? 0),
       previous,
       next: null,

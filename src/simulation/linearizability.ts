@@ -10,7 +10,7 @@ import { describeOperation, mutationRevision, type Operation } from "./history";
 import type { KeyState } from "./key-model";
 import { type HasGap, type SearchResult, type StuckOperation, searchOrder } from "./key-search";
 import { revisionOrderViolation } from "./revision-order";
-import { answerByReaders, answerByTxns } from "./unanswered";
+import { inferFromReads, inferFromTxns } from "./unanswered";
 
 export interface CheckOptions {
   /** Maximum placements in each of the two searches per key before the result is `unknown`. */
@@ -19,7 +19,7 @@ export interface CheckOptions {
 
 export const CHECK_DEFAULTS: CheckOptions = { stepsPerKeyMax: 2_000_000 };
 
-export type Verdict =
+export type LinearizabilityResult =
   | { readonly kind: "linearizable"; readonly steps: number }
   | {
       readonly kind: "violation";
@@ -42,8 +42,8 @@ const SHOWN_BEFORE = 10;
 export function checkLinearizability(
   recorded: readonly Operation[],
   options: CheckOptions = CHECK_DEFAULTS,
-): Verdict {
-  const history = answerByTxns([...byKey(recorded).values()].flatMap(answerByReaders));
+): LinearizabilityResult {
+  const history = inferFromTxns([...byKey(recorded).values()].flatMap(inferFromReads));
   const hasGap = gapsIn(history);
   let steps = 0;
   const exhausted: string[] = [];

@@ -7,8 +7,8 @@ import type { LinkStatus, Peer, Transport } from "../actors/links/transport";
 import { assert } from "../base/assert";
 import type { Hello, Refusal } from "../model/messages";
 import type { NodeId } from "../model/types";
-import type { Life } from "./life";
 import { type Endpoint, RESET_DELAY_MS, SimulatedNetwork } from "./network";
+import type { SimulatedProcess } from "./simulated-process";
 
 /** Time to open a link, and the retry interval. */
 const OPEN_DELAY_MS = 2;
@@ -47,7 +47,7 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
 
   knock(to: NodeId, hello: Hello, onAnswer: (refusal: Refusal | null) => void): void {
     const handlers = this.handlersOf(to);
-    if (handlers) onAnswer(handlers.judge(hello));
+    if (handlers) onAnswer(handlers.validateHello(hello));
   }
 
   /** Resets a link. Both ends are notified, and the sender reconnects. */
@@ -65,7 +65,7 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
     return null;
   }
 
-  transportOf(id: NodeId, life: Life): Transport {
+  transportOf(id: NodeId, life: SimulatedProcess): Transport {
     const endpoint: Port = { id, life, peers: new Map(), handlers: null, open: new Map() };
     this.endpoints.set(id, endpoint);
     return {
@@ -139,16 +139,16 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
     if (from.handlers === null || to.handlers === null) return false;
     const { handlers } = to;
     const hello = from.handlers.hello();
-    const refusal = handlers.judge(hello);
+    const refusal = handlers.validateHello(hello);
     if (refusal !== null) {
       from.handlers.onRefused(to.id, refusal);
       return false;
     }
     const answer = handlers.hello();
-    if (from.handlers.judge(answer) !== null) return false;
+    if (from.handlers.validateHello(answer) !== null) return false;
     from.open.set(to.id, { from, peer, to, hello, lastDueMs: 0 });
-    to.life.run(() => handlers.onMet(hello));
-    from.handlers.onMet(answer);
+    to.life.run(() => handlers.onHandshake(hello));
+    from.handlers.onHandshake(answer);
     return true;
   }
 
@@ -217,7 +217,7 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
 
   #notifyClosed({ from, to }: Link, reason: string): void {
     from.life.run(() => from.handlers?.onLost(to.id, reason));
-    this.clock.schedule(0, () => to.handlers?.onUnheard?.(from.id), to.life);
+    this.clock.schedule(0, () => to.handlers?.onInboundClosed?.(from.id), to.life);
   }
 }
 

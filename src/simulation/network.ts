@@ -6,9 +6,9 @@ import type { Transport, TransportHandlers } from "../actors/links/transport";
 import { assert } from "../base/assert";
 import type { Hello, Refusal } from "../model/messages";
 import { type Address, type NodeId, nodeId } from "../model/types";
-import type { Life } from "./life";
 import { Reachability } from "./reachability";
 import type { Seeded } from "./seeded";
+import type { SimulatedProcess } from "./simulated-process";
 import type { VirtualClock } from "./virtual-clock";
 
 /** Network fault settings. Probabilities apply per message, or per chunk on streams. */
@@ -41,7 +41,7 @@ export const calmNetwork: NetworkFaults = {
 };
 
 /** Returns a node's initial address. */
-export const homeOf = (id: NodeId): Address => `node-${id}:9080`;
+export const initialAddress = (id: NodeId): Address => `node-${id}:9080`;
 
 /** Time for a reset to reach a reachable peer. */
 export const RESET_DELAY_MS = 1;
@@ -65,12 +65,12 @@ export interface NetworkOptions {
 }
 
 /** The node ID of an unused address, and of callers from outside the cluster. */
-export const NOBODY = nodeId(0);
+export const NO_NODE = nodeId(0);
 
 /** The network endpoint of one process. */
 export interface Endpoint {
   readonly id: NodeId;
-  readonly life: Life;
+  readonly life: SimulatedProcess;
   handlers: TransportHandlers | null;
 }
 
@@ -98,7 +98,7 @@ export abstract class SimulatedNetwork<
 
   /** Returns the node at this address. */
   protected nodeAt(address: Address): NodeId {
-    return this.#nodes.get(address) ?? NOBODY;
+    return this.#nodes.get(address) ?? NO_NODE;
   }
 
   /** Returns the node's current address. */
@@ -109,7 +109,7 @@ export abstract class SimulatedNetwork<
   }
 
   /** Creates the transport for one process of a node that has an address. */
-  abstract transportOf(id: NodeId, life: Life): Transport;
+  abstract transportOf(id: NodeId, life: SimulatedProcess): Transport;
 
   /** Resets the link `from → to` once. */
   abstract reset(from: NodeId, to: NodeId): void;
@@ -141,7 +141,7 @@ export abstract class SimulatedNetwork<
   }
 
   /** Runs `work` in a process now, or when it resumes if it is paused. */
-  happenTo(life: Life, work: () => void): void {
+  happenTo(life: SimulatedProcess, work: () => void): void {
     if (life.isPaused) this.clock.schedule(0, work, life);
     else life.run(work);
   }

@@ -34,11 +34,11 @@ import type { SnapshotStore } from "../store/snapshots/snapshot-files";
 import { SimulatedDisk } from "./disk";
 import { type DiskFault, type DiskOperation, ProcessDiedError } from "./disk-faults";
 import { DurableHardState } from "./durable-hard-state";
-import { Life } from "./life";
-import { type CommittedChain, LogWitness } from "./log-witness";
-import { homeOf, type SimulatedNetwork } from "./network";
+import { type CommittedChain, LogTracker } from "./log-tracker";
+import { initialAddress, type SimulatedNetwork } from "./network";
 import type { LifeEnd, Observer, Observers } from "./observer";
 import type { Seeded } from "./seeded";
+import { SimulatedProcess } from "./simulated-process";
 import { InvariantViolation } from "./violation";
 import type { VirtualClock } from "./virtual-clock";
 import { watchProjection } from "./watched-projection";
@@ -70,9 +70,9 @@ export class SimulatedNode {
 
   readonly #parts: ClusterParts;
   readonly #random: Seeded;
-  #life: Life;
+  #life: SimulatedProcess;
   #running: Running | null = null;
-  #witness: LogWitness;
+  #witness: LogTracker;
   #hardState: DurableHardState;
   #end: LifeEnd | null = null;
   /** The address advertised after the next start, or null to use the configured one. */
@@ -92,10 +92,10 @@ export class SimulatedNode {
     this.#parts = parts;
     this.#random = parts.random.fork(`node-${id}`);
     this.#diskSeries = this.#random.fork("disks").word().toString(16).padStart(8, "0");
-    parts.network.place(id, homeOf(id));
-    this.#life = new Life(() => {});
+    parts.network.place(id, initialAddress(id));
+    this.#life = new SimulatedProcess(() => {});
     this.#life.end();
-    this.#witness = new LogWitness(this.disk, []);
+    this.#witness = new LogTracker(this.disk, []);
     this.#hardState = new DurableHardState(this.disk);
     this.disk.onOperation = (operation) => this.#beginOperation(operation);
   }
@@ -111,11 +111,11 @@ export class SimulatedNode {
   get isPaused(): boolean {
     return this.#life.isPaused && !this.#life.isOver;
   }
-  get life(): Life {
+  get life(): SimulatedProcess {
     return this.#life;
   }
   /** The log tracker of the current or most recent process. */
-  get witness(): LogWitness {
+  get witness(): LogTracker {
     return this.#witness;
   }
   /** The node's wall-clock time. */
@@ -133,7 +133,7 @@ export class SimulatedNode {
   /** Starts the process if it is down. Startup can fail: check `running` and `end`. */
   boot(): void {
     if (!this.#life.isOver) return;
-    const life = new Life((error) => this.#finish({ kind: "stopped", reason: error }));
+    const life = new SimulatedProcess((error) => this.#finish({ kind: "stopped", reason: error }));
     this.#life = life;
     this.#end = null;
     life.run(() => this.#start(life));
@@ -191,17 +191,17 @@ export class SimulatedNode {
     else this.#life.run(arrive);
   }
 
-  #start(life: Life): void {
+  #start(life: SimulatedProcess): void {
     const { appliedChain, clock, network, observers, options } = this.#parts;
     const ownClock = clock.clockOf(life, () => this.wallOffsetMs);
     const found = this.#open(life);
     const opened = options.wrapOpened?.(found, this) ?? found;
     const { identity, projection, recovered, store } = opened;
-    const witness = new LogWitness(this.disk, entriesOf(opened), recovered.base, appliedChain);
+    const witness = new LogTracker(this.disk, entriesOf(opened), recovered.base, appliedChain);
     this.#witness = witness;
     const buffering = new BufferingLog(witness.watchDisk(store), options.storeLimits);
     const log = witness.watchNode(buffering, (entries, replaced) =>
-      observers.tell("onAppended", this, entries, replaced),
+      observers.emit("onAppended", this, entries, replaced),
     );
     const snapshots = witness.watchSnapshots(opened.snapshots);
     const port = network.transportOf(this.id, life);
@@ -230,12 +230,12 @@ export class SimulatedNode {
     });
     options.changeActor?.(actor, projection);
     this.#running = { actor, clock: ownClock, identity, recovered, projection, log, snapshots };
-    observers.tell("onBooted", this);
+    observers.emit("onBooted", this);
     // Startup is synchronous except for the transport's promise, which is not needed here.
     void actor.start();
   }
 
-  #open(life: Life): OpenedStore {
+  #open(life: SimulatedProcess): OpenedStore {
     const { clock, observers, options } = this.#parts;
     const ownClock = clock.clockOf(life, () => 0);
     const files = this.disk.mount(ownClock);
@@ -244,7 +244,7 @@ export class SimulatedNode {
       nodeId: this.id,
       clusterId: options.clusterId,
       founders: options.founders,
-      peerPort: { listen: homeOf(this.id), configured: homeOf(this.id) },
+      peerPort: { listen: initialAddress(this.id), configured: initialAddress(this.id) },
       drawDiskId: () => diskId(`disk-${this.#diskSeries}-${this.id}-${++this.#disks}`),
       onDurable: (lastIndex, generation) =>
         this.#running?.actor.onLogDurable(lastIndex, generation),
@@ -256,12 +256,12 @@ export class SimulatedNode {
       limits: options.storeLimits,
       makeProjection: () =>
         watchProjection(makeProjection(options.idempotencyLimits), (entry, result) =>
-          observers.tell("onApplied", this, entry, result),
+          observers.emit("onApplied", this, entry, result),
         ),
     });
   }
 
-  #logger(life: Life): Logger {
+  #logger(life: SimulatedProcess): Logger {
     const { options } = this.#parts;
     return (level, message, facts) => {
       if (!life.isOver) options.onLogLine?.(this, level, message, facts ?? {});
@@ -269,7 +269,7 @@ export class SimulatedNode {
   }
 
   #beginOperation(operation: DiskOperation): DiskFault | null {
-    this.#parts.observers.tell("onDiskOperation", this, operation);
+    this.#parts.observers.emit("onDiskOperation", this, operation);
     const fault = this.diskFault(operation);
     if (fault?.kind === "crash") this.losePower();
     return fault;
@@ -300,7 +300,7 @@ export class SimulatedNode {
   /** The cluster records violations. Rethrowing one here would pass it to XState. */
   #notifyExit(end: LifeEnd): void {
     try {
-      this.#parts.observers.tell("onEnded", this, end);
+      this.#parts.observers.emit("onEnded", this, end);
     } catch (error) {
       if (!(error instanceof InvariantViolation)) throw error;
     }

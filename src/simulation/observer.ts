@@ -1,5 +1,5 @@
 /** Hooks into a simulated cluster, used by invariants, traces and statistics. */
-import { decodePeerMessage, isOfRaft, kindOf } from "../codec/messages";
+import { decodePeerMessage, isRaftKind, kindOf } from "../codec/messages";
 import type { RaftContext } from "../machines/raft/types";
 import type { CommandResult } from "../model/command";
 import type { Hello, PeerMessage } from "../model/messages";
@@ -30,7 +30,7 @@ export class SentMessage {
 }
 
 /** Whether the bytes are a Raft message, which is safe to deliver more than once. */
-export const isRaftMessage = (bytes: Uint8Array): boolean => isOfRaft(kindOf(bytes));
+export const isRaftMessage = (bytes: Uint8Array): boolean => isRaftKind(kindOf(bytes));
 
 /** How a process exited. */
 export type LifeEnd =
@@ -98,12 +98,12 @@ export class Observers<Node> {
     }
   }
 
-  wants(name: keyof Hooks<Node>): boolean {
+  hasListeners(name: keyof Hooks<Node>): boolean {
     return this.#hooks[name].length > 0;
   }
 
   /** Calls the hook on every observer that defines it. */
-  tell<Name extends keyof Hooks<Node>>(name: Name, ...args: Parameters<Hooks<Node>[Name]>): void {
+  emit<Name extends keyof Hooks<Node>>(name: Name, ...args: Parameters<Hooks<Node>[Name]>): void {
     for (const observer of this.#hooks[name]) {
       const hook = observer[name] as (...args: Parameters<Hooks<Node>[Name]>) => void;
       hook.apply(observer, args);

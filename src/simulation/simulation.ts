@@ -3,7 +3,7 @@
  * Each call either acts immediately or advances time.
  */
 
-import type { ChangeAnswer } from "../model/cluster-status";
+import type { MembershipResult } from "../model/cluster-status";
 import type { CommandResult } from "../model/command";
 import type { RequestError } from "../model/errors";
 import { keyOfText } from "../model/key";
@@ -15,9 +15,9 @@ import {
   nodeId,
   type SnapshotInfo,
 } from "../model/types";
-import { NodeUnavailableError, PendingRequest, trusted } from "./asked";
 import { type ClusterOptions, SimulatedCluster, simulatedCompaction } from "./cluster";
 import type { SimulatedNode } from "./node";
+import { NodeUnavailableError, PendingRequest, trusted } from "./pending-request";
 import { type Condition, toCommand, type WriteCall } from "./write-call";
 
 /** Default request timeout, in virtual time. */
@@ -163,7 +163,7 @@ export class Simulation {
   }
 
   /** Promotes a learner to a voter. */
-  promote(ref: NodeRef, options: RequestOptions = {}): PendingRequest<ChangeAnswer> {
+  promote(ref: NodeRef, options: RequestOptions = {}): PendingRequest<MembershipResult> {
     return this.changeMembers({ kind: "promote", id: this.node(ref).id }, options);
   }
 
@@ -171,10 +171,10 @@ export class Simulation {
   changeMembers(
     change: MembershipChange,
     options: RequestOptions = {},
-  ): PendingRequest<ChangeAnswer> {
+  ): PendingRequest<MembershipResult> {
     const { timeoutMs = REQUEST_TIMEOUT_MS } = options;
-    return this.#request<ChangeAnswer>(options, (node, settle) =>
-      node.ask<ChangeAnswer | RequestError>(settle, (actor, answer) =>
+    return this.#request<MembershipResult>(options, (node, settle) =>
+      node.ask<MembershipResult | RequestError>(settle, (actor, answer) =>
         actor.handle.execute({ kind: "changeMembers", change }, trusted(timeoutMs), answer),
       ),
     );

@@ -120,7 +120,7 @@ export class StoredFile {
   /** Simulates a power loss. Each unsynced sector, and the length, is kept, dropped or torn. */
   crash(random: Random): void {
     const writes = this.#take(this.written);
-    const keepChance = extremesOften(random);
+    const keepChance = drawKeepProbability(random);
     const fates = drawFates(writes, keepChance, random);
     this.#durable.resize(drawSize(this.#durable.size, writes, keepChance, random));
     for (const piece of writes.flatMap(inSectors)) {
@@ -159,7 +159,7 @@ export class StoredFile {
 }
 
 /** Draws a probability that is often 0 or 1, so that losing all or nothing is common. */
-export function extremesOften(random: Random): number {
+export function drawKeepProbability(random: Random): number {
   const draw = random();
   if (draw < 0.2) return 0;
   return draw < 0.4 ? 1 : random();

@@ -2,21 +2,21 @@
 
 import type { ByteStream, StreamHandlers } from "../actors/links/stream";
 import type { NodeId } from "../model/types";
-import type { Life, Scheduled } from "./life";
 import type { NetworkFaults } from "./network";
 import type { Seeded } from "./seeded";
+import type { ScheduledEvent, SimulatedProcess } from "./simulated-process";
 import type { VirtualClock } from "./virtual-clock";
 
 /** The process that owns one end of a connection. */
-export interface Holder {
+export interface StreamOwner {
   readonly id: NodeId;
-  readonly life: Life;
+  readonly life: SimulatedProcess;
   /** The connection that it read most recently. */
   reading: StreamConnection | null;
 }
 
 /** How a process closes its end: with a reset, after flushing its writes, or silently. */
-export type Leaving = "reset" | "flushed" | "silent";
+export type CloseMode = "reset" | "flushed" | "silent";
 
 export class StreamConnection {
   readonly dialler: StreamEnd;
@@ -26,7 +26,7 @@ export class StreamConnection {
   constructor(
     /** Sequence number of the dial. */
     readonly number: number,
-    dialler: Holder,
+    dialler: StreamOwner,
     readonly address: string,
     readonly random: Seeded,
   ) {
@@ -43,16 +43,16 @@ export class StreamConnection {
   }
 
   /** Creates the accepting end when the dial arrives. */
-  reach(holder: Holder, wire: Wire): StreamEnd {
+  reach(holder: StreamOwner, wire: Wire): StreamEnd {
     const { dialler, number, random } = this;
     const acceptor = new StreamEnd(this, holder, `node ${dialler.id}, dial ${number}`);
     this.acceptor = acceptor;
-    dialler.out = new OneWay(dialler, acceptor, wire, random);
-    acceptor.out = new OneWay(acceptor, dialler, wire, random);
+    dialler.out = new StreamPipe(dialler, acceptor, wire, random);
+    acceptor.out = new StreamPipe(acceptor, dialler, wire, random);
     return acceptor;
   }
 
-  endsOf(life: Life): readonly StreamEnd[] {
+  endsOf(life: SimulatedProcess): readonly StreamEnd[] {
     const { acceptor, dialler } = this;
     return [dialler, acceptor].filter((end) => end !== null).filter((end) => end.life === life);
   }
@@ -60,10 +60,10 @@ export class StreamConnection {
 
 export class StreamEnd implements ByteStream {
   readonly id: NodeId;
-  readonly life: Life;
+  readonly life: SimulatedProcess;
   handlers: StreamHandlers | null = null;
   /** The outgoing pipe, or null until the connection is established. */
-  out: OneWay | null = null;
+  out: StreamPipe | null = null;
   /** Whether the process has been notified of the connection. */
   isAccepted = false;
   /** A closed end neither reads nor writes. */
@@ -72,7 +72,7 @@ export class StreamEnd implements ByteStream {
 
   constructor(
     readonly connection: StreamConnection,
-    readonly holder: Holder,
+    readonly holder: StreamOwner,
     readonly remote: string,
   ) {
     this.id = holder.id;
@@ -94,7 +94,7 @@ export class StreamEnd implements ByteStream {
   }
 
   /** Closes this end because its process terminated it or exited. */
-  leave(how: Leaving): void {
+  leave(how: CloseMode): void {
     if (this.isClosed) return;
     this.isClosed = true;
     this.out?.onWriterGone(how);
@@ -117,7 +117,7 @@ export class StreamEnd implements ByteStream {
   }
 
   /** Handles a graceful close by the peer, after all its data has arrived. */
-  closeBehindPeer(): void {
+  onPeerClosed(): void {
     if (this.isClosed) return;
     this.isClosed = true;
     this.out?.end();
@@ -142,7 +142,7 @@ export interface Wire {
   /** Whether the machine is powered off, so that it does not even send resets. */
   isPoweredOff(id: NodeId): boolean;
   /** Runs `work` in a process now, or when it resumes if it is paused. */
-  happenTo(life: Life, work: () => void): void;
+  happenTo(life: SimulatedProcess, work: () => void): void;
 }
 
 /** Retransmission interval, equal to Linux's TCP_RTO_MIN. */
@@ -156,7 +156,7 @@ const CHUNK_SPEEDUP = 10;
  * One direction of a connection. Bytes arrive in order, in randomly sized chunks, after the network
  * delay. Undeliverable bytes are retransmitted until they arrive or an end closes.
  */
-export class OneWay {
+export class StreamPipe {
   #pieces: Uint8Array[] = [];
   /** Bytes written but not yet read. */
   #waitingBytes = 0;
@@ -167,7 +167,7 @@ export class OneWay {
   /** Whether the writer is waiting for a drain event. */
   #needsDrain = false;
   /** The next delivery attempt, or null if idle. */
-  #attempt: Scheduled | null = null;
+  #attempt: ScheduledEvent | null = null;
 
   constructor(
     readonly from: StreamEnd,
@@ -205,7 +205,7 @@ export class OneWay {
    * Handles the writer's close or exit. Unless it flushed, bytes in flight may still arrive, but
    * neither they nor the reset are retransmitted.
    */
-  onWriterGone(how: Leaving): void {
+  onWriterGone(how: CloseMode): void {
     const { from, to, wire } = this;
     to.out?.onReaderGone();
     if (how === "flushed") {
@@ -285,7 +285,7 @@ export class OneWay {
     if (this.#waitingBytes > 0) to.receive(this.#nextChunk());
     else if (this.#isEnding) {
       this.discard();
-      to.closeBehindPeer();
+      to.onPeerClosed();
     }
     this.#notifyDrain();
     const isStuck = this.#waitingBytes === 0 && this.#unacknowledgedBytes > 0;

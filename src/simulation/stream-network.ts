@@ -12,12 +12,12 @@ import type {
 import type { Transport, TransportHandlers } from "../actors/links/transport";
 import type { Hello, Refusal } from "../model/messages";
 import type { Address, NodeId } from "../model/types";
-import { Life } from "./life";
-import { type Endpoint, NOBODY, SimulatedNetwork } from "./network";
+import { ForeignDialler } from "./foreign-dialler";
+import { type Endpoint, NO_NODE, SimulatedNetwork } from "./network";
 import type { Seeded } from "./seeded";
-import { Stranger } from "./stranger";
+import { SimulatedProcess } from "./simulated-process";
 import type { Wire } from "./stream-connection";
-import { type Holder, StreamConnection } from "./stream-connection";
+import { StreamConnection, type StreamOwner } from "./stream-connection";
 
 /** Retry interval of an unanswered dial, equal to Linux's TCP_TIMEOUT_INIT. */
 const DIAL_AGAIN_MS = 1000;
@@ -25,7 +25,7 @@ const DIAL_AGAIN_MS = 1000;
 type Accept = (stream: ByteStream) => StreamHandlers;
 
 /** The network endpoint of one process. */
-class Port implements Endpoint, Holder {
+class Port implements Endpoint, StreamOwner {
   handlers: TransportHandlers | null = null;
   reading: StreamConnection | null = null;
   links: PeerLinks | null = null;
@@ -38,7 +38,7 @@ class Port implements Endpoint, Holder {
 
   constructor(
     readonly id: NodeId,
-    readonly life: Life,
+    readonly life: SimulatedProcess,
   ) {}
 }
 
@@ -76,8 +76,8 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
   }
 
   knock(to: NodeId, hello: Hello, onAnswer: (refusal: Refusal | null) => void): void {
-    const port = new Port(NOBODY, new Life(() => {}));
-    const stranger = new Stranger(hello, onAnswer);
+    const port = new Port(NO_NODE, new SimulatedProcess(() => {}));
+    const stranger = new ForeignDialler(hello, onAnswer);
     stranger.knock((handlers) => this.#dial(port, this.addressOf(to), handlers));
   }
 
@@ -91,7 +91,7 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
     }
   }
 
-  transportOf(id: NodeId, life: Life): Transport {
+  transportOf(id: NodeId, life: SimulatedProcess): Transport {
     const port = new Port(id, life);
     this.endpoints.set(id, port);
     this.#poweredOff.delete(id);

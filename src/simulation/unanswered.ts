@@ -10,7 +10,7 @@ export const isAnswered = ({ outcome }: Operation): boolean => outcome.kind === 
  * Resolves each unanswered set of one key whose value was read. It took effect at the revision that
  * the reader saw, before the read returned. Values that several sets wrote are skipped.
  */
-export function answerByReaders(operations: readonly Operation[]): readonly Operation[] {
+export function inferFromReads(operations: readonly Operation[]): readonly Operation[] {
   const writers = new Map<string, number>();
   const readers = new Map<string, Operation>();
   for (const operation of operations) {
@@ -33,7 +33,7 @@ export function answerByReaders(operations: readonly Operation[]): readonly Oper
 }
 
 /** Resolves the unanswered sets of a transaction if another of its writes has a known revision. */
-export function answerByTxns(operations: readonly Operation[]): readonly Operation[] {
+export function inferFromTxns(operations: readonly Operation[]): readonly Operation[] {
   const nameOf = ({ txn }: Operation) => txn && `${txn.id} ${txn.branch}`;
   const known = new Map<string | undefined, Operation>();
   for (const operation of operations) {
@@ -64,7 +64,7 @@ function answeredBy(reader: Operation, operation: Operation): Operation {
  * Groups unanswered operations that have the same condition and effect, and so are interchangeable.
  * Values that were never read count as equal. Each group keeps its order.
  */
-export function sortUnanswered(operations: readonly Operation[]): readonly Operation[][] {
+export function groupUnanswered(operations: readonly Operation[]): readonly Operation[][] {
   const read = new Set(operations.map(valueRead));
   const groups = new Map<string, Operation[]>();
   for (const operation of operations) {

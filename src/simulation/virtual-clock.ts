@@ -5,8 +5,8 @@
  */
 
 import type { Clock } from "../actors/clock";
-import type { Life, Scheduled } from "./life";
 import type { Seeded } from "./seeded";
+import type { ScheduledEvent, SimulatedProcess } from "./simulated-process";
 
 /** Wall-clock time at the start of a simulation, in milliseconds since the Unix epoch. */
 export const SIMULATION_EPOCH_MS = 1_700_000_000_000;
@@ -18,7 +18,7 @@ export class VirtualClock {
   #sequence = 0;
   #fired = 0;
   readonly #random: Seeded;
-  readonly #heap: Scheduled[] = [];
+  readonly #heap: ScheduledEvent[] = [];
 
   constructor(random: Seeded) {
     this.#random = random;
@@ -34,8 +34,12 @@ export class VirtualClock {
   }
 
   /** A positive delay lasts at least 1 µs, or a loop that waits out a remainder would never end. */
-  schedule(delayMs: number, fire: () => void, life: Life | null = null): Scheduled {
-    const scheduled: Scheduled = {
+  schedule(
+    delayMs: number,
+    fire: () => void,
+    life: SimulatedProcess | null = null,
+  ): ScheduledEvent {
+    const scheduled: ScheduledEvent = {
       dueUs: this.#nowUs + Math.max(Math.sign(delayMs), 0, Math.round(delayMs * US_PER_MS)),
       tieBreak: this.#random.word(),
       sequence: ++this.#sequence,
@@ -48,7 +52,7 @@ export class VirtualClock {
   }
 
   /** Simulates SIGCONT. Postponed events run now, in seeded order. */
-  resume(life: Life): void {
+  resume(life: SimulatedProcess): void {
     for (const scheduled of life.wake()) {
       scheduled.dueUs = this.#nowUs;
       this.#push(scheduled);
@@ -56,13 +60,13 @@ export class VirtualClock {
   }
 
   /** Returns the clock of one process. `wallOffsetMs` is the skew of its wall clock. */
-  clockOf(life: Life, wallOffsetMs: () => number): Clock {
+  clockOf(life: SimulatedProcess, wallOffsetMs: () => number): Clock {
     return {
       nowMs: () => this.nowMs,
       wallMs: () => Math.round(SIMULATION_EPOCH_MS + this.nowMs + wallOffsetMs()),
       setTimeout: (callback, delayMs) => this.schedule(delayMs, callback, life),
       clearTimeout: (handle) => {
-        if (handle !== null && handle !== undefined) (handle as Scheduled).isCancelled = true;
+        if (handle !== null && handle !== undefined) (handle as ScheduledEvent).isCancelled = true;
       },
       defer: (callback) => {
         this.schedule(0, callback, life);
@@ -91,7 +95,7 @@ export class VirtualClock {
     return false;
   }
 
-  #push(scheduled: Scheduled): void {
+  #push(scheduled: ScheduledEvent): void {
     const heap = this.#heap;
     let at = heap.push(scheduled) - 1;
     while (at > 0) {
@@ -127,7 +131,7 @@ export class VirtualClock {
   }
 }
 
-function isBefore(a: Scheduled, b: Scheduled): boolean {
+function isBefore(a: ScheduledEvent, b: ScheduledEvent): boolean {
   if (a.dueUs !== b.dueUs) return a.dueUs < b.dueUs;
   if (a.tieBreak !== b.tieBreak) return a.tieBreak < b.tieBreak;
   return a.sequence < b.sequence;

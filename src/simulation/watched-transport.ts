@@ -10,26 +10,26 @@ export function watchTransport<Node>(
 ): Transport {
   const watched = (handlers: TransportHandlers): TransportHandlers => ({
     ...handlers,
-    onMet(hello) {
-      observers.tell("onMet", node, hello);
-      handlers.onMet(hello);
+    onHandshake(hello) {
+      observers.emit("onMet", node, hello);
+      handlers.onHandshake(hello);
     },
     onLost(peer, reason) {
-      observers.tell("onLost", node, peer, reason);
+      observers.emit("onLost", node, peer, reason);
       handlers.onLost(peer, reason);
     },
-    onUnheard(peer) {
-      observers.tell("onUnheard", node, peer);
-      handlers.onUnheard?.(peer);
+    onInboundClosed(peer) {
+      observers.emit("onUnheard", node, peer);
+      handlers.onInboundClosed?.(peer);
     },
     onFault(remote, reason) {
-      observers.tell("onFault", node, reason);
+      observers.emit("onFault", node, reason);
       handlers.onFault?.(remote, reason);
     },
     onMessage(from, message) {
-      observers.tell("onReceiving", node, from, message);
+      observers.emit("onReceiving", node, from, message);
       handlers.onMessage(from, message);
-      observers.tell("onReceived", node, from, message);
+      observers.emit("onReceived", node, from, message);
     },
   });
   return overriding(transport, { start: (handlers) => transport.start(watched(handlers)) });

@@ -68,7 +68,7 @@ export interface FileSystem {
 }
 
 /** The addresses of a node's peer port. Each is null if it is unknown. */
-export interface FirstPeerPort {
+export interface PeerAddresses {
   /** The last recorded listen address. */
   readonly listen: Address | null;
   /** The advertised address at the first start; null once the node has moved. */
@@ -76,7 +76,7 @@ export interface FirstPeerPort {
 }
 
 /** The identity of a data directory. Only the incarnation and the addresses ever change. */
-export interface Identity extends FirstPeerPort {
+export interface Identity extends PeerAddresses {
   readonly nodeId: NodeId;
   readonly clusterId: ClusterId;
   readonly diskId: DiskId;

@@ -90,14 +90,14 @@ describe("cluster time", () => {
 
   test("resumes from the last leader's time, even if an earlier leader's was higher", () => {
     const { clock, time } = timeOf(1000);
-    time.onTold(9000);
-    time.onTold(3000);
+    time.onLeaderTime(9000);
+    time.onLeaderTime(3000);
     // A follower does not advance the time.
     clock.now += 50;
     expect(time.timeMs).toBe(3000);
     time.begin(2000);
     expect(time.advance()).toBe(3000);
-    time.onTold(3000);
+    time.onLeaderTime(3000);
     time.begin(4000);
     expect(time.advance()).toBe(4000);
   });

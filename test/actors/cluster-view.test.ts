@@ -2,7 +2,14 @@ import { describe, expect, test } from "bun:test";
 import type { LinkStatus } from "../../src/actors/links/transport";
 import { ClusterView } from "../../src/actors/members/cluster-view";
 import type { NodeReport } from "../../src/model/messages";
-import { clusterId, foundedBy, logIndex, type NodeId, nodeId, term } from "../../src/model/types";
+import {
+  clusterId,
+  initialConfiguration,
+  logIndex,
+  type NodeId,
+  nodeId,
+  term,
+} from "../../src/model/types";
 import { helloOf } from "../codec/greeting-fixture";
 import { waitingWorld } from "./waiting-world";
 
@@ -33,19 +40,19 @@ function viewing(members: readonly NodeId[] = [ONE, TWO, THREE]) {
     etcdUrl: null,
     electionTimeoutMs: ELECTION_TIMEOUT_MS,
     host: {
-      configuration: foundedBy(
+      configuration: initialConfiguration(
         members.map((id) => ({ id, peerAddress: `node-${id}:9080`, diskId: null })),
       ),
       context: { commitIndex: 9, currentTerm: 4, log: { lastIndex: 9 }, receiving: null },
       role: "Follower",
-      standing: { leaderId: TWO },
+      roleStatus: { leaderId: TWO },
     },
     projection: { appliedIndex: 9, clusterId: null, level: 4 },
     levels: { heldBackBy: () => [] },
   });
   const answerFrom = (peer: NodeId, index: number) => {
     const id = world.asked.find(({ to }) => to === peer)?.id ?? 0;
-    world.requests.onAnswer(peer, id, { type: "report", report: reportOf(index) });
+    world.requests.onResponse(peer, id, { type: "report", report: reportOf(index) });
   };
   return { world, view, links, answerFrom };
 }
@@ -60,7 +67,7 @@ describe("the cluster view", () => {
 
   test("reports a peer as healthy for two election timeouts after its last message", () => {
     const { view, world } = viewing();
-    view.heardMs.set(TWO, world.clock.nowMs());
+    view.lastContactMs.set(TWO, world.clock.nowMs());
     world.clock.advance(2 * ELECTION_TIMEOUT_MS);
     expect(view.quorum().reachable).toBe(2);
     world.clock.advance(1);
@@ -72,7 +79,7 @@ describe("the cluster view", () => {
     const unsaid = { reason: null, apiAddress: null, refusal: null };
     const link = { peer: TWO, address: "two:9080", isHeard: true, ...unsaid } as const;
     const isReachable = () => {
-      view.heardMs.set(TWO, world.clock.nowMs());
+      view.lastContactMs.set(TWO, world.clock.nowMs());
       return view.reachable().includes(TWO);
     };
     links[0] = { ...link, state: "open", aliveMs: world.clock.nowMs() };
@@ -97,7 +104,7 @@ describe("the cluster status", () => {
     const { answerFrom, view, world } = viewing();
     const asked = statusOf(view);
     world.clock.advance(100);
-    view.heardMs.set(TWO, world.clock.nowMs());
+    view.lastContactMs.set(TWO, world.clock.nowMs());
     answerFrom(TWO, 7);
     world.clock.advance(1000);
     const { leaderId, nodes, quorum, term: currentTerm } = await asked;

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { decodePeerMessage } from "../../src/codec/messages";
 import { keyOfText } from "../../src/model/key";
-import { NOBODY } from "../../src/model/types";
+import { NO_ACCOUNT } from "../../src/model/types";
 import { simulate } from "../../src/simulation";
 
 /** Long enough that a heartbeat cannot explain a prompt result. */
@@ -51,7 +51,7 @@ const put = {
 /** Writes through a node with a transaction whose result the node reads from its own state. */
 function transact(node, done) {
   const command = { op: "txn", idempotencyKey: null, compares: [], success: [put], failure: [] };
-  const context = { account: NOBODY, timeoutMs: 5000 };
+  const context = { account: NO_ACCOUNT, timeoutMs: 5000 };
   node.running.actor.handle.execute({ kind: "txn", command }, context, done);
 }
 

@@ -56,13 +56,13 @@ const refusal = { code: "old_incarnation", detail: "another process greeted us" 
 
 test("a node stops if one peer accepts it and another knows a duplicate process", async () => {
   const acceptedFirst = await nodeOne();
-  acceptedFirst.handlers.onMet(helloOf(2));
+  acceptedFirst.handlers.onHandshake(helloOf(2));
   expect(acceptedFirst.failures).toEqual([]);
   acceptedFirst.handlers.onRefused(nodeId(3), refusal);
   expect(acceptedFirst.failures).toMatchObject([{ code: "copied" }]);
   const refusedFirst = await nodeOne();
   refusedFirst.handlers.onRefused(nodeId(3), refusal);
   expect(refusedFirst.failures).toEqual([]);
-  refusedFirst.handlers.onMet(helloOf(2));
+  refusedFirst.handlers.onHandshake(helloOf(2));
   expect(refusedFirst.failures).toMatchObject([{ code: "copied" }]);
 });

@@ -84,7 +84,7 @@ describe("the outcomes of entries", () => {
     const outcomes = new EntryOutcomes();
     expect(outcomes.at(logIndex(1))).toBe("effective");
     outcomes.note(logIndex(4), absentAt(4));
-    outcomes.beginBehind(logIndex(5));
+    outcomes.resetAfter(logIndex(5));
     const told = [4, 5, 6].map((index) => outcomes.at(logIndex(index)));
     expect(told).toEqual([null, null, "effective"]);
   });

@@ -1,6 +1,6 @@
 /** Which commands a cluster accepts when its disks are full. */
 import { expect, test } from "bun:test";
-import { DiskKeeper, KEPT_BYTES_MAX } from "../../src/actors/health/disk-keeper";
+import { BUFFERED_DELETE_BYTES_MAX, DiskMonitor } from "../../src/actors/health/disk-monitor";
 import { defaultLimits } from "../../src/actors/limits";
 import { encodeCommand } from "../../src/codec/commands";
 import { keyOfText } from "../../src/model/key";
@@ -76,20 +76,20 @@ test.each(["commands that free space succeed on a full disk through the %s", "fo
 test("a completely full leader buffers a limited number of bytes", () => {
   const log = { isFull: true, hasRoom: false, lastIndex: 2, durableIndex: 1 };
   const host = { context: { id: 1, commitIndex: 2, fullDisks: new Set([1]) }, step: () => {} };
-  const keeper = new DiskKeeper({
+  const keeper = new DiskMonitor({
     clock: new StillClock(),
     limits: defaultLimits,
     log,
     logger: () => {},
     host,
   });
-  const operand = new Uint8Array(KEPT_BYTES_MAX / 32);
+  const operand = new Uint8Array(BUFFERED_DELETE_BYTES_MAX / 32);
   const compares = [{ ...one("a"), target: "value", relation: "equal", operand }];
   const large = encodeCommand(txn([remove(one("a"))], { compares }));
   const refusals = Array.from({ length: 32 }, () => keeper.refuse(large)?.code);
   expect(refusals.indexOf("out_of_space")).toBe(31);
   log.isFull = false;
-  keeper.look();
+  keeper.checkSpace();
   log.isFull = true;
   expect(keeper.refuse(large)).toBeNull();
 });

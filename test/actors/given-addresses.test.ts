@@ -7,7 +7,7 @@ import { configurationOf } from "../../src/machines/raft/context";
 import { type Address, nodeId } from "../../src/model/types";
 import { helloOf } from "../codec/greeting-fixture";
 import { MachineDriver } from "../machines/machine-driver";
-import { hardState, logOf, votersUpTo } from "../machines/raft-words";
+import { hardState, logOf, votersUpTo } from "../machines/raft-fixtures";
 import { StillClock } from "../still-clock";
 
 /** Node 1 of three, configured to find nodes 2 and 3 at `new:2` and `new:3`. */

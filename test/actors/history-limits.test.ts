@@ -4,8 +4,8 @@ import { expect, test } from "bun:test";
 import type { HistorySettings } from "../../src/actors/history-compactor";
 import { defaultLimits } from "../../src/actors/limits";
 import { keyOfText } from "../../src/model/key";
-import { trusted } from "../../src/simulation/asked";
 import { SimulatedCluster } from "../../src/simulation/cluster";
+import { trusted } from "../../src/simulation/pending-request";
 import { toCommand } from "../../src/simulation/write-call";
 
 const MINUTE_MS = 60_000;

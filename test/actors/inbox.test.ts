@@ -1,7 +1,7 @@
 /** Validation and routing of incoming peer messages. */
 import { describe, expect, test } from "bun:test";
 import { ClusterTime } from "../../src/actors/leases/cluster-time";
-import { Gate } from "../../src/actors/links/gate";
+import { Handshake } from "../../src/actors/links/handshake";
 import { Inbox, type InboxOptions } from "../../src/actors/links/inbox";
 import { RoundClock } from "../../src/actors/requests/round-clock";
 import { decodePeerMessage, encodePeerMessage } from "../../src/codec/messages";
@@ -16,8 +16,8 @@ import {
   startId,
   term,
 } from "../../src/model/types";
-import { Life } from "../../src/simulation/life";
 import { Seeded } from "../../src/simulation/seeded";
+import { SimulatedProcess } from "../../src/simulation/simulated-process";
 import { VirtualClock } from "../../src/simulation/virtual-clock";
 import { helloOf } from "../codec/greeting-fixture";
 import { entries } from "../codec/sample-messages";
@@ -30,7 +30,7 @@ import {
   logOf,
   requestVoteReply,
   votersUpTo,
-} from "../machines/raft-words";
+} from "../machines/raft-fixtures";
 
 const replaced = diskId("replaced");
 
@@ -52,7 +52,7 @@ function listening() {
     log: logOf(1, 3),
   });
   const virtual = new VirtualClock(new Seeded("inbox"));
-  const clock = virtual.clockOf(new Life(() => {}), () => 0);
+  const clock = virtual.clockOf(new SimulatedProcess(() => {}), () => 0);
   const rounds = new RoundClock(clock);
   const time = new ClusterTime(clock, 100);
   const identity = {
@@ -77,7 +77,7 @@ function listening() {
       },
     },
     clock: { nowMs: () => virtual.nowMs },
-    gate: new Gate(
+    handshake: new Handshake(
       identity,
       { apiAddress: "127.0.0.1:8081", peerAddress: null, startId: startId(1) },
       { context: () => node.context, level: () => 0, clusterId: () => identity.clusterId },
@@ -86,7 +86,7 @@ function listening() {
       get context() {
         return node.context;
       },
-      get standing() {
+      get roleStatus() {
         return { leaderId: node.context.leaderId };
       },
       step: (event: Parameters<MachineDriver["hear"]>[0]) => {
@@ -100,7 +100,7 @@ function listening() {
         return state.isFull;
       },
     },
-    requests: { onAnswer: (...answer: unknown[]) => reached.push(answer) },
+    requests: { onResponse: (...answer: unknown[]) => reached.push(answer) },
     lag: { onLeaderCommit() {} },
     rounds,
     time,
@@ -109,7 +109,7 @@ function listening() {
       send: (_: number, bytes: Uint8Array) => sent.push(decodePeerMessage(bytes)) > 0,
     },
     view: {
-      heardMs: { set: (peer: number) => reached.push(`heard ${peer}`) },
+      lastContactMs: { set: (peer: number) => reached.push(`heard ${peer}`) },
       ownReport: () => report,
     },
   };

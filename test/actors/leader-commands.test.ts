@@ -6,7 +6,7 @@ import { Levels } from "../../src/actors/levels";
 import { defaultLimits } from "../../src/actors/limits";
 import { decodeCommand, encodeCommand } from "../../src/codec/commands";
 import { LEVEL_MAX } from "../../src/model/levels";
-import { foundedBy } from "../../src/model/types";
+import { initialConfiguration } from "../../src/model/types";
 import { KvProjection } from "../../src/store/kv/kv-projection";
 import { StillClock } from "../still-clock";
 import { AppliedLog } from "../store/kv/applied-log";
@@ -26,7 +26,7 @@ function leading({ history = defaultHistory, isNew = false, limits = {} } = {}) 
     proposed.push({ command: encodeCommand(command), settle });
   const role = {
     isServing: true,
-    configuration: foundedBy(members),
+    configuration: initialConfiguration(members),
     get context() {
       return { currentTerm: 1, log: { lastIndex: projection.appliedIndex } };
     },

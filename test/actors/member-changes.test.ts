@@ -2,9 +2,9 @@ import { describe, expect, test } from "bun:test";
 import { MemberChanges } from "../../src/actors/members/member-changes";
 import { OperatorRights } from "../../src/actors/members/operator-rights";
 import type { ChangeRefusal } from "../../src/machines/raft/types";
-import type { ChangeAnswer } from "../../src/model/cluster-status";
+import type { MembershipResult } from "../../src/model/cluster-status";
 import { logIndex, type MembershipChange, nodeId } from "../../src/model/types";
-import { adding, moving, removing } from "../machines/member-words";
+import { adding, moving, removing } from "../machines/member-fixtures";
 import { LEADER, OTHER, told, waitingWorld } from "./waiting-world";
 
 const TIMEOUT_MS = 1000;
@@ -12,11 +12,11 @@ const TIMEOUT_MS = 1000;
 function changing() {
   const { parts, world } = waitingWorld();
   const offered: number[] = [];
-  const ends: (ChangeAnswer | string)[] = [];
+  const ends: (MembershipResult | string)[] = [];
   let hasQuorum = true;
   const changes = new MemberChanges({
     ...parts,
-    operators: new OperatorRights({}, { view: { judgesOperators: (id) => id === LEADER } }),
+    operators: new OperatorRights({}, { view: { authorizesOperators: (id) => id === LEADER } }),
     host: { step: ({ request }) => offered.push(request) },
     view: { reachable: () => [], quorum: () => ({ needed: 2, reachable: hasQuorum ? 2 : 1 }) },
   });

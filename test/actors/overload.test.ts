@@ -4,8 +4,8 @@ import { expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
 import type { CommandResult } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
-import { trusted } from "../../src/simulation/asked";
 import type { SimulatedNode } from "../../src/simulation/node";
+import { trusted } from "../../src/simulation/pending-request";
 import { setCommand } from "../store/kv/applied-log";
 import { ledWithMuteDisks } from "./mute-disks";
 

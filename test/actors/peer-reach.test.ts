@@ -30,7 +30,7 @@ test("names an unresponsive peer and how long it has been silent", () => {
   sim.pause(frozen);
   sim.pause(leader);
   sim.run(1_000);
-  const told = asking.running?.actor.handle.status.unreadiness();
+  const told = asking.running?.actor.handle.status.notReadyReason();
   expect(told).toContain("2 voters needed, 1 reachable");
   expect(told).toMatch(new RegExp(`node ${frozen.id} silent for \\d+ ms: its connection is open`));
 });

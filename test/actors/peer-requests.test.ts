@@ -4,10 +4,10 @@ import type { Transport } from "../../src/actors/links/transport";
 import { Deadlines } from "../../src/actors/requests/deadlines";
 import { PeerRequests } from "../../src/actors/requests/peer-requests";
 import { decodePeerMessage } from "../../src/codec/messages";
-import type { PeerAnswer } from "../../src/model/messages";
+import type { PeerResponse } from "../../src/model/messages";
 import { logIndex, nodeId, startId } from "../../src/model/types";
-import { Life } from "../../src/simulation/life";
 import { Seeded } from "../../src/simulation/seeded";
+import { SimulatedProcess } from "../../src/simulation/simulated-process";
 import { VirtualClock } from "../../src/simulation/virtual-clock";
 
 const LEADER = nodeId(2);
@@ -15,9 +15,9 @@ const LEADER = nodeId(2);
 /** The peer requests of one process, with their ids and results. */
 function asking(life: number) {
   const virtual = new VirtualClock(new Seeded("requests"));
-  const clock = virtual.clockOf(new Life(() => {}), () => 0);
+  const clock = virtual.clockOf(new SimulatedProcess(() => {}), () => 0);
   const ids: number[] = [];
-  const ends: (PeerAnswer | null)[] = [];
+  const ends: (PeerResponse | null)[] = [];
   const transport: Pick<Transport, "send"> = {
     send: (_, message) => {
       const decoded = decodePeerMessage(message);
@@ -43,7 +43,7 @@ describe("requests to peers", () => {
   test("a response completes its request", () => {
     const { ask, ends, ids, requests } = asking(1);
     ask();
-    requests.onAnswer(LEADER, ids[0] ?? 0, answer);
+    requests.onResponse(LEADER, ids[0] ?? 0, answer);
     expect(ends).toEqual([answer]);
   });
 
@@ -52,14 +52,14 @@ describe("requests to peers", () => {
     before.ask();
     const after = asking(2);
     after.ask();
-    after.requests.onAnswer(LEADER, before.ids[0] ?? 0, answer);
+    after.requests.onResponse(LEADER, before.ids[0] ?? 0, answer);
     expect(after.ends).toEqual([]);
   });
 
   test("a response from a different peer is ignored", () => {
     const { ask, ends, ids, requests } = asking(1);
     ask();
-    requests.onAnswer(nodeId(3), ids[0] ?? 0, answer);
+    requests.onResponse(nodeId(3), ids[0] ?? 0, answer);
     expect(ends).toEqual([]);
   });
 

@@ -5,7 +5,7 @@ import { defaultWindow } from "../../src/machines/raft/progress";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
 import type { FatalError } from "../../src/model/errors";
 import { logIndex, nodeId } from "../../src/model/types";
-import { diskOf, hardState, logOf, votersUpTo } from "../machines/raft-words";
+import { diskOf, hardState, logOf, votersUpTo } from "../machines/raft-fixtures";
 import { StillClock } from "../still-clock";
 
 test("a failing effect stops the node, and later effects do not run", () => {
@@ -30,7 +30,7 @@ test("a failing effect stops the node, and later effects do not run", () => {
       forgotten: null,
       snapshot: null,
     },
-    carryOut: ({ type }) => {
+    runEffect: ({ type }) => {
       effects.push(type);
       assert(type !== "send", "this message cannot be written");
     },

@@ -164,7 +164,7 @@ describe("reads on a follower", () => {
     world.clock.settle();
     expect(world.asked.map(({ to }) => to)).toEqual([LEADER, OTHER]);
     // The old leader's response belongs to an abandoned round.
-    world.requests.onAnswer(LEADER, toOld?.id ?? 0, { type: "readIndex", index: logIndex(1) });
+    world.requests.onResponse(LEADER, toOld?.id ?? 0, { type: "readIndex", index: logIndex(1) });
     expect(ends).toEqual([]);
     confirm(9);
     expect(ends).toEqual([logIndex(9)]);

@@ -7,7 +7,7 @@ import { StillClock } from "../still-clock";
 import { inWords, one } from "./watches/watching";
 
 const { lagMsMax, watchProgressMs } = defaultLimits;
-const unreadiness = (node) => node.running.actor.handle.status.unreadiness();
+const unreadiness = (node) => node.running.actor.handle.status.notReadyReason();
 
 function readyCluster(seed: string, options = {}) {
   const sim = simulate({ seed, nodes: 3, ...options });

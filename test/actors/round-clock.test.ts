@@ -2,19 +2,19 @@
 import { describe, expect, test } from "bun:test";
 import { RoundClock } from "../../src/actors/requests/round-clock";
 import { logIndex } from "../../src/model/types";
-import { Life } from "../../src/simulation/life";
 import { Seeded } from "../../src/simulation/seeded";
+import { SimulatedProcess } from "../../src/simulation/simulated-process";
 import { VirtualClock } from "../../src/simulation/virtual-clock";
 
 function started() {
   const virtual = new VirtualClock(new Seeded("rounds"));
-  const rounds = new RoundClock(virtual.clockOf(new Life(() => {}), () => 0));
+  const rounds = new RoundClock(virtual.clockOf(new SimulatedProcess(() => {}), () => 0));
   return {
     rounds,
     pass: (ms: number) => virtual.step(virtual.nowMs + ms),
     /** The leader confirmed `commitIndex` `ageMs` ago, and this node has applied `applied`. */
     told: (ageMs: number | null, commitIndex: number, applied: number) =>
-      rounds.onTold(ageMs, logIndex(commitIndex), logIndex(applied)),
+      rounds.onLeaderConfirmation(ageMs, logIndex(commitIndex), logIndex(applied)),
     /** A quorum acknowledged the round, at the given commit and applied indexes. */
     confirm: (round: number, commitIndex = 0, applied = commitIndex) =>
       rounds.onConfirmed(round, logIndex(commitIndex), logIndex(applied)),

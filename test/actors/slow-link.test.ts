@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { defaultLimits } from "../../src/actors/limits";
 import { simulate } from "../../src/simulation";
 import { simulatedCompaction } from "../../src/simulation/cluster";
-import { OneWay } from "../../src/simulation/stream-connection";
+import { StreamPipe } from "../../src/simulation/stream-connection";
 
 const VALUE_BYTES = 100_000;
 const VALUES = 12;
@@ -13,18 +13,18 @@ const CHUNK_BYTES = 4096;
 
 /** Limits the bandwidth towards `node` and counts the bytes sent to it, until it is disposed. */
 function throttle(node) {
-  const { delayMs, write } = OneWay.prototype;
+  const { delayMs, write } = StreamPipe.prototype;
   const link = {
     sentBytes: 0,
-    [Symbol.dispose]: () => Object.assign(OneWay.prototype, { delayMs, write }),
+    [Symbol.dispose]: () => Object.assign(StreamPipe.prototype, { delayMs, write }),
   };
-  OneWay.prototype.write = function (bytes) {
+  StreamPipe.prototype.write = function (bytes) {
     const taken = write.call(this, bytes);
     if (this.to.id === node.id) link.sentBytes += taken;
     return taken;
   };
   // Consecutive chunks are a tenth of this delay apart.
-  OneWay.prototype.delayMs = function () {
+  StreamPipe.prototype.delayMs = function () {
     const isThrottled = this.to.id === node.id && link.sentBytes > CHUNK_BYTES;
     return isThrottled ? (10 * CHUNK_BYTES) / BYTES_PER_MS : delayMs.call(this);
   };
@@ -69,7 +69,7 @@ for (const [source, snapshotEntries] of [
     network.faults = { ...network.faults, chunkBytesMax: CHUNK_BYTES, sendBufferBytesMax: 2 ** 22 };
     using link = throttle(follower);
     sim.boot(follower);
-    sim.until(() => follower.running.actor.handle.status.unreadiness() === null, 30_000);
+    sim.until(() => follower.running.actor.handle.status.notReadyReason() === null, 30_000);
     expect(sim.get("key-0", { on: follower, timeoutMs: 2000 }).wait()).not.toBeNull();
     expect(link.sentBytes).toBeLessThan(1.25 * VALUES * VALUE_BYTES);
   });

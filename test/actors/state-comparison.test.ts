@@ -7,9 +7,9 @@ import type { Command } from "../../src/model/command";
 import { FatalError } from "../../src/model/errors";
 import { keyOfText } from "../../src/model/key";
 import { type LogEntry, logIndex, type NodeId, nodeId } from "../../src/model/types";
-import { trusted } from "../../src/simulation/asked";
 import { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
+import { trusted } from "../../src/simulation/pending-request";
 import { toCommand } from "../../src/simulation/write-call";
 import { memoryOf } from "../store/kv/memory-of";
 
@@ -139,7 +139,7 @@ describe("a node with diverged state", () => {
     cluster.run(1000);
     expect(cluster.nodes.map(endOf)).toEqual([null, null, null]);
     expect(new Set(cluster.nodes.map(({ running }) => running?.projection.stateHash)).size).toBe(1);
-    expect(node.running?.actor.situation().comparison?.groups).toEqual([voters(3)]);
+    expect(node.running?.actor.diagnostics().comparison?.groups).toEqual([voters(3)]);
   });
 
   test("is the only one to stop after a bit flip in memory, and recovers from its disk", () => {
@@ -164,7 +164,7 @@ describe("a node with diverged state", () => {
     cluster.run(1000);
     expect(cluster.nodes.map(endOf)).toEqual([null, null]);
     for (const { id, running } of cluster.nodes) {
-      expect(running?.actor.situation().comparison?.groups).toEqual([[nodeId(1)], [nodeId(2)]]);
+      expect(running?.actor.diagnostics().comparison?.groups).toEqual([[nodeId(1)], [nodeId(2)]]);
       const told = lines.filter((line) => line.startsWith(`${id} error`));
       expect(told).toEqual([expect.stringContaining("no majority agrees")]);
     }

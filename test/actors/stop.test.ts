@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { simulate } from "../../src/simulation";
-import { trusted } from "../../src/simulation/asked";
+import { trusted } from "../../src/simulation/pending-request";
 
 /** A stopped follower and its pending timers. */
 function stoppedFollower() {

@@ -3,7 +3,7 @@ import { Deadlines } from "../../src/actors/requests/deadlines";
 import { PeerRequests } from "../../src/actors/requests/peer-requests";
 import { decodePeerMessage } from "../../src/codec/messages";
 import { RequestError } from "../../src/model/errors";
-import type { PeerAnswer, PeerRequest } from "../../src/model/messages";
+import type { PeerRequest, PeerResponse } from "../../src/model/messages";
 import { type NodeId, nodeId, startId } from "../../src/model/types";
 import { StillClock } from "../still-clock";
 
@@ -43,9 +43,9 @@ export function waitingWorld(limits: Partial<NodeLimits> = {}) {
       },
     }),
     /** Responds to the last request. */
-    answer(answer: PeerAnswer): void {
+    answer(answer: PeerResponse): void {
       const last = asked.at(-1);
-      if (last) world.requests.onAnswer(last.to, last.id, answer);
+      if (last) world.requests.onResponse(last.to, last.id, answer);
     },
   };
   const parts = {

@@ -1,6 +1,6 @@
 /** Tests every route with every kind of right. A route that is missing from the table fails. */
 import { beforeAll, expect, test } from "bun:test";
-import { testApi } from "./asking";
+import { testApi } from "./test-api";
 
 /** The rights of each test account, by name. */
 const CALLERS = {

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { noLeader } from "../../src/model/errors";
 import type { AuditRecord } from "../../src/service/service";
 import { bearer, guardedApi, unawareApi } from "./accounts";
-import { type TestResponse, testApi } from "./asking";
+import { type TestResponse, testApi } from "./test-api";
 
 test("an account can read and write only under its prefixes", async () => {
   const { add, ask } = await guardedApi();

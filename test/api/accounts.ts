@@ -1,7 +1,7 @@
 /** An API with accounts, on a simulated node. */
 import { expect } from "bun:test";
 import type { Audit } from "../../src/service/service";
-import { type TestApiOptions, testApi } from "./asking";
+import { type TestApiOptions, testApi } from "./test-api";
 import { testNode } from "./test-node";
 
 export const bearer = (token: string) => ({ headers: { Authorization: `Bearer ${token}` } });

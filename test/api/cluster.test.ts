@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
 import { LogAnswer, StatusAnswer } from "../../src/api/schemas";
-import { invalidRequest, testApi } from "./asking";
+import { invalidRequest, testApi } from "./test-api";
 
 describe("GET /v1/log", () => {
   test("names the command of each entry", async () => {

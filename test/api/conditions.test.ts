@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { invalidRequest, testApi } from "./asking";
+import { invalidRequest, testApi } from "./test-api";
 
 describe("conditional headers", () => {
   const writes = [

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { FRAME_MS, FRAMES_MISSED_MAX } from "../../src/observe/live";
 import { WATCHERS_MAX } from "../../src/observe/watchers";
-import { testApi } from "./asking";
+import { testApi } from "./test-api";
 
 const EVENT_STREAM = "text/event-stream";
 

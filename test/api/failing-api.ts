@@ -3,7 +3,7 @@
 import { assert } from "../../src/base/assert";
 import { listenApi } from "../../src/program/client-ports";
 import { exitWith } from "../../src/program/exit";
-import { testApi } from "./asking";
+import { testApi } from "./test-api";
 
 process.on("uncaughtException", exitWith);
 process.on("unhandledRejection", exitWith);

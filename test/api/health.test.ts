@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { testApi } from "./asking";
+import { testApi } from "./test-api";
 
 describe("health probes", () => {
   test("a healthy node is alive and ready", async () => {

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
 import { HistoryAnswer } from "../../src/api/keys/history-schemas";
 import { CompactAnswer } from "../../src/api/schemas";
-import { invalidRequest, testApi } from "./asking";
+import { invalidRequest, testApi } from "./test-api";
 
 /** `k` is set at revisions 1 and 2, deleted at 3 and set at 5; `other` is set at 4. */
 async function filled() {

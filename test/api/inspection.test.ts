@@ -16,7 +16,7 @@ import {
 } from "../../src/machines/links/acceptance.machine";
 import { nodeId } from "../../src/model/types";
 import { TRANSITIONS_MAX } from "../../src/observe/transitions";
-import { invalidRequest, testApi } from "./asking";
+import { invalidRequest, testApi } from "./test-api";
 
 const faultsIn = (schema: TSchema, json: unknown) =>
   [...Value.Errors(schema, json)].map(({ message, path }) => `${path}: ${message}`);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { keyOfText } from "../../src/model/key";
-import { invalidRequest, testApi } from "./asking";
+import { invalidRequest, testApi } from "./test-api";
 
 const KEYS: Readonly<Record<string, string>> = {
   "a plain one": "name",

@@ -9,7 +9,7 @@ import {
   LockQueueAnswer,
   RenewedAnswer,
 } from "../../src/api/coordination/schemas";
-import { testApi, transact } from "./asking";
+import { testApi, transact } from "./test-api";
 
 /** Requests take a few milliseconds of virtual time. */
 const about = (ms) => expect.closeTo(ms, -2);

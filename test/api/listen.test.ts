@@ -4,8 +4,8 @@ import { connect, createServer } from "node:net";
 import { networkInterfaces } from "node:os";
 import { StartupError } from "../../src/model/errors";
 import { listenApi } from "../../src/program/client-ports";
-import { replacePieces, testApi } from "./asking";
-import { sendAndClose, serve } from "./serving";
+import { replacePieces, testApi } from "./test-api";
+import { sendAndClose, serve } from "./test-server";
 
 const post = (headers: string, body: string) =>
   `POST /set HTTP/1.1\r\nHost: localhost\r\n${headers}\r\n\r\n${body}`;

@@ -8,7 +8,7 @@ import {
   overloaded,
   timedOut,
 } from "../../src/model/errors";
-import { invalidRequest, testApi } from "./asking";
+import { invalidRequest, testApi } from "./test-api";
 
 const MEMBERS = "/v1/cluster/members";
 const TRANSFER = "/v1/cluster/transfer-leadership";

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
 import { MembersAnswer } from "../../src/api/schemas";
-import { type Ask, invalidRequest, testApi } from "./asking";
+import { type Ask, invalidRequest, testApi } from "./test-api";
 
 const MEMBERS = "/v1/cluster/members";
 const TRANSFER = "/v1/cluster/transfer-leadership";

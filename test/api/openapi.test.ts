@@ -4,7 +4,7 @@ import { HistoryAnswer, WatchedRevision } from "../../src/api/keys/history-schem
 import { TxnAnswer, TxnDescription } from "../../src/api/keys/txn-schemas";
 import { CompactBody } from "../../src/api/request-schemas";
 import { CompactAnswer } from "../../src/api/schemas";
-import { testApi } from "./asking";
+import { testApi } from "./test-api";
 
 interface Operation {
   readonly operationId: string;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { testApi } from "./asking";
+import { testApi } from "./test-api";
 
 const forbidden = (detail: string, outcome: string | null) => ({
   type: "urn:balsa:problem:forbidden_origin",

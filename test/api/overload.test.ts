@@ -1,6 +1,6 @@
 /** How the API handles writes while the node is at capacity. */
 import { describe, expect, test } from "bun:test";
-import { testApi } from "./asking";
+import { testApi } from "./test-api";
 
 const problem = {
   type: "urn:balsa:problem:overloaded",

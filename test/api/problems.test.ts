@@ -10,7 +10,7 @@ import {
   shuttingDown,
   timedOut,
 } from "../../src/model/errors";
-import { invalidRequest, testApi } from "./asking";
+import { invalidRequest, testApi } from "./test-api";
 
 const problem = (status: number, code: string, title: string) => ({
   type: `urn:balsa:problem:${code}`,

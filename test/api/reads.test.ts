@@ -4,7 +4,7 @@ import { ListQuery, ReadQuery, SetQuery, TimeoutQuery } from "../../src/api/requ
 import { KeyValueAnswer, ListAnswer } from "../../src/api/schemas";
 import { keyOfText } from "../../src/model/key";
 import { PIECE_LENGTH } from "../../src/model/limits";
-import { type Ask, invalidRequest, testApi } from "./asking";
+import { type Ask, invalidRequest, testApi } from "./test-api";
 import type { TestNode } from "./test-node";
 
 describe("a get", () => {

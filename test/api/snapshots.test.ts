@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { replacePieces, testApi } from "./asking";
+import { replacePieces, testApi } from "./test-api";
 
 describe("POST /v1/snapshot", () => {
   test("returns the newest snapshot", async () => {

@@ -9,11 +9,11 @@ import { OPERATOR } from "../../src/model/access";
 import type { CommandResult } from "../../src/model/command";
 import type { NodeRequest } from "../../src/model/request";
 import { clusterId, type KeyValue, type LogEntry, nodeId } from "../../src/model/types";
-import { trusted } from "../../src/simulation/asked";
 import { SimulatedCluster, tinyStore } from "../../src/simulation/cluster";
-import type { Scheduled } from "../../src/simulation/life";
 import type { SimulatedNode } from "../../src/simulation/node";
 import { overriding } from "../../src/simulation/overriding";
+import { trusted } from "../../src/simulation/pending-request";
+import type { ScheduledEvent } from "../../src/simulation/simulated-process";
 import { executed, proposed } from "../simulation/awaited";
 
 /** Events with a longer delay are timers. Shorter ones are work in progress, which runs at once. */
@@ -70,7 +70,7 @@ class Driver {
   /** Requests that have no response yet. */
   pending = 0;
   isFrozen = false;
-  #work: Scheduled[] = [];
+  #work: ScheduledEvent[] = [];
   #isAwake = false;
   #isWaiting = false;
 

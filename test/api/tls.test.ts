@@ -7,7 +7,7 @@ import type { Credentials } from "../../src/base/certificates";
 import { type ClientOptions, createClient } from "../../src/client";
 import { projectRoot } from "../architecture/source";
 import { credentialsOf, ours, PAST, theirs } from "../certificates";
-import { serve } from "./serving";
+import { serve } from "./test-server";
 
 const HOST = "127.0.0.1";
 const { cert, key } = credentialsOf({ hosts: [HOST] });

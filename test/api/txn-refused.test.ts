@@ -1,7 +1,7 @@
 /** The validation and limits of transactions. */
 import { describe, expect, test } from "bun:test";
 import { logIndex, revision, term } from "../../src/model/types";
-import { invalidRequest, testApi, transact } from "./asking";
+import { invalidRequest, testApi, transact } from "./test-api";
 
 /** An integer too large for a JavaScript number to represent exactly. */
 const TOO_GREAT = "18446744073709551616";

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
 import { textOfKey } from "../../src/model/key";
-import { sendAndClose, serve } from "./serving";
+import { sendAndClose, serve } from "./test-server";
 
 describe("a URL", () => {
   test("distinguishes keys that a lenient decoder would confuse", async () => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type { Value } from "../../src/model/types";
-import { invalidRequest, testApi } from "./asking";
+import { invalidRequest, testApi } from "./test-api";
 
 const MIB = 1024 * 1024;
 const json = { "Content-Type": "application/json" };

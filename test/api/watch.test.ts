@@ -5,7 +5,7 @@ import { WatchedRevision } from "../../src/api/keys/history-schemas";
 import { invalidRequest } from "../../src/model/errors";
 import { keyOfBytes, keyOfText } from "../../src/model/key";
 import { spanOfPrefix } from "../../src/model/txn";
-import { testApi } from "./asking";
+import { testApi } from "./test-api";
 
 const item = (key, text, modRevision) => ({
   key,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { invalidRequest, testApi } from "./asking";
+import { invalidRequest, testApi } from "./test-api";
 
 describe("a write returns its revision, term and index", () => {
   const line = (body: object) => `${JSON.stringify(body)}\n`;

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { duration as logged } from "../../src/actors/status/phrases";
 import { describeBadDuration, parseDurationMs } from "../../src/base/durations";
-import { ago } from "../../src/cli/wording";
+import { formatAge } from "../../src/cli/format";
 import { duration as onDashboard } from "../../src/dashboard/view/formats";
 
 test("parses fractions, sums, spaces and long unit names", () => {
@@ -28,7 +28,7 @@ test("rejects ambiguous, malformed and excessive durations", () => {
 
 test("every duration that Balsa prints can be typed back", () => {
   for (let ms = 10; ms < 1e12; ms = Math.ceil(ms * 1.37)) {
-    for (const print of [ago, logged, onDashboard]) {
+    for (const print of [formatAge, logged, onDashboard]) {
       expect(Math.abs(parseDurationMs(print(ms)) - ms)).toBeLessThan(ms / 2);
     }
   }

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { partsOf } from "../../src/base/json-parts";
+import { splitJson } from "../../src/base/json-parts";
 
 test.each([
   ["[]", []],
@@ -10,5 +10,5 @@ test.each([
   ['{"2":"a,\\":]","1":[{}, null]}', ['"a,\\":]"', "[{},null]"]],
   ['\n[ "a b" ,\ttrue ]', ['"a b"', "true"]],
 ])("splits %j into its values without reformatting them", (json, parts) => {
-  expect(partsOf(json)).toEqual(parts);
+  expect(splitJson(json)).toEqual(parts);
 });

@@ -4,7 +4,7 @@ import { findScenarios } from "../../bench/find-scenarios";
 import { readFlags } from "../../bench/flags";
 import { effortOf } from "../../bench/lab";
 import { fileSystemOf, versionIn } from "../../bench/machine-facts";
-import { REQUIREMENTS, whatIsMissing, whyNoDisk } from "../../bench/preflight";
+import { checkDisk, checkRequirements, REQUIREMENTS } from "../../bench/preflight";
 import { inTurns, rotated } from "../../bench/rounds";
 
 describe("benchmark flags", () => {
@@ -48,18 +48,18 @@ describe("benchmark flags", () => {
 describe("preflight checks", () => {
   test("report a missing program and how to install it", () => {
     const missing = new Set(["wrk", "redis-cli", "redis-benchmark"]);
-    expect(whatIsMissing(REQUIREMENTS, (program) => !missing.has(program))).toBe(
+    expect(checkRequirements(REQUIREMENTS, (program) => !missing.has(program))).toBe(
       "missing: redis-benchmark, redis-cli, wrk; install: apt-get install redis-tools wrk",
     );
   });
   test("reject an in-memory file system", () => {
-    expect(whyNoDisk("/tmp", "tmpfs")).toContain("set TMPDIR");
-    expect(whyNoDisk("/tmp", "ext4")).toBeNull();
+    expect(checkDisk("/tmp", "tmpfs")).toContain("set TMPDIR");
+    expect(checkDisk("/tmp", "ext4")).toBeNull();
     expect(fileSystemOf("/proc")).toBe("proc");
     expect(fileSystemOf("/proc/self")).toBe("proc");
   });
   test("report nothing if everything is installed", () => {
-    expect(whatIsMissing(REQUIREMENTS, () => true)).toBeNull();
+    expect(checkRequirements(REQUIREMENTS, () => true)).toBeNull();
   });
 });
 

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { findScenarios } from "../../bench/find-scenarios";
-import { drawn } from "../../bench/plots";
+import { renderPlot } from "../../bench/plots";
 import {
   factsInWords,
   generatedPages,
@@ -77,10 +77,10 @@ describe("a plot", () => {
 
   test("does not depend on earlier plots", () => {
     const line = { kind: "points", metric: "p99Ms" } as const;
-    expect(drawn(scenario, measurements, line)).toBe(drawn(scenario, measurements, line));
+    expect(renderPlot(scenario, measurements, line)).toBe(renderPlot(scenario, measurements, line));
   });
   test("labels peers, variants and values in a bar chart", () => {
-    const svg = drawn(scenario, measurements, { kind: "bars", metric: "ratePerSecond" });
+    const svg = renderPlot(scenario, measurements, { kind: "bars", metric: "ratePerSecond" });
     expect(svg).toStartWith("<svg ");
     for (const word of ["Balsa", "Redis", "connections", "requests/s", "1,000", "2,000"]) {
       expect(svg).toContain(`>${word}<`);
@@ -88,12 +88,12 @@ describe("a plot", () => {
     expect(svg).not.toContain("etcd");
   });
   test("shows values below 1 on a logarithmic axis", () => {
-    const svg = drawn(scenario, measurements, { kind: "points", metric: "p99Ms" });
+    const svg = renderPlot(scenario, measurements, { kind: "points", metric: "p99Ms" });
     for (const word of ["p99, ms", "0.04", "3"]) expect(svg).toContain(`>${word}<`);
   });
   test("shows a distribution up to 100%", () => {
     const kills = measured("failover", "balsa", "kill", { failoverMs: [500, 900, 700] });
-    const svg = drawn(scenario, kills, { kind: "distribution", metric: "failoverMs" });
+    const svg = renderPlot(scenario, kills, { kind: "distribution", metric: "failoverMs" });
     expect(svg).toContain(">share of the measurements, %<");
     expect(svg).toContain(">100<");
   });
@@ -102,7 +102,7 @@ describe("a plot", () => {
       measured("growth", "balsa", `${mib}`, { keys: [mib], bytesPerNode: [mib * 1024 ** 2] }),
     );
     const plot = { kind: "line", metric: "bytesPerNode", over: "keys" } as const;
-    const svg = drawn(scenario, sizes, plot);
+    const svg = renderPlot(scenario, sizes, plot);
     expect(svg).toContain(">memory per node, MiB<");
     expect(svg).toContain(">keys present<");
     expect(svg).not.toContain("NaN");

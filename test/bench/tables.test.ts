@@ -1,21 +1,21 @@
 import { describe, expect, test } from "bun:test";
-import { written, writtenRatio } from "../../bench/numbers";
+import { formatMetric, formatRatio } from "../../bench/numbers";
 import { mediansOf } from "../../bench/scenario";
 import { advantage, summarized } from "../../bench/summary";
 import { markdownTable, scenarioTable } from "../../bench/tables";
 import { measured } from "./sample-results";
 
 test("numbers have about three digits and a unit", () => {
-  expect(written("p50Ms", 0.21435)).toBe("0.214 ms");
-  expect(written("p99Ms", 3.414)).toBe("3.41 ms");
-  expect(written("p99Ms", 1204.4)).toBe("1,204 ms");
-  expect(written("ratePerSecond", 45123.7)).toBe("45,124");
-  expect(written("residentBytes", 3 * 1024 ** 2)).toBe("3 MiB");
-  expect(written("clientCpuShare", 0.5)).toBe("50 %");
-  expect(written("recoveryS", 0.5)).toBe("0.500 s");
-  expect(written("errors", null)).toBe("–");
-  expect(writtenRatio(4.5678)).toBe("4.57×");
-  expect(writtenRatio(null)).toBe("");
+  expect(formatMetric("p50Ms", 0.21435)).toBe("0.214 ms");
+  expect(formatMetric("p99Ms", 3.414)).toBe("3.41 ms");
+  expect(formatMetric("p99Ms", 1204.4)).toBe("1,204 ms");
+  expect(formatMetric("ratePerSecond", 45123.7)).toBe("45,124");
+  expect(formatMetric("residentBytes", 3 * 1024 ** 2)).toBe("3 MiB");
+  expect(formatMetric("clientCpuShare", 0.5)).toBe("50 %");
+  expect(formatMetric("recoveryS", 0.5)).toBe("0.500 s");
+  expect(formatMetric("errors", null)).toBe("–");
+  expect(formatRatio(4.5678)).toBe("4.57×");
+  expect(formatRatio(null)).toBe("");
 });
 
 test("tables align text to the left and numbers to the right", () => {

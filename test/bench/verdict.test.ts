@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import type { Results } from "../../bench/measurement";
 import { Figures } from "../../bench/verdict/figures";
 import { outcomeOf } from "../../bench/verdict/target";
-import { TARGETS, verdictTable } from "../../bench/verdict/verdict";
+import { TARGETS, targetsTable } from "../../bench/verdict/verdict";
 import { measured, resultsOf } from "./sample-results";
 
 /** Returns the measured value of the target whose claim has this prefix. */
@@ -23,7 +23,7 @@ test("a value equal to the limit meets the target", () => {
 
 test("without results, every target is reported as not measured", () => {
   for (const { measured: of } of TARGETS) expect(of(new Figures({}))).toBeNull();
-  const rows = verdictTable({}).split("\n").slice(2);
+  const rows = targetsTable({}).split("\n").slice(2);
   expect(rows).toHaveLength(TARGETS.length);
   expect(rows.every((row) => row.includes("| not measured"))).toBe(true);
 });
@@ -44,7 +44,7 @@ describe("targets relative to peers", () => {
     expect(measuredOf("single-client latency, against one Redis", results)).toBeNull();
   });
   test("label a missed goal as a goal", () => {
-    const rows = verdictTable(results).split("\n");
+    const rows = targetsTable(results).split("\n");
     expect(rows.find((row) => row.includes("64 connections, against etcd"))).toMatch(
       /\| met +\| +at least 5.00× \| +5.00× \| +8.00× \|$/,
     );

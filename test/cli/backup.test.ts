@@ -12,11 +12,11 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { sized } from "../../src/cli/wording";
+import { formatSize } from "../../src/cli/format";
 import { noLeader } from "../../src/model/errors";
-import { replacePieces } from "../api/asking";
+import { replacePieces } from "../api/test-api";
 import { foldOf, snapshotOf } from "../store/snapshots/snapshot-rig";
-import { Typist } from "./command-line";
+import { TestCli } from "./command-line";
 
 describe("backup", () => {
   const folder = mkdtempSync(join(tmpdir(), "balsa-cli-"));
@@ -27,15 +27,15 @@ describe("backup", () => {
   const partialOnes = () => readdirSync(folder).filter((name) => name.includes("partial"));
 
   test("writes a complete file, and overwrites one only with --force", async () => {
-    const cli = new Typist();
+    const cli = new TestCli();
     replacePieces(cli.node, pieces);
     const file = join(folder, "a.backup");
-    const told = `${file}: ${sized(whole.length)} at revision 0\n`;
-    expect((await cli.type(["backup", file])).out).toBe(told);
+    const told = `${file}: ${formatSize(whole.length)} at revision 0\n`;
+    expect((await cli.run(["backup", file])).out).toBe(told);
     expect(new Uint8Array(readFileSync(file))).toEqual(whole);
     writeFileSync(file, "mine");
     chmodSync(file, 0o644);
-    expect((await cli.type(["backup", file])).code).toBe(2);
+    expect((await cli.run(["backup", file])).code).toBe(2);
     expect(readFileSync(file, "utf8")).toBe("mine");
     expect((await cli.json(["backup", file, "--force"])).out).toEqual({
       file,
@@ -52,25 +52,25 @@ describe("backup", () => {
     Bun.spawnSync(["mkfifo", pipe]);
     for (const place of [pipe, folder]) {
       for (const force of [[], ["--force"]]) {
-        const cli = new Typist();
+        const cli = new TestCli();
         replacePieces(cli.node, pieces);
-        const { code, err } = await cli.type(["backup", place, ...force]);
+        const { code, err } = await cli.run(["backup", place, ...force]);
         expect(code).toBe(2);
         expect(err).toContain(`${place} is not a regular file`);
       }
     }
     expect(statSync(pipe).isFIFO()).toBe(true);
-    const { code, err } = await new Typist().type(["backup", join(folder, "none/a.backup")]);
+    const { code, err } = await new TestCli().run(["backup", join(folder, "none/a.backup")]);
     expect({ code, err }).toMatchObject({ code: 2, err: expect.stringContaining("no folder") });
   });
 
   test("two concurrent backups to one file each leave a complete file", async () => {
     const file = join(folder, "twice.backup");
-    const typists = [new Typist(), new Typist()];
+    const typists = [new TestCli(), new TestCli()];
     const ends = await Promise.all(
       typists.map((cli) => {
         replacePieces(cli.node, pieces);
-        return cli.type(["backup", file, "--force"]);
+        return cli.run(["backup", file, "--force"]);
       }),
     );
     expect(ends.map(({ code }) => code)).toEqual([0, 0]);
@@ -79,9 +79,9 @@ describe("backup", () => {
   });
 
   test("writes to standard output", async () => {
-    const cli = new Typist();
+    const cli = new TestCli();
     replacePieces(cli.node, pieces);
-    expect(new Uint8Array((await cli.type(["backup", "-"])).bytes)).toEqual(whole);
+    expect(new Uint8Array((await cli.run(["backup", "-"])).bytes)).toEqual(whole);
   });
 
   test("an invalid backup never replaces an existing file", async () => {
@@ -100,9 +100,9 @@ describe("backup", () => {
     };
     for (const [name, answer] of Object.entries(answers)) {
       writeFileSync(file, "good");
-      const cli = new Typist();
-      for (const at of [1, 2, 3]) cli.network.tell(`http://127.0.0.1:808${at}`, answer);
-      const { code, out } = await cli.type(["backup", file, "--force"]);
+      const cli = new TestCli();
+      for (const at of [1, 2, 3]) cli.network.script(`http://127.0.0.1:808${at}`, answer);
+      const { code, out } = await cli.run(["backup", file, "--force"]);
       expect({ name, code, out, kept: readFileSync(file, "utf8") }).toEqual({
         name,
         code: 1,
@@ -110,23 +110,23 @@ describe("backup", () => {
         kept: "good",
       });
       expect(partialOnes()).toEqual([]);
-      expect((await cli.type(["backup", "-"])).code).toBe(1);
+      expect((await cli.run(["backup", "-"])).code).toBe(1);
     }
   });
 
   test("an interrupted backup leaves no file behind", async () => {
-    const cli = new Typist();
+    const cli = new TestCli();
     function* breaking() {
       yield new Uint8Array(10);
       throw new Error("the node is gone");
     }
     replacePieces(cli.node, breaking());
     const file = join(folder, "b.backup");
-    expect((await cli.type(["backup", file])).code).toBe(1);
+    expect((await cli.run(["backup", file])).code).toBe(1);
     expect(existsSync(file)).toBe(false);
     expect(partialOnes()).toEqual([]);
     cli.node.failWith(noLeader("2 voters needed, 1 reachable"));
-    expect((await cli.type(["backup", file, "--timeout", "1s"])).code).toBe(1);
+    expect((await cli.run(["backup", file, "--timeout", "1s"])).code).toBe(1);
     expect(partialOnes()).toEqual([]);
   });
 });

@@ -1,13 +1,13 @@
 import { describe, expect, test } from "bun:test";
 import { existsSync, writeFileSync } from "node:fs";
 import { CA, hasOpenssl, KEY_TYPES, NO_KEY_IDS, OpensslFolder } from "../openssl";
-import { Typist } from "./command-line";
+import { TestCli } from "./command-line";
 
 function certs(folder: OpensslFolder, ...args: string[]) {
-  const cli = new Typist();
+  const cli = new TestCli();
   // The certificates from openssl are dated by the real clock.
   Object.defineProperty(cli.network, "now", { value: Date.now() });
-  return cli.type(["certs", ...args, "--out", folder.path]);
+  return cli.run(["certs", ...args, "--out", folder.path]);
 }
 
 describe.skipIf(!hasOpenssl)("balsa certs beside another tool's files", () => {

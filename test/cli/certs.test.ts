@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Typist } from "./command-line";
+import { TestCli } from "./command-line";
 
 const folders: string[] = [];
 afterEach(() => {
@@ -14,11 +14,11 @@ afterEach(() => {
 function station() {
   const folder = mkdtempSync(join(tmpdir(), "balsa-certs-"));
   folders.push(folder);
-  const cli = new Typist();
+  const cli = new TestCli();
   const out = join(folder, "certs");
   return {
     out,
-    certs: (...args: readonly string[]) => cli.type(["certs", ...args, "--out", out]),
+    certs: (...args: readonly string[]) => cli.run(["certs", ...args, "--out", out]),
     read: (name: string) => readFileSync(join(out, name), "utf8"),
     certificate: (name: string) => new X509Certificate(readFileSync(join(out, `${name}.crt`))),
   };

@@ -1,11 +1,11 @@
 /** Tests of `status`, `log`, `members`, `transfer` and `snapshot`. */
 import { describe, expect, test } from "bun:test";
 import { compacted } from "../../src/model/errors";
-import { Typist } from "./command-line";
+import { TestCli } from "./command-line";
 
 /** Reports a fixed status, so that the table has every kind of cell and does not change. */
 function typistWithStatus() {
-  const cli = new Typist();
+  const cli = new TestCli();
   const common = { voter: true, snapshotIndex: null, installing: null };
   const own = { id: 1, apiAddress: "127.0.0.1:8081", peerAddress: "127.0.0.1:9081", healthy: true };
   const other = { id: 2, apiAddress: null, peerAddress: "127.0.0.1:9082", healthy: false };
@@ -34,20 +34,20 @@ describe("status", () => {
   ].join("\n");
 
   test("prints a summary and a table within 80 columns", async () => {
-    const { code, out } = await typistWithStatus().type(["status"], { columns: 80 });
+    const { code, out } = await typistWithStatus().run(["status"], { columns: 80 });
     expect(code).toBe(0);
     expect(out).toBe(table);
   });
 
   test("prints the same text with and without colour", async () => {
-    const { out } = await typistWithStatus().type(["status"], { columns: 80, hasColour: true });
+    const { out } = await typistWithStatus().run(["status"], { columns: 80, hasColour: true });
     expect(out).not.toBe(table);
     expect(Bun.stripANSI(out)).toBe(table);
   });
 
   test("lists the nodes that still need an upgrade, and mentions rollback", async () => {
-    const cli = new Typist({ nodes: 3, isOld: true });
-    expect((await cli.type(["status"])).out).toEndWith(
+    const cli = new TestCli({ nodes: 3, isOld: true });
+    expect((await cli.run(["status"])).out).toEndWith(
       "begin once these nodes are upgraded: 2.\nUntil then you can go back to the older version.\n",
     );
     expect((await cli.json(["status"])).out).toMatchObject({
@@ -57,9 +57,9 @@ describe("status", () => {
   });
 
   test("reports a missing leader first", async () => {
-    const cli = new Typist({ nodes: 3 });
+    const cli = new TestCli({ nodes: 3 });
     cli.node.isolate();
-    expect((await cli.type(["status"])).out).toStartWith(`No leader in term ${cli.node.term}; `);
+    expect((await cli.run(["status"])).out).toStartWith(`No leader in term ${cli.node.term}; `);
     expect((await cli.json(["status"])).out.leader).toBeNull();
   });
 
@@ -71,12 +71,12 @@ describe("status", () => {
     const onPause = (delayMs: number) => {
       pausesMs.push(delayMs);
       for (const endpoint of endpoints) {
-        cli.network.tell(endpoint, pausesMs.length === 1 ? "refused" : "up");
+        cli.network.script(endpoint, pausesMs.length === 1 ? "refused" : "up");
       }
       if (pausesMs.length === 3) aborter.abort();
     };
     const told = { columns: 80, signal: aborter.signal, onPause };
-    const { code, out } = await cli.type(["status", "--watch", "250ms"], told);
+    const { code, out } = await cli.run(["status", "--watch", "250ms"], told);
     expect(code).toBe(0);
     expect(pausesMs).toEqual([250, 250, 250]);
     const screens = out.split("\u001b[H").map((screen) => Bun.stripANSI(screen));
@@ -95,7 +95,7 @@ describe("status", () => {
       const onPause = () => {
         if (++pauses === 2) aborter.abort();
       };
-      return cli.type(["status", "--watch", ...args], { signal: aborter.signal, onPause });
+      return cli.run(["status", "--watch", ...args], { signal: aborter.signal, onPause });
     };
     expect((await watch()).out).toBe(`${table}\n${table}\n`);
     const lines = (await watch("--json")).out.trimEnd().split("\n");
@@ -105,14 +105,14 @@ describe("status", () => {
 
 describe("log", () => {
   const grown = async () => {
-    const cli = new Typist({ isOld: true });
-    for (let at = 1; at < 30; at++) await cli.type(["set", `k${at}`, `${at}`]);
+    const cli = new TestCli({ isOld: true });
+    for (let at = 1; at < 30; at++) await cli.run(["set", `k${at}`, `${at}`]);
     return cli;
   };
 
   test("prints the last entries, or those from an index", async () => {
     const cli = await grown();
-    const { out } = await cli.type(["log", "--limit", "2"]);
+    const { out } = await cli.run(["log", "--limit", "2"]);
     expect(out).toBe(
       [
         "INDEX  TERM  COMMAND  VALUE",
@@ -124,16 +124,16 @@ describe("log", () => {
     const { items } = (await cli.json(["log"])).out;
     expect(items.length).toBe(20);
     expect(items[0].index).toBe(11);
-    expect((await cli.type(["log", "--from", "1", "--limit", "1"])).out).toEndWith("CONFIG\n");
+    expect((await cli.run(["log", "--from", "1", "--limit", "1"])).out).toEndWith("CONFIG\n");
   });
 
   test("marks writes that had no effect or whose effect is unknown", async () => {
-    const cli = new Typist({ isOld: true });
-    await cli.type(["set", "a", "1"]);
-    await cli.type(["set", "a", "2", "--if-revision", "999"]);
-    await cli.type(["delete", "b"]);
+    const cli = new TestCli({ isOld: true });
+    await cli.run(["set", "a", "1"]);
+    await cli.run(["set", "a", "2", "--if-revision", "999"]);
+    await cli.run(["delete", "b"]);
     const commands = async () => {
-      const { out } = await cli.type(["log"]);
+      const { out } = await cli.run(["log"]);
       return out
         .split("\n")
         .slice(2, -1)
@@ -144,15 +144,15 @@ describe("log", () => {
       'SET a (condition failed)  "2"',
       "DELETE b (no such key)",
     ]);
-    await cli.type(["snapshot"]);
+    await cli.run(["snapshot"]);
     cli.network.restartBackend();
     expect((await commands()).at(0)).toStartWith("SET a (effect unknown) ");
   });
 
   test("skips compacted entries by default, and fails if they are requested", async () => {
-    const cli = new Typist();
+    const cli = new TestCli();
     await cli.node.truncateLog();
-    await cli.type(["set", "last", "1"]);
+    await cli.run(["set", "last", "1"]);
     const { items } = (await cli.json(["log"])).out;
     expect([items[0].index > 1, items.at(-1).command]).toEqual([true, "SET last"]);
     expect(await cli.json(["log", "--from", "1"])).toMatchObject({
@@ -164,10 +164,10 @@ describe("log", () => {
 
 describe("members", () => {
   test("prints a table, with or without the list subcommand", async () => {
-    const cli = new Typist({ nodes: 3 });
+    const cli = new TestCli({ nodes: 3 });
     cli.node.cluster.node(3).kill();
     cli.network.restartBackend();
-    const { out } = await cli.type(["members"], { columns: 80 });
+    const { out } = await cli.run(["members"], { columns: 80 });
     expect(out).toBe(
       [
         "As of entry 1",
@@ -179,16 +179,16 @@ describe("members", () => {
         "",
       ].join("\n"),
     );
-    expect((await cli.type(["members", "list"], { columns: 80 })).out).toBe(out);
+    expect((await cli.run(["members", "list"], { columns: 80 })).out).toBe(out);
   });
 
   test("adds, promotes, moves and removes a member", async () => {
-    const cli = new Typist({ nodes: 3 });
+    const cli = new TestCli({ nodes: 3 });
     const { node } = cli;
     node.cluster.addNode().boot();
     const told = async (...args: string[]) => {
       node.run(3000);
-      return (await cli.type(["members", ...args])).out;
+      return (await cli.run(["members", ...args])).out;
     };
     expect(await told("add", "4", "node-4:9080", "--learner", "--wait")).toBe(
       "node 4 at node-4:9080: learner\n",
@@ -201,7 +201,7 @@ describe("members", () => {
     expect(await told("remove", "5")).toBe("node 5 is removed\n");
     expect(await told("remove", "4", "--force")).toBe("node 4 is removed\n");
     expect(await told("list")).toEndWith("\nRemoved permanently: 4\n");
-    expect((await cli.type(["members", "promote", "9"])).code).toBe(3);
+    expect((await cli.run(["members", "promote", "9"])).code).toBe(3);
     node.cluster.node(3).kill();
     node.run(3000);
     expect((await cli.json(["members", "remove", "1"])).err.code).toBe("membership_conflict");
@@ -211,13 +211,13 @@ describe("members", () => {
   });
 
   test("warns if a moved node is unreachable at its new address", async () => {
-    const cli = new Typist({ nodes: 5 });
+    const cli = new TestCli({ nodes: 5 });
     const { cluster } = cli.node;
     cluster.network.place(1, "127.0.0.1:9991");
     cluster.node(3).kill();
     cli.node.run(3000);
     const move = async (id: string) => {
-      const { code, err } = await cli.type(["members", "move", id, `127.0.0.1:999${id}`]);
+      const { code, err } = await cli.run(["members", "move", id, `127.0.0.1:999${id}`]);
       return [code, err];
     };
     expect(await move("1")).toEqual([0, ""]);
@@ -231,16 +231,16 @@ describe("members", () => {
 });
 
 test("transfer and snapshot print their results", async () => {
-  const cli = new Typist({ nodes: 3 });
-  expect((await cli.type(["transfer"])).out).toMatch(/^node [13] leads\n$/);
-  expect((await cli.type(["transfer", "3"])).out).toBe("node 3 leads\n");
+  const cli = new TestCli({ nodes: 3 });
+  expect((await cli.run(["transfer"])).out).toMatch(/^node [13] leads\n$/);
+  expect((await cli.run(["transfer", "3"])).out).toBe("node 3 leads\n");
   expect((await cli.json(["transfer", "2"])).out).toEqual({ leader_id: 2 });
-  expect((await cli.type(["snapshot"])).out).toMatch(
+  expect((await cli.run(["snapshot"])).out).toMatch(
     /^node 1 has a snapshot of \d+ bytes at entry \d+ of term \d+\n$/,
   );
 });
 
 test("a nested command has its own help", async () => {
-  const { out } = await new Typist().type(["help", "members", "add"]);
+  const { out } = await new TestCli().run(["help", "members", "add"]);
   expect(out).toStartWith("Usage: balsa members add");
 });

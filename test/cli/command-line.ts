@@ -3,14 +3,14 @@ import { runCommandLine } from "../../src/cli/program";
 import type { TestNodeOptions } from "../api/test-node";
 import { FakeNetwork } from "../client/fake-network";
 
-export interface Said {
+export interface CliResult {
   readonly code: number;
   readonly out: string;
   readonly bytes: Uint8Array;
   readonly err: string;
 }
 
-export interface Told {
+export interface CliOptions {
   /** Standard input. */
   readonly input?: string | Uint8Array<ArrayBuffer>;
   /** The reply to a password prompt. Omit it to simulate input that is not a terminal. */
@@ -32,7 +32,7 @@ export interface Told {
 }
 
 /** Runs CLI commands against a fake network that serves the default endpoints. */
-export class Typist {
+export class TestCli {
   readonly network = new FakeNetwork();
   /** The arguments passed to the node program. */
   readonly started: (readonly string[])[] = [];
@@ -48,7 +48,7 @@ export class Typist {
     return this.network.backend.node;
   }
 
-  async type(args: readonly string[], runOptions: Told = {}): Promise<Said> {
+  async run(args: readonly string[], runOptions: CliOptions = {}): Promise<CliResult> {
     const { columns, environment = {}, hasColour = false, onPause } = runOptions;
     const signal = runOptions.signal ?? new AbortController().signal;
     const pieces: Uint8Array[] = [];
@@ -64,9 +64,9 @@ export class Typist {
             pieces.push(Buffer.from(chunk));
             runOptions.onWrite?.(String(chunk));
           },
-          tell: (line) => errors.push(line),
+          printError: (line) => errors.push(line),
           readInput: async () => new Uint8Array(Buffer.from(runOptions.input ?? "")),
-          askUnseen: async () => runOptions.typed ?? null,
+          promptHidden: async () => runOptions.typed ?? null,
         },
         environment,
         version: "1.2.3",
@@ -74,13 +74,13 @@ export class Typist {
           serveFlags: [{ name: "id", meaning: "the id", fallback: "" }],
           recoverFlags: [{ name: "yes", meaning: "do it", fallback: null }],
           runDev: async () => 0,
-          askDev: async (...order) => `done: ${order.join(" ")}`,
+          controlDev: async (...order) => `done: ${order.join(" ")}`,
           run: async (given) => {
             this.started.push(given);
             return 7;
           },
         },
-        holdUntilStopped: () => {},
+        trapStopSignals: () => {},
         runCommand: async (command, { variables }) => {
           this.commands.push({ command, variables });
           return 9;
@@ -99,8 +99,8 @@ export class Typist {
   }
 
   /** Runs a command with `--json` and parses its output. */
-  async json(args: readonly string[], runOptions: Told = {}) {
-    const { code, err, out } = await this.type([...args, "--json"], runOptions);
+  async json(args: readonly string[], runOptions: CliOptions = {}) {
+    const { code, err, out } = await this.run([...args, "--json"], runOptions);
     return { code, out: out === "" ? null : JSON.parse(out), err: err && JSON.parse(err) };
   }
 }

@@ -1,16 +1,16 @@
 /** Stored text must not control the terminal. */
 import { expect, test } from "bun:test";
 import { logLines } from "../../src/observe/log-lines";
-import { Typist } from "./command-line";
+import { TestCli } from "./command-line";
 
 const HOSTILE = "a\u001b[2J\u001b[31m\u001b]0;title\u0007\u009b1m\u007f\r\u202e\u2066\u200fz";
 const RAW = /[^\n\P{Cc}]|\p{Bidi_Control}/u;
 
 test("no command prints control characters of keys, values or arguments raw", async () => {
-  const cli = new Typist();
-  const lease = (await cli.type(["lease", "grant", "1m"])).out.trim();
-  await cli.type(["set", HOSTILE, HOSTILE, "--lease", lease]);
-  await cli.type(["set", "utf8", HOSTILE, "--as", "bytes"]);
+  const cli = new TestCli();
+  const lease = (await cli.run(["lease", "grant", "1m"])).out.trim();
+  await cli.run(["set", HOSTILE, HOSTILE, "--lease", lease]);
+  await cli.run(["set", "utf8", HOSTILE, "--as", "bytes"]);
   const input = JSON.stringify({ then: [{ get: HOSTILE }] });
   const lines = [
     ...[["get", HOSTILE], ["get", "utf8"], ["get", `${HOSTILE}?`], ["history", HOSTILE], ["txn"]],
@@ -20,24 +20,24 @@ test("no command prints control characters of keys, values or arguments raw", as
   for (const args of lines.flatMap((line) => [line, [...line, "--json"]])) {
     const stop = new AbortController();
     const told = { columns: 400, input, signal: stop.signal, onWrite: () => stop.abort() };
-    const { err, out } = await cli.type(args, told);
+    const { err, out } = await cli.run(args, told);
     expect(out + err).not.toBe("");
     expect(out + err).not.toMatch(RAW);
   }
-  const { out } = await cli.type(["get", HOSTILE, "--json"], { columns: 80 });
+  const { out } = await cli.run(["get", HOSTILE, "--json"], { columns: 80 });
   expect(JSON.parse(out).value).toBe(HOSTILE);
-  expect((await cli.type(["get", HOSTILE])).out).toBe(HOSTILE);
+  expect((await cli.run(["get", HOSTILE])).out).toBe(HOSTILE);
 });
 
 test("get keeps lines and tabs on a terminal, and escapes binary values", async () => {
-  const cli = new Typist();
+  const cli = new TestCli();
   const binary = new Uint8Array([0x41, 0x1b, 0x9b, 0xff]);
-  await cli.type(["set", "text", "é\tb\nc"]);
-  await cli.type(["set", "binary", "-", "--as", "bytes"], { input: binary });
-  expect((await cli.type(["get", "text"], { columns: 80 })).out).toBe("é\tb\nc\n");
-  expect((await cli.type(["get", "binary"], { columns: 80 })).out).toBe("A\\x1b\\x9b\\xff\n");
-  expect([...(await cli.type(["get", "binary"])).bytes]).toEqual([...binary]);
-  expect(await cli.type(["backup", "-"], { columns: 80 })).toMatchObject({ code: 2, out: "" });
+  await cli.run(["set", "text", "é\tb\nc"]);
+  await cli.run(["set", "binary", "-", "--as", "bytes"], { input: binary });
+  expect((await cli.run(["get", "text"], { columns: 80 })).out).toBe("é\tb\nc\n");
+  expect((await cli.run(["get", "binary"], { columns: 80 })).out).toBe("A\\x1b\\x9b\\xff\n");
+  expect([...(await cli.run(["get", "binary"])).bytes]).toEqual([...binary]);
+  expect(await cli.run(["backup", "-"], { columns: 80 })).toMatchObject({ code: 2, out: "" });
 });
 
 test("a node's log line stays one line of text", () => {

@@ -2,14 +2,14 @@
 import { expect, test } from "bun:test";
 import { VARIABLES } from "../../src/program/config";
 import { streaming } from "../client/scripted-stream";
-import { Typist } from "./command-line";
+import { TestCli } from "./command-line";
 
 test("a lease is granted, used, listed and revoked", async () => {
-  const cli = new Typist();
-  const { out } = await cli.type(["lease", "grant", "30s"]);
+  const cli = new TestCli();
+  const { out } = await cli.run(["lease", "grant", "30s"]);
   const lease = out.trim();
-  expect((await cli.type(["set", "services/a", "here", "--lease", lease])).code).toBe(0);
-  expect((await cli.type(["lease"])).out).toBe(
+  expect((await cli.run(["set", "services/a", "here", "--lease", lease])).code).toBe(0);
+  expect((await cli.run(["lease"])).out).toBe(
     `LEASE  TTL  LEFT  KEYS\n${lease.padStart(5)}  30s   30s  services/a\n`,
   );
   expect(await cli.json(["lease"])).toMatchObject({ out: { items: [{ lease, key_count: 1 }] } });
@@ -17,17 +17,17 @@ test("a lease is granted, used, listed and revoked", async () => {
     ["lease", "keep"],
     ["set", "k", "v", "--lease"],
   ]) {
-    expect((await cli.type(["complete", "--", ...words, ""])).out).toBe(`${lease}\n:4\n`);
+    expect((await cli.run(["complete", "--", ...words, ""])).out).toBe(`${lease}\n:4\n`);
   }
-  expect((await cli.type(["lease", "revoke", lease])).out).toBe("revoked; deleted 1 keys\n");
-  expect((await cli.type(["lease"])).out).toBe("there is no lease\n");
-  expect((await cli.type(["lease", "keep", lease])).code).toBe(3);
+  expect((await cli.run(["lease", "revoke", lease])).out).toBe("revoked; deleted 1 keys\n");
+  expect((await cli.run(["lease"])).out).toBe("there is no lease\n");
+  expect((await cli.run(["lease", "keep", lease])).code).toBe(3);
 });
 
 test("lock and elect pass the fencing token to a command and return its exit code", async () => {
-  const cli = new Typist();
+  const cli = new TestCli();
   for (const kind of ["lock", "elect"]) {
-    const { code } = await cli.type([kind, "job", "--", "./backup.sh", "--all"]);
+    const { code } = await cli.run([kind, "job", "--", "./backup.sh", "--all"]);
     expect(code).toBe(9);
   }
   const [first, second] = cli.commands;
@@ -42,42 +42,42 @@ test("lock and elect pass the fencing token to a command and return its exit cod
 });
 
 test("lock exits with --conflict-code if the lock is held", async () => {
-  const cli = new Typist();
-  const { lease } = JSON.parse((await cli.type(["lease", "grant", "30s", "--json"])).out);
-  await cli.type(["set", `job/${lease}`, "somebody", "--lease", lease]);
+  const cli = new TestCli();
+  const { lease } = JSON.parse((await cli.run(["lease", "grant", "30s", "--json"])).out);
+  await cli.run(["set", `job/${lease}`, "somebody", "--lease", lease]);
   const args = ["lock", "job", "--wait", "0ms", "--conflict-code", "5", "--", "true"];
-  const { code, err } = await cli.type(args);
+  const { code, err } = await cli.run(args);
   expect([code, err]).toEqual([5, expect.stringContaining("the lock is held")]);
   expect(cli.commands).toEqual([]);
 });
 
 test("lease keep retries while no node responds", async () => {
-  const cli = new Typist();
-  const lease = (await cli.type(["lease", "grant", "30s"])).out.trim();
+  const cli = new TestCli();
+  const lease = (await cli.run(["lease", "grant", "30s"])).out.trim();
   for (const port of [8081, 8082, 8083]) {
     const frozen = Array(40).fill("frozen");
-    cli.network.tell(`http://127.0.0.1:${port}`, ...frozen, "up");
+    cli.network.script(`http://127.0.0.1:${port}`, ...frozen, "up");
   }
   const enough = new AbortController();
-  const { code, err } = await cli.type(["lease", "keep", lease], {
+  const { code, err } = await cli.run(["lease", "keep", lease], {
     signal: enough.signal,
     onPause: () => enough.abort(),
   });
   expect([code, err]).toEqual([0, ""]);
-  expect(cli.network.asked.length).toBeGreaterThan(40);
+  expect(cli.network.requests.length).toBeGreaterThan(40);
 });
 
 test("elect without a command reports an outage and the leader after it", async () => {
-  const cli = new Typist();
+  const cli = new TestCli();
   const { network } = cli;
   const leader = { key: "job/1", token: 7, value: "ada" };
   const told = `event: leader\ndata: ${JSON.stringify({ name: "job", leader })}\n\n`;
-  network.tell("http://127.0.0.1:8081", streaming(1, [told]), streaming(1, [told], "is silent"));
-  for (const port of [8082, 8083]) network.tell(`http://127.0.0.1:${port}`, "refused");
+  network.script("http://127.0.0.1:8081", streaming(1, [told]), streaming(1, [told], "is silent"));
+  for (const port of [8082, 8083]) network.script(`http://127.0.0.1:${port}`, "refused");
   const enough = new AbortController();
   let lines = 0;
   const onWrite = () => ++lines === 2 && enough.abort();
-  const { err, out } = await cli.type(["elect", "job"], { signal: enough.signal, onWrite });
+  const { err, out } = await cli.run(["elect", "job"], { signal: enough.signal, onWrite });
   expect(out).toBe('7  job/1  "ada"\n'.repeat(2));
   expect(err.split("\n")).toEqual([
     "balsa: the stream ended; this command resumes when a node responds",

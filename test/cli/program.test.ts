@@ -1,17 +1,17 @@
 /** Tests of the behavior that all commands share: options, endpoints, errors and exit codes. */
 import { describe, expect, test } from "bun:test";
 import { projectRoot } from "../architecture/source";
-import { answerOf, problem } from "../client/fake-network";
-import { Typist } from "./command-line";
+import { fakeResponse, problem } from "../client/fake-network";
+import { TestCli } from "./command-line";
 
 const [A, B, C] = [1, 2, 3].map((at) => `http://127.0.0.1:808${at}`) as [string, string, string];
 
 describe("endpoints", () => {
   const askedBy = async (args: readonly string[], environment: Record<string, string> = {}) => {
-    const cli = new Typist();
-    for (const endpoint of [A, B, C]) cli.network.tell(endpoint, "refused");
-    await cli.type(["get", "name", ...args], { environment });
-    return cli.network.asked[0]?.split(" ")[0] ?? null;
+    const cli = new TestCli();
+    for (const endpoint of [A, B, C]) cli.network.script(endpoint, "refused");
+    await cli.run(["get", "name", ...args], { environment });
+    return cli.network.requests[0]?.split(" ")[0] ?? null;
   };
 
   test("come from the defaults, the environment or the command line", async () => {
@@ -27,7 +27,7 @@ describe("endpoints", () => {
   test("the defaults are used with a warning if settings have no effect", async () => {
     const ignoredSettings = [".env is UTF-16"];
     const errorOf = async (args: readonly string[], environment: Record<string, string> = {}) =>
-      (await new Typist().type(["set", "k", "v", ...args], { environment, ignoredSettings })).err;
+      (await new TestCli().run(["set", "k", "v", ...args], { environment, ignoredSettings })).err;
     expect(await errorOf([])).toBe("balsa: warning: .env is UTF-16");
     expect(await errorOf(["--endpoints", A])).toBe("");
     expect(await errorOf(["--json"])).toBe("");
@@ -35,27 +35,27 @@ describe("endpoints", () => {
   });
 
   test("can be given before the command", async () => {
-    const cli = new Typist();
-    await cli.type(["--endpoints", "host:7", "--json", "get", "name"]);
-    expect(cli.network.asked[0]).toStartWith("http://host:7 ");
+    const cli = new TestCli();
+    await cli.run(["--endpoints", "host:7", "--json", "get", "name"]);
+    expect(cli.network.requests[0]).toStartWith("http://host:7 ");
   });
 
   test("fail over when one does not respond", async () => {
-    const cli = new Typist();
-    cli.network.tell(A, "refused");
-    cli.network.tell(B, "frozen");
-    expect((await cli.type(["set", "name", "x"])).code).toBe(0);
-    expect(cli.network.asked.map((line) => line.split(" ")[0])).toEqual([A, B, C]);
+    const cli = new TestCli();
+    cli.network.script(A, "refused");
+    cli.network.script(B, "frozen");
+    expect((await cli.run(["set", "name", "x"])).code).toBe(0);
+    expect(cli.network.requests.map((line) => line.split(" ")[0])).toEqual([A, B, C]);
   });
 });
 
 describe("exit codes", () => {
   /** Makes every endpoint return this response. */
   const answered = async (args: readonly string[], status: number, code: string, more = {}) => {
-    const cli = new Typist();
-    const answer = () => answerOf(status, problem(status, code, more));
-    for (const endpoint of [A, B, C]) cli.network.tell(endpoint, answer);
-    return cli.type([...args, "--timeout", "1s"]);
+    const cli = new TestCli();
+    const answer = () => fakeResponse(status, problem(status, code, more));
+    for (const endpoint of [A, B, C]) cli.network.script(endpoint, answer);
+    return cli.run([...args, "--timeout", "1s"]);
   };
 
   test("1 for a failure, with a message", async () => {
@@ -68,15 +68,15 @@ describe("exit codes", () => {
   });
 
   test("4 for an unknown write outcome, with retry instructions", async () => {
-    const cli = new Typist();
-    for (const endpoint of [A, B, C]) cli.network.tell(endpoint, "answer lost");
-    const lost = await cli.type(["set", "a", "b", "--timeout", "1s"]);
+    const cli = new TestCli();
+    for (const endpoint of [A, B, C]) cli.network.script(endpoint, "answer lost");
+    const lost = await cli.run(["set", "a", "b", "--timeout", "1s"]);
     expect(lost.code).toBe(4);
     expect(lost.err).toEndWith(
       "whether it was applied is unknown: the same command with --idempotency-key key-1 finds " +
         "out, and does it at most once",
     );
-    const change = await cli.type(["members", "remove", "3", "--timeout", "1s"]);
+    const change = await cli.run(["members", "remove", "3", "--timeout", "1s"]);
     expect(change.code).toBe(4);
     expect(change.err).toEndWith("; the outcome is unknown");
   });
@@ -102,14 +102,14 @@ describe("exit codes", () => {
       [["completion", "tcsh"], "balsa: shell tcsh: it is none of zsh, bash, fish"],
     ];
     for (const [args, said] of wrong) {
-      const cli = new Typist();
-      const { code, err, out } = await cli.type(args);
+      const cli = new TestCli();
+      const { code, err, out } = await cli.run(args);
       expect({ args, code, out }).toEqual({ args, code: 2, out: "" });
       expect(err).toContain(said);
-      expect(cli.network.asked).toEqual([]);
+      expect(cli.network.requests).toEqual([]);
     }
     const environment = { BALSA_ENDPOINTS: "a b" };
-    expect(await new Typist().type(["status"], { environment })).toMatchObject({
+    expect(await new TestCli().run(["status"], { environment })).toMatchObject({
       code: 2,
       err: 'balsa: BALSA_ENDPOINTS: "a b" is not host:port',
     });
@@ -118,19 +118,19 @@ describe("exit codes", () => {
   test("2 when the node rejects the request as invalid", async () => {
     const refused = await answered(["log", "--limit", "5000"], 400, "invalid_request");
     expect(refused).toMatchObject({ code: 2, out: "" });
-    expect(await new Typist().type(["get", "."])).toMatchObject({ code: 2, out: "" });
+    expect(await new TestCli().run(["get", "."])).toMatchObject({ code: 2, out: "" });
   });
 
   test("1 when no node is reachable, after a second or --timeout", async () => {
     const badGateway = () => new Response("<title>502 Bad Gateway</title>", { status: 502 });
     for (const behaviour of ["refused", badGateway] as const) {
-      const cli = new Typist();
-      for (const endpoint of [A, B, C]) cli.network.tell(endpoint, behaviour);
-      expect((await cli.type(["get", "name"])).code).toBe(1);
+      const cli = new TestCli();
+      for (const endpoint of [A, B, C]) cli.network.script(endpoint, behaviour);
+      expect((await cli.run(["get", "name"])).code).toBe(1);
       expect(cli.network.now).toBeLessThan(1_000);
-      expect(cli.network.asked.length).toBeGreaterThan(3);
+      expect(cli.network.requests.length).toBeGreaterThan(3);
       const startedAtMs = cli.network.now;
-      await cli.type(["get", "name", "--timeout", "5s"]);
+      await cli.run(["get", "name", "--timeout", "5s"]);
       expect(cli.network.now - startedAtMs).toBeGreaterThan(4_000);
     }
   });
@@ -139,7 +139,7 @@ describe("exit codes", () => {
     const aborter = new AbortController();
     aborter.abort();
     const { signal } = aborter;
-    expect(await new Typist().type(["set", "a", "b"], { signal })).toMatchObject({
+    expect(await new TestCli().run(["set", "a", "b"], { signal })).toMatchObject({
       code: 1,
       err: "balsa: the caller aborted the call",
     });
@@ -148,7 +148,7 @@ describe("exit codes", () => {
 
 describe("JSON", () => {
   test("every command prints valid JSON for results and errors", async () => {
-    const cli = new Typist({ nodes: 3 });
+    const cli = new TestCli({ nodes: 3 });
     const commands = [
       ["set", "name", "balsa"],
       ["get", "name"],
@@ -165,7 +165,7 @@ describe("JSON", () => {
       expect({ command, code }).toEqual({ command, code: 0 });
       expect(out).toBeObject();
     }
-    for (const endpoint of [A, B, C]) cli.network.tell(endpoint, "refused");
+    for (const endpoint of [A, B, C]) cli.network.script(endpoint, "refused");
     for (const command of commands) {
       const failed = await cli.json([...command, "--timeout", "100ms"]);
       expect(failed).toMatchObject({ code: 1, err: { code: "unreachable", retryable: true } });
@@ -175,9 +175,9 @@ describe("JSON", () => {
 
 describe("errors in JSON", () => {
   test("use both the API's and the client's field names", async () => {
-    const cli = new Typist();
+    const cli = new TestCli();
     const lock = ["set", "lock", "mine", "--if-revision", "0"];
-    await cli.type(lock);
+    await cli.run(lock);
     expect((await cli.json(lock)).err).toMatchObject({
       code: "precondition_failed",
       outcome: "not_applied",
@@ -198,7 +198,7 @@ describe("errors in JSON", () => {
       [["status", "--timeout", "6m"], "a timeout must be from 1 to 300000 ms"],
     ];
     for (const [args, detail] of wrong) {
-      const { code, err, out } = await new Typist().json(args);
+      const { code, err, out } = await new TestCli().json(args);
       expect({ args, code, out, is: err.code }).toEqual({ args, code: 2, out: null, is: "usage" });
       expect(err.detail).toContain(detail);
     }
@@ -219,27 +219,27 @@ describe("arguments that are not UTF-8", () => {
       ["backup", latin1],
     ];
     for (const line of lines) {
-      const cli = new Typist();
+      const cli = new TestCli();
       const args = line.map((arg) => arg.toString());
       const commandLine = typed("bun", "src/balsa.ts", ...line);
-      const { code, err } = await cli.type(args, { commandLine });
+      const { code, err } = await cli.run(args, { commandLine });
       expect({ args, code }).toEqual({ args, code: 2 });
       expect(err).toStartWith(
         'balsa: "caf\uFFFD" is not UTF-8: convert it to UTF-8, or store bytes',
       );
-      expect(cli.network.asked).toEqual([]);
+      expect(cli.network.requests).toEqual([]);
     }
   });
 
   test("are distinguished from a literal U+FFFD", async () => {
-    const cli = new Typist();
+    const cli = new TestCli();
     const args = ["set", "key", "a\uFFFD"];
-    expect(await cli.type(args, { commandLine: typed("bun", "", ...args) })).toMatchObject({
+    expect(await cli.run(args, { commandLine: typed("bun", "", ...args) })).toMatchObject({
       code: 0,
     });
-    expect((await cli.type(["get", "key"])).out).toBe("a\uFFFD");
+    expect((await cli.run(["get", "key"])).out).toBe("a\uFFFD");
     // Without the raw arguments, invalid UTF-8 is the more likely cause.
-    expect(await cli.type(args)).toMatchObject({
+    expect(await cli.run(args)).toMatchObject({
       code: 2,
       err: expect.stringContaining("has U+FFFD in the place of bytes that were not UTF-8"),
     });
@@ -262,30 +262,30 @@ describe("arguments that are not UTF-8", () => {
 
 describe("help", () => {
   test("exists for the program and each command, with examples", async () => {
-    const cli = new Typist();
-    const { code, out } = await cli.type(["--help"]);
+    const cli = new TestCli();
+    const { code, out } = await cli.run(["--help"]);
     expect(code).toBe(0);
     const names = [...out.matchAll(/^ {2}([a-z]+) .* {2}/gm)].map(([, name]) => name ?? "");
     expect(names).toContain("get");
     expect(names.length).toBeGreaterThan(12);
     for (const name of ["get", "set", "delete", "list", "status", "log", "members", "backup"]) {
-      const help = await cli.type([name, "--help"]);
+      const help = await cli.run([name, "--help"]);
       expect(help.code).toBe(0);
       expect(help.out).toContain(`Examples:\n  balsa ${name}`);
       expect(help.out).toContain("--endpoints");
     }
-    expect((await cli.type(["--version"])).out).toBe("1.2.3\n");
+    expect((await cli.run(["--version"])).out).toBe("1.2.3\n");
   });
 });
 
 describe("node commands", () => {
   test("forward their arguments unchanged and return the node program's exit code", async () => {
-    const cli = new Typist();
+    const cli = new TestCli();
     const flags = ["--id", "1", "--cluster=1=a:1", "--unknown", "x", "--help"];
-    expect((await cli.type(["serve", ...flags])).code).toBe(7);
-    await cli.type(["recover", "--data", "data/1", "--yes"]);
-    await cli.type(["restore", "--id", "1", "b.backup", "--data", "d"]);
-    await cli.type(["help", "serve"]);
+    expect((await cli.run(["serve", ...flags])).code).toBe(7);
+    await cli.run(["recover", "--data", "data/1", "--yes"]);
+    await cli.run(["restore", "--id", "1", "b.backup", "--data", "d"]);
+    await cli.run(["help", "serve"]);
     expect(cli.started).toEqual([
       flags,
       ["recover", "--data", "data/1", "--yes"],

@@ -3,16 +3,16 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { credentialsOf } from "../certificates";
-import { Typist } from "./command-line";
+import { TestCli } from "./command-line";
 
 const folder = mkdtempSync(join(tmpdir(), "balsa-cli-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 
 test("distinguishes a TLS endpoint from one that resets connections", async () => {
-  const cli = new Typist();
-  cli.network.tell("http://a:1", "request lost");
+  const cli = new TestCli();
+  cli.network.script("http://a:1", "request lost");
   const ask = async (speaksTls: boolean) =>
-    (await cli.type(["--endpoints", "a:1", "get", "k"], { speaksTls })).err.split("\n");
+    (await cli.run(["--endpoints", "a:1", "get", "k"], { speaksTls })).err.split("\n");
   const lost = "balsa: no answer from http://a:1: the connection broke";
   expect(await ask(false)).toEqual([lost]);
   const hint = "balsa: http://a:1 uses TLS: pass its CA certificate with --ca or BALSA_CA";
@@ -20,14 +20,14 @@ test("distinguishes a TLS endpoint from one that resets connections", async () =
 });
 
 test("suggests --cert and --key when a node requires a client certificate", async () => {
-  const cli = new Typist();
+  const cli = new TestCli();
   const detail = "this client is not admitted: it shows no certificate";
   const type = "urn:balsa:problem:unauthenticated";
   const problem = { type, code: "unauthenticated", detail, outcome: null, retryable: false };
   const headers = { "content-type": "application/problem+json" };
   const refuse = () => Response.json(problem, { status: 401, headers });
-  cli.network.tell("http://a:1", refuse);
-  const { code, err } = await cli.type(["--endpoints", "a:1", "get", "k"]);
+  cli.network.script("http://a:1", refuse);
+  const { code, err } = await cli.run(["--endpoints", "a:1", "get", "k"]);
   expect([code, err]).toEqual([1, `balsa: ${detail}; --cert and --key name yours`]);
 });
 
@@ -45,7 +45,7 @@ test("rejects invalid or mismatched certificate files by name", async () => {
       `--${name}`,
       path,
     ]);
-    const { code, err } = await new Typist().type([...files, "get", "k"]);
+    const { code, err } = await new TestCli().run([...files, "get", "k"]);
     return `${code} ${err}`;
   };
   expect(await say({ ca: junk })).toBe(`2 balsa: ${junk} holds no certificate in PEM`);

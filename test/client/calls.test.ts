@@ -2,13 +2,13 @@
 import { describe, expect, test } from "bun:test";
 import type { Client } from "../../src/client";
 import { BACKOFF_MS_MAX, BACKOFF_MS_MIN } from "../../src/client/limits";
-import { A, B, C, clientOf, noLeader, saying } from "./three-endpoints";
+import { A, B, C, clientOf, noLeader, respondWith } from "./three-endpoints";
 
 describe("failover", () => {
   test("moves to the next endpoint and stays with the one that responds", async () => {
     const { askedOf, client, network } = clientOf(A, B, C);
-    network.tell(A, "refused");
-    network.tell(B, noLeader);
+    network.script(A, "refused");
+    network.script(B, noLeader);
     await network.settle(client.set("name", 1));
     expect(askedOf()).toEqual([A, B, C]);
     await network.settle(client.get("name"));
@@ -18,19 +18,19 @@ describe("failover", () => {
   test("retries every retryable error", async () => {
     const answers = [
       noLeader,
-      saying(503, "shutting_down", { retryable: true }),
-      saying(504, "timeout", { outcome: "unknown" }),
-      saying(504, "timeout", { retryable: true }),
-      saying(504, "outcome_unknown", { outcome: "unknown" }),
-      saying(500, "internal", { outcome: "unknown" }),
-      saying(409, "membership_conflict", { retryable: true }),
-      saying(500, "new_trouble", { retryable: true }),
+      respondWith(503, "shutting_down", { retryable: true }),
+      respondWith(504, "timeout", { outcome: "unknown" }),
+      respondWith(504, "timeout", { retryable: true }),
+      respondWith(504, "outcome_unknown", { outcome: "unknown" }),
+      respondWith(500, "internal", { outcome: "unknown" }),
+      respondWith(409, "membership_conflict", { retryable: true }),
+      respondWith(500, "new_trouble", { retryable: true }),
       () => new Response("<h1>Bad gateway</h1>", { status: 502 }),
       () => new Response("{", { headers: { "content-type": "application/json" } }),
     ];
     for (const answer of answers) {
       const { client, network } = clientOf(A, B);
-      network.tell(A, answer);
+      network.script(A, answer);
       expect(await network.settle(client.set("name", 1))).toMatchObject({ revision: 1 });
     }
   });
@@ -51,7 +51,7 @@ describe("failover", () => {
     ] as const;
     for (const [status, code] of codes) {
       const { askedOf, client, network } = clientOf(A, B);
-      network.tell(A, saying(status, code));
+      network.script(A, respondWith(status, code));
       const refused = network.settle(client.set("name", 1));
       await expect(refused).rejects.toMatchObject({
         code,
@@ -64,7 +64,7 @@ describe("failover", () => {
 
   test("reports not_applied when an older node lacks the route", async () => {
     const { client, network } = clientOf(A, B);
-    network.tell(A, saying(404, "not_found", { outcome: null }));
+    network.script(A, respondWith(404, "not_found", { outcome: null }));
     await expect(network.settle(client.txn({}))).rejects.toMatchObject({
       code: "not_found",
       facts: { outcome: "not_applied" },
@@ -73,7 +73,7 @@ describe("failover", () => {
 
   test("reports too_large for a rejection without a problem body", async () => {
     const { client, network } = clientOf(A, B);
-    network.tell(A, () => new Response(null, { status: 413 }));
+    network.script(A, () => new Response(null, { status: 413 }));
     await expect(network.settle(client.set("name", 1))).rejects.toMatchObject({
       code: "too_large",
       facts: { outcome: "not_applied" },
@@ -82,11 +82,13 @@ describe("failover", () => {
 
   test("leaves a hanging endpoint after the attempt timeout", async () => {
     const { client, network } = clientOf(A, B);
-    network.tell(A, "frozen");
+    network.script(A, "frozen");
     await network.settle(client.get("name"));
     expect(network.now).toBe(2_000);
     // The node gets a shorter timeout, so that it can report the outcome.
-    expect(network.asked[0]).toBe(`${A} GET /v1/kv/name?timeout=1800ms&consistency=linearizable`);
+    expect(network.requests[0]).toBe(
+      `${A} GET /v1/kv/name?timeout=1800ms&consistency=linearizable`,
+    );
   });
 });
 
@@ -94,8 +96,8 @@ describe("timeouts", () => {
   test("backs off after each failed round, with jitter and an upper bound", async () => {
     const { client, network } = clientOf(A, B);
     network.chance = 0.5;
-    network.tell(A, "refused");
-    network.tell(B, "refused");
+    network.script(A, "refused");
+    network.script(B, "refused");
     await expect(network.settle(client.get("name"))).rejects.toMatchObject({
       code: "unreachable",
       message:
@@ -112,19 +114,19 @@ describe("timeouts", () => {
   test("a call never exceeds its timeout", async () => {
     for (const behaviour of ["frozen", "refused", "answer lost", noLeader] as const) {
       const { client, network } = clientOf(A);
-      network.tell(A, behaviour);
+      network.script(A, behaviour);
       await network.settle(client.get("name", { timeoutMs: 700 }).catch(() => {}));
       expect(network.now).toBeLessThanOrEqual(700);
-      expect(network.asked[0]).toContain("timeout=600ms");
+      expect(network.requests[0]).toContain("timeout=600ms");
     }
   });
 
   test("a short call fails over, but starts no attempt that cannot finish", async () => {
     const { client, network } = clientOf(A, B);
-    network.tell(A, "frozen");
-    network.tell(B, "frozen");
+    network.script(A, "frozen");
+    network.script(B, "frozen");
     await network.settle(client.get("name", { timeoutMs: 1_000 }).catch(() => {}));
-    const told = network.asked.map((line) => line.replace(/ GET .*(timeout=\w+).*/, " $1"));
+    const told = network.requests.map((line) => line.replace(/ GET .*(timeout=\w+).*/, " $1"));
     // The first attempt gets 500 ms and the second 300 ms. Too little remains for a third.
     expect(told).toEqual([`${A} timeout=400ms`, `${B} timeout=200ms`]);
     expect(network.now).toBe(800);
@@ -133,19 +135,19 @@ describe("timeouts", () => {
   test("extends the deadline after a process suspension and reads pending responses", async () => {
     const { askedOf, client, network } = clientOf(A, B);
     const stopping = (ms: number) => network.passes(1_000).then(() => network.stop(ms));
-    network.tell(A, async (request) => {
+    network.script(A, async (request) => {
       await network.passes(2_050);
       return network.backend.api.handle(request);
     });
     void stopping(60_000);
     expect(await network.settle(client.get("name"))).toBeNull();
     expect(askedOf()).toEqual([A]);
-    network.tell(A, "frozen");
+    network.script(A, "frozen");
     void stopping(60_000);
     expect(await network.settle(client.get("name"))).toBeNull();
     expect(askedOf()).toEqual([A, A, B]);
     // The idempotency key may have expired, so a retry could apply the write twice.
-    network.tell(B, "frozen");
+    network.script(B, "frozen");
     void stopping(300_000);
     const facts = { outcome: "unknown" };
     await expect(network.settle(client.set("name", 1))).rejects.toMatchObject({ facts });
@@ -157,19 +159,19 @@ describe("timeouts", () => {
     for (const timeoutMs of [1, 100, 300, 1_500]) {
       await network.settle(client.get("name", { timeoutMs }).catch(() => {}));
     }
-    const told = network.asked.map((line) => /timeout=(\w+)/.exec(line)?.[1]);
+    const told = network.requests.map((line) => /timeout=(\w+)/.exec(line)?.[1]);
     expect(told).toEqual(["1ms", "50ms", "200ms", "1350ms"]);
   });
 
   test("waits for Retry-After when a node is overloaded", async () => {
     const { client, network } = clientOf(A, B);
-    const overloaded = saying(429, "overloaded", { retryable: true }, { "retry-after": "3" });
-    network.tell(A, overloaded, "up");
-    network.tell(B, overloaded, "up");
+    const overloaded = respondWith(429, "overloaded", { retryable: true }, { "retry-after": "3" });
+    network.script(A, overloaded, "up");
+    network.script(B, overloaded, "up");
     await network.settle(client.set("name", 1));
     expect(network.now).toBeGreaterThan(3_000);
     const other = clientOf(A);
-    other.network.tell(A, overloaded);
+    other.network.script(A, overloaded);
     const refused = other.network.settle(other.client.set("name", 1, { timeoutMs: 2_000 }));
     await expect(refused).rejects.toMatchObject({
       code: "overloaded",
@@ -181,10 +183,10 @@ describe("timeouts", () => {
   test("ignores a Retry-After date and uses the normal backoff", async () => {
     const { client, network } = clientOf(A);
     const date = "Wed, 21 Oct 2026 07:28:00 GMT";
-    network.tell(A, saying(429, "overloaded", { retryable: true }, { "retry-after": date }));
+    network.script(A, respondWith(429, "overloaded", { retryable: true }, { "retry-after": date }));
     const refused = network.settle(client.get("name", { timeoutMs: 5_000 }));
     await expect(refused).rejects.toMatchObject({ code: "overloaded", facts: { retryAfterMs: 0 } });
-    expect(network.asked.length).toBeLessThan(50);
+    expect(network.requests.length).toBeLessThan(50);
   });
 
   test("a long operation can use the whole timeout for one attempt", async () => {
@@ -196,9 +198,9 @@ describe("timeouts", () => {
       (client) => client.members.add(9, "127.0.0.1:9099"),
     ];
     for (const call of calls) await network.settle(call(client));
-    const tries = network.asked.filter((line) => !/GET \/(livez|readyz)$/.test(line));
+    const tries = network.requests.filter((line) => !/GET \/(livez|readyz)$/.test(line));
     expect(tries.map((line) => line.endsWith("timeout=9000ms"))).toEqual(calls.map(() => true));
     await network.settle(client.snapshot({ timeoutMs: 300_000 }));
-    expect(network.asked.at(-1)).toEndWith("timeout=60000ms");
+    expect(network.requests.at(-1)).toEndWith("timeout=60000ms");
   });
 });

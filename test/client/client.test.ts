@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { ClientError, createClient, type StandardSchema } from "../../src/client";
 import { IDEMPOTENCY_KEY_PATTERN } from "../../src/service/validation";
-import { replacePieces } from "../api/asking";
+import { replacePieces } from "../api/test-api";
 import { foldOf, snapshotOf } from "../store/snapshots/snapshot-rig";
 import { FakeNetwork } from "./fake-network";
 
@@ -125,7 +125,7 @@ describe("keys", () => {
       await expect(client.set(key, 1)).rejects.toMatchObject(refusal);
       await expect(client.delete(key)).rejects.toMatchObject(refusal);
     }
-    expect(network.asked).toEqual([]);
+    expect(network.requests).toEqual([]);
   });
 
   test("a stale read reports its staleness, even for a missing key", async () => {
@@ -147,7 +147,7 @@ describe("keys", () => {
       found.push([key, value]);
     }
     expect(found).toEqual(["b/1", "b/2", "b/3"].map((key) => [key, key]));
-    expect(network.asked.filter((line) => line.includes("/v1/kv?")).length).toBe(2);
+    expect(network.requests.filter((line) => line.includes("/v1/kv?")).length).toBe(2);
     const keys = (await client.page({ keysOnly: true, prefix: "c" })).items;
     expect(keys).toEqual([{ key: "c", create_revision: 5, mod_revision: 5, version: 1 }]);
   });

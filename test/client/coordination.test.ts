@@ -1,7 +1,7 @@
 /** Locks and elections, as programs use them. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
-import { testApi } from "../api/asking";
+import { testApi } from "../api/test-api";
 import { FakeNetwork, failure } from "./fake-network";
 
 const [A, B] = ["http://a:1", "http://b:2"];
@@ -9,7 +9,7 @@ const [A, B] = ["http://a:1", "http://b:2"];
 test("a lock waiter continues after an outage longer than its TTL", async () => {
   const network = new FakeNetwork();
   const { backend, surroundings } = network;
-  network.tell(A, "up", (request) => {
+  network.script(A, "up", (request) => {
     if (network.now < 15_000) throw failure("ECONNREFUSED");
     return backend.api.handle(request);
   });
@@ -17,7 +17,7 @@ test("a lock waiter continues after an outage longer than its TTL", async () => 
   const lock = createClient(options).lock("job", async () => "done");
   expect(await network.settle(lock)).toBe("done");
   expect(network.now).toBeGreaterThanOrEqual(15_000);
-  network.tell(A, "refused");
+  network.script(A, "refused");
   const unreachable = createClient(options).lock("job", () => expect.unreachable());
   await expect(network.settle(unreachable)).rejects.toMatchObject({ code: "unreachable" });
 });
@@ -30,7 +30,7 @@ describe("a lock waiter", () => {
     const network = new FakeNetwork();
     const { backend, surroundings } = network;
     const freeAtMs = 15_000;
-    network.tell(A, async (request) => {
+    network.script(A, async (request) => {
       if (isRenewal(request) && network.now < freeAtMs) throw failure("ECONNREFUSED");
       if (isForLock(request)) {
         const leftMs = Math.max(0, freeAtMs - network.now);
@@ -41,13 +41,13 @@ describe("a lock waiter", () => {
     const client = createClient({ endpoints: [A], surroundings });
     const isLost = await network.settle(client.lock("job", (_, { aborted }) => aborted));
     expect(isLost).toBe(false);
-    expect(network.asked.filter((asked) => asked.includes("POST /v1/leases?"))).toHaveLength(1);
+    expect(network.requests.filter((asked) => asked.includes("POST /v1/leases?"))).toHaveLength(1);
   });
 
   test("fails over promptly when a node hangs", async () => {
     const network = new FakeNetwork();
     const { backend, surroundings } = network;
-    network.tell(A, (request) =>
+    network.script(A, (request) =>
       isForLock(request) ? new Promise<Response>(() => {}) : backend.api.handle(request),
     );
     const client = createClient({ endpoints: [A, B], surroundings });
@@ -57,7 +57,7 @@ describe("a lock waiter", () => {
 
   test("avoids the node that has just timed out", async () => {
     const network = new FakeNetwork();
-    network.tell(A, "frozen");
+    network.script(A, "frozen");
     const client = createClient({ endpoints: [A, B], surroundings: network.surroundings });
     expect(await network.settle(client.lock("job", () => "done"))).toBe("done");
     expect(network.now).toBeLessThan(3_000);
@@ -69,7 +69,7 @@ describe("a lock waiter", () => {
     let stoppedMs = 0;
     const nowMs = () => surroundings.nowMs() + stoppedMs;
     const client = createClient({ endpoints: [A], surroundings: { ...surroundings, nowMs } });
-    network.tell(A, "up", async (request) => {
+    network.script(A, "up", async (request) => {
       const answer = await backend.api.handle(request);
       if (isForLock(request) && stoppedMs === 0) {
         stoppedMs = 15_000;
@@ -108,7 +108,7 @@ test("lock succeeds if the lease expires only after the work has finished", asyn
   const network = new FakeNetwork();
   const { backend, surroundings } = network;
   const client = createClient({ endpoints: [A], surroundings });
-  network.tell(A, "up", async (request) => {
+  network.script(A, "up", async (request) => {
     if (request.method === "DELETE" && network.now < 9_050) throw failure("ECONNREFUSED");
     if (request.method === "DELETE") await backend.api.handle(request.clone());
     return backend.api.handle(request);

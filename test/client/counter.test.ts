@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { createClient } from "../../src/client";
 import { seededRandom } from "../seeded-random";
 import { increment } from "./counter";
-import { answerOf, type Behaviour, FakeNetwork, problem } from "./fake-network";
+import { type Behaviour, FakeNetwork, fakeResponse, problem } from "./fake-network";
 
 const ENDPOINTS = ["http://a:1", "http://b:2", "http://c:3"];
 const CLIENTS = 3;
@@ -11,8 +11,9 @@ const INCREMENTS_EACH = 10;
 /** The faults of the first requests to each endpoint. Later requests succeed. */
 const MOODS = 200;
 
-const noLeader = () => answerOf(503, problem(503, "no_leader", { retryable: true }));
-const outcomeUnknown = () => answerOf(504, problem(504, "outcome_unknown", { outcome: "unknown" }));
+const noLeader = () => fakeResponse(503, problem(503, "no_leader", { retryable: true }));
+const outcomeUnknown = () =>
+  fakeResponse(504, problem(504, "outcome_unknown", { outcome: "unknown" }));
 
 test("a counter stays exact when requests and responses are lost", async () => {
   const { pick } = seededRandom("counter");
@@ -28,7 +29,7 @@ test("a counter stays exact when requests and responses are lost", async () => {
     ({ method }) => (method === "GET" ? noLeader() : outcomeUnknown()),
   ];
   for (const endpoint of ENDPOINTS) {
-    network.tell(endpoint, ...Array.from({ length: MOODS }, () => pick(behaviours)), "up");
+    network.script(endpoint, ...Array.from({ length: MOODS }, () => pick(behaviours)), "up");
   }
   const count = async () => {
     const { surroundings } = network;

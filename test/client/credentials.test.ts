@@ -1,13 +1,13 @@
 /** Tests of tokens and certificates that are read from files. */
 import { expect, test } from "bun:test";
 import { createClient } from "../../src/client";
-import { authorizationOf } from "../../src/client/authorization";
+import { authorizationHeader } from "../../src/client/authorization";
 import { credentialsOf } from "../certificates";
 
 test("strips a trailing newline from a token or password", () => {
   for (const end of ["", "\n", "\r\n"]) {
-    expect(authorizationOf(`balsa_x${end}`)).toBe("Bearer balsa_x");
-    expect(authorizationOf(`\ufeffann:geheim${end}`)).toBe(`Basic ${btoa("ann:geheim")}`);
+    expect(authorizationHeader(`balsa_x${end}`)).toBe("Bearer balsa_x");
+    expect(authorizationHeader(`\ufeffann:geheim${end}`)).toBe(`Basic ${btoa("ann:geheim")}`);
   }
 });
 

@@ -19,8 +19,8 @@ test("followLive continues on another node after an end and after a malformed sa
   const sample = await network.settle(client.inspection.live());
   const live = (node) => `event: live\ndata: ${JSON.stringify({ ...sample, node })}\n\n`;
   const end = 'event: end\ndata: {"says":"the node is stopping"}\n\n';
-  network.tell(A, streaming(1, [live(1), end]), streaming(1, [live(1)], "is silent"));
-  network.tell(B, streaming(2, [live(2), "event: live\ndata: {}\n\n"]));
+  network.script(A, streaming(1, [live(1), end]), streaming(1, [live(1)], "is silent"));
+  network.script(B, streaming(2, [live(2), "event: live\ndata: {}\n\n"]));
   const seen = [];
   const follow = async () => {
     const onLost = (reason) => seen.push(reason);

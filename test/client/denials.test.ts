@@ -1,26 +1,26 @@
 /** Registrations and leases report a refusal instead of disappearing silently. */
 import { describe, expect, test } from "bun:test";
-import { A, B, C, clientOf, saying } from "./three-endpoints";
+import { A, B, C, clientOf, respondWith } from "./three-endpoints";
 
 describe.each([
   [401, "unauthenticated", "the token has expired, or its account was removed"],
   [403, "forbidden", "the account has lost its rights"],
 ])("after %d %s", (status, code, cause) => {
-  const denied = saying(status, code);
+  const denied = respondWith(status, code);
   const message = expect.stringContaining(cause);
 
   test("a registration aborts its signal with the cause, and stops at its end", async () => {
     const { client, network } = clientOf(A, B, C);
     const registration = await network.settle(client.register("web/1", 1));
-    for (const endpoint of [A, B]) network.tell(endpoint, denied);
-    network.tell(C, "refused");
+    for (const endpoint of [A, B]) network.script(endpoint, denied);
+    network.script(C, "refused");
     await network.settle(network.passes(4_000));
     expect(registration.signal.reason).toMatchObject({ code, message });
     await expect(network.settle(registration.set(2))).rejects.toMatchObject({ code });
     await network.settle(registration.end());
-    network.asked.length = 0;
+    network.requests.length = 0;
     await network.settle(network.passes(30_000));
-    expect(network.asked).toEqual([]);
+    expect(network.requests).toEqual([]);
   });
 
   test("a registration that cannot set its key again aborts its signal", async () => {
@@ -28,7 +28,7 @@ describe.each([
     const registration = await network.settle(client.register("web/1", 1));
     await network.settle(client.leases.revoke(`${node.items.get("web/1").lease}`));
     const { api } = network.backend;
-    network.tell(A, (request) => (request.url.includes("/txn") ? denied() : api.handle(request)));
+    network.script(A, (request) => (request.url.includes("/txn") ? denied() : api.handle(request)));
     await network.settle(network.passes(5_000));
     expect(registration.signal.reason).toMatchObject({ code, message });
     await network.settle(registration.end());
@@ -40,10 +40,10 @@ describe.each([
     const registration = await network.settle(client.register("web/1", 1));
     const { signal } = registration;
     await network.settle(client.leases.revoke(`${node.items.get("web/1").lease}`));
-    network.tell(A, denied);
+    network.script(A, denied);
     await network.settle(network.passes(8_000));
     expect(signal.reason).toMatchObject({ code, message });
-    network.tell(A, "up");
+    network.script(A, "up");
     await network.settle(network.passes(3_000));
     expect(node.items.has("web/1")).toBe(true);
     expect(registration.signal.aborted).toBe(false);
@@ -55,7 +55,7 @@ describe.each([
   test("leases are lost at their next renewal, with the cause", async () => {
     const { client, network } = clientOf(A, B);
     const leases = await network.settle(Promise.all([client.lease(), client.lease()]));
-    for (const endpoint of [A, B]) network.tell(endpoint, denied);
+    for (const endpoint of [A, B]) network.script(endpoint, denied);
     await network.settle(network.passes(4_000));
     for (const { signal } of leases) {
       expect(signal.reason).toMatchObject({ code: "lease_not_found", message, cause: { code } });
@@ -65,7 +65,7 @@ describe.each([
   test("a registration survives a denial from only one node", async () => {
     const { client, network, node } = clientOf(A, B);
     const registration = await network.settle(client.register("web/1", 1));
-    network.tell(A, denied);
+    network.script(A, denied);
     await network.settle(network.passes(20_000));
     expect(registration.signal.aborted).toBe(false);
     expect(node.items.has("web/1")).toBe(true);

@@ -1,8 +1,8 @@
 /** One failing node must not affect a client that has healthy endpoints. */
 import { describe, expect, test } from "bun:test";
-import { A, B, clientOf, saying } from "./three-endpoints";
+import { A, B, clientOf, respondWith } from "./three-endpoints";
 
-const timedOut = saying(504, "timeout", { outcome: "unknown" });
+const timedOut = respondWith(504, "timeout", { outcome: "unknown" });
 /** Responds when the timeout of the request is over, as a node without a leader does. */
 const slowly = (network, respond) => async (request) => {
   await network.passes(
@@ -13,11 +13,11 @@ const slowly = (network, respond) => async (request) => {
 const FAILURES = {
   hangs: () => "frozen",
   "drops the connection": () => "request lost",
-  "responds 500": () => saying(500, "internal", { outcome: "unknown" }),
+  "responds 500": () => respondWith(500, "internal", { outcome: "unknown" }),
   "responds 504": () => timedOut,
   "responds 504 slowly": (network) => slowly(network, timedOut),
   "responds 503 slowly": (network) =>
-    slowly(network, saying(503, "no_leader", { retryable: true })),
+    slowly(network, respondWith(503, "no_leader", { retryable: true })),
 };
 
 const first = async (loop) => {
@@ -67,18 +67,18 @@ describe.each(Object.keys(FAILURES))("when a node %s", (failure) => {
     for (const call of calls) {
       const { client, network } = clientOf(A, B);
       breakA(network);
-      network.tell(B, () => Response.json({}), saying(400, "invalid_request"));
+      network.script(B, () => Response.json({}), respondWith(400, "invalid_request"));
       await expect(network.settle(call(client))).rejects.toMatchObject({
         facts: { endpoint: B, outcome: "not_applied" },
       });
-      expect(network.asked.filter((line) => !line.includes(" GET "))).toHaveLength(1);
+      expect(network.requests.filter((line) => !line.includes(" GET "))).toHaveLength(1);
     }
   });
 
   test("the call after one that cannot be repeated starts at another node", async () => {
     const { askedOf, client, network } = clientOf(A, B);
     network.backendOptions = { nodes: 3 };
-    network.tell(A, () => Response.json({ ready: true }), FAILURES[failure](network));
+    network.script(A, () => Response.json({ ready: true }), FAILURES[failure](network));
     await network.settle(client.transferLeadership().catch(() => {}));
     await network.settle(client.status());
     expect(askedOf().filter((endpoint) => endpoint === A)).toHaveLength(2);
@@ -87,8 +87,8 @@ describe.each(Object.keys(FAILURES))("when a node %s", (failure) => {
 
 test("when no node is ready, a long call goes to one that responds", async () => {
   const { client, network } = clientOf(A, B);
-  network.tell(A, "frozen");
-  network.tell(B, saying(503, "no_leader"));
+  network.script(A, "frozen");
+  network.script(B, respondWith(503, "no_leader"));
   await expect(network.settle(client.members.remove(3))).rejects.toMatchObject({
     code: "no_leader",
     facts: { endpoint: B, outcome: "not_applied" },
@@ -97,14 +97,14 @@ test("when no node is ready, a long call goes to one that responds", async () =>
 
 test("a read that fails permanently everywhere tries each node once", async () => {
   const { askedOf, client, network } = clientOf(A, B);
-  for (const endpoint of [A, B]) network.tell(endpoint, saying(500, "internal"));
+  for (const endpoint of [A, B]) network.script(endpoint, respondWith(500, "internal"));
   await expect(network.settle(client.get("k"))).rejects.toMatchObject({ code: "internal" });
   expect(askedOf()).toEqual([A, B]);
 });
 
 test("a caller with its own deadline fails over from a hanging node", async () => {
   const { askedOf, client, network } = clientOf(A, B);
-  network.tell(A, "frozen");
+  network.script(A, "frozen");
   const deadline = new AbortController();
   network.surroundings.after(1_000, () => deadline.abort());
   const aborted = network.settle(client.get("k", { signal: deadline.signal }));
@@ -116,7 +116,7 @@ test("a caller with its own deadline fails over from a hanging node", async () =
 test("the call after a broken backup starts at another node", async () => {
   const { askedOf, client, network } = clientOf(A, B);
   const headers = { "content-type": "application/octet-stream", "x-balsa-revision": "1" };
-  network.tell(A, () => new Response("the start of a file", { headers }));
+  network.script(A, () => new Response("the start of a file", { headers }));
   const { stream } = await client.backup();
   await expect(new Response(stream).bytes()).rejects.toThrow("broke off");
   await client.status();

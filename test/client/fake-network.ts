@@ -1,6 +1,6 @@
 /** Scripted endpoints in front of a simulated node's API, on virtual time. */
 import type { Surroundings } from "../../src/client";
-import { type TestApiOptions, testApi } from "../api/asking";
+import { type TestApiOptions, testApi } from "../api/test-api";
 
 /** The scripted outcome of a request. */
 export type Behaviour =
@@ -28,7 +28,7 @@ export const failure = (code: string) => Object.assign(new TypeError(`${code}: t
 /** All endpoints share one node, just as followers forward to one leader. */
 export class FakeNetwork {
   /** The requests sent, such as `http://a:1 POST /set?timeout=1800ms`. */
-  readonly asked: string[] = [];
+  readonly requests: string[] = [];
   readonly headersSent: Readonly<Record<string, string>>[] = [];
   /** The delay of each timer that was started. */
   readonly waitsMs: number[] = [];
@@ -80,7 +80,7 @@ export class FakeNetwork {
   }
 
   /** Scripts the outcomes of the next requests to `endpoint`. The last one repeats. */
-  tell(endpoint: string, ...behaviours: readonly Behaviour[]): void {
+  script(endpoint: string, ...behaviours: readonly Behaviour[]): void {
     this.queues.set(endpoint, [...behaviours]);
   }
 
@@ -120,7 +120,7 @@ export class FakeNetwork {
 
   private async fetch(url: string, init: RequestInit): Promise<Response> {
     const { origin, pathname, search } = new URL(url);
-    this.asked.push(`${origin} ${init.method ?? "GET"} ${pathname}${search}`);
+    this.requests.push(`${origin} ${init.method ?? "GET"} ${pathname}${search}`);
     // The test node accepts only localhost, regardless of the endpoint's name.
     const { signal } = init;
     const request = new Request(`http://localhost${pathname}${search}`, init);
@@ -175,7 +175,7 @@ const never = (signal: AbortSignal | null): Promise<Response> =>
   });
 
 /** Builds a custom response. */
-export const answerOf = (
+export const fakeResponse = (
   status: number,
   body: unknown,
   headers: Readonly<Record<string, string>> = {},

@@ -1,8 +1,8 @@
 /** Tests of following transitions across broken streams and nodes. */
 import { describe, expect, test } from "bun:test";
 import { createClient, type Followed, type FollowOptions } from "../../src/client";
-import { answerOf, FakeNetwork, problem } from "./fake-network";
-import { streaming, told, transition } from "./scripted-stream";
+import { FakeNetwork, fakeResponse, problem } from "./fake-network";
+import { streaming, transition, transitionEvent } from "./scripted-stream";
 
 const [A, B] = ["http://a:1", "http://b:2"] as const;
 
@@ -39,28 +39,34 @@ function inWords(followed: Followed): string {
 describe("inspection.follow", () => {
   test("parses events regardless of chunk boundaries", async () => {
     const network = new FakeNetwork();
-    const text = `: beat\n\n${told(transition(1, 5, 10))}${told(transition(1, 6, 11))}`;
-    network.tell(A, streaming(1, [...text], "is silent"));
+    const text = `: beat\n\n${transitionEvent(transition(1, 5, 10))}${transitionEvent(transition(1, 6, 11))}`;
+    network.script(A, streaming(1, [...text], "is silent"));
     expect(await hear(network, 3)).toEqual(["opened 1", "1:5", "1:6"]);
     expect(network.headersSent[0]).toMatchObject({ accept: "text/event-stream" });
   });
 
   test("sends the machine filter and the first sequence number", async () => {
     const network = new FakeNetwork();
-    network.tell(A, streaming(1, [told(transition(1, 5, 10))]), "refused");
-    network.tell(B, streaming(2, [told(transition(2, 9, 11))], "is silent"));
+    network.script(A, streaming(1, [transitionEvent(transition(1, 5, 10))]), "refused");
+    network.script(B, streaming(2, [transitionEvent(transition(2, 9, 11))], "is silent"));
     await hear(network, 5, { machine: "replicator/2", from: 5 });
-    expect(network.asked[0]).toEndWith("/v1/inspect/transitions?machine=replicator%2F2&from=5");
+    expect(network.requests[0]).toEndWith("/v1/inspect/transitions?machine=replicator%2F2&from=5");
     // The sequence number applies only to the first node.
-    expect(network.asked.at(-1)).toEndWith("/v1/inspect/transitions?machine=replicator%2F2");
+    expect(network.requests.at(-1)).toEndWith("/v1/inspect/transitions?machine=replicator%2F2");
   });
 
   test("resumes on another node from the time at which the stream broke", async () => {
     const network = new FakeNetwork();
-    const first = [transition(1, 5, 10), transition(1, 6, 20)].map(told);
-    const others = [transition(2, 90, 9), transition(2, 91, 20), transition(2, 92, 21)].map(told);
-    network.tell(A, streaming(1, first, "breaks"), streaming(1, [told(transition(1, 7, 15))]));
-    network.tell(B, streaming(2, others), "refused");
+    const first = [transition(1, 5, 10), transition(1, 6, 20)].map(transitionEvent);
+    const others = [transition(2, 90, 9), transition(2, 91, 20), transition(2, 92, 21)].map(
+      transitionEvent,
+    );
+    network.script(
+      A,
+      streaming(1, first, "breaks"),
+      streaming(1, [transitionEvent(transition(1, 7, 15))]),
+    );
+    network.script(B, streaming(2, others), "refused");
     expect(await hear(network, 9)).toEqual([
       "opened 1",
       "1:5",
@@ -81,8 +87,8 @@ describe("inspection.follow", () => {
     const network = new FakeNetwork();
     const gap = `event: gap\ndata: {"from":59,"first_seq":400}\n\n`;
     const end = `event: end\ndata: {"code":"shutting_down","says":"this node is going"}\n\n`;
-    network.tell(A, streaming(1, [gap, end, told(transition(1, 5, 10))]));
-    network.tell(B, streaming(2, [], "is silent"));
+    network.script(A, streaming(1, [gap, end, transitionEvent(transition(1, 5, 10))]));
+    network.script(B, streaming(2, [], "is silent"));
     expect(await hear(network, 4)).toEqual([
       "opened 1",
       "gap 59 to 400",
@@ -93,8 +99,8 @@ describe("inspection.follow", () => {
 
   test("leaves an idle node although the connection is open", async () => {
     const network = new FakeNetwork();
-    network.tell(A, streaming(1, [": beat\n\n"], "is silent"));
-    network.tell(B, streaming(2, [], "is silent"));
+    network.script(A, streaming(1, [": beat\n\n"], "is silent"));
+    network.script(B, streaming(2, [], "is silent"));
     expect(await hear(network, 3)).toEqual([
       "opened 1",
       "lost http://a:1: no data was received for 15 s",
@@ -106,9 +112,9 @@ describe("inspection.follow", () => {
   test("closes the connection when the consumer stops", async () => {
     const network = new FakeNetwork();
     const requests: Request[] = [];
-    network.tell(A, (request) => {
+    network.script(A, (request) => {
       requests.push(request);
-      return streaming(1, [told(transition(1, 5, 10))], "is silent")(request);
+      return streaming(1, [transitionEvent(transition(1, 5, 10))], "is silent")(request);
     });
     const { surroundings } = network;
     const client = createClient({ endpoints: [A], surroundings });
@@ -122,8 +128,8 @@ describe("inspection.follow", () => {
 
   test("reports failures and keeps retrying while no node responds", async () => {
     const network = new FakeNetwork();
-    network.tell(A, "refused");
-    network.tell(B, "refused");
+    network.script(A, "refused");
+    network.script(B, "refused");
     const lost = expect.stringMatching(/^lost null: no node can be reached: /);
     expect(await hear(network, 3)).toEqual([lost, lost, lost]);
     expect(network.now).toBeGreaterThan(3 * 2_000);
@@ -131,7 +137,7 @@ describe("inspection.follow", () => {
 
   test("throws on a permanent error", async () => {
     const network = new FakeNetwork();
-    network.tell(A, () => answerOf(410, problem(410, "compacted")));
+    network.script(A, () => fakeResponse(410, problem(410, "compacted")));
     await expect(hear(network, 1, { from: 1 })).rejects.toMatchObject({ code: "compacted" });
   });
 });

@@ -1,11 +1,11 @@
 /** Leases that renew themselves, and keys that are registered with one. */
 import { describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
-import { answerOf, FakeNetwork, problem } from "./fake-network";
+import { FakeNetwork, fakeResponse, problem } from "./fake-network";
 
 const [A, B] = ["http://a:1", "http://b:2"];
 
-const renewalsIn = ({ asked }) =>
+const renewalsIn = ({ requests: asked }) =>
   asked.filter((request) => / (PUT \/v1\/leases\/|POST \/v1\/leases\/renew)/.test(request));
 
 describe("a lease", () => {
@@ -34,7 +34,7 @@ describe("a lease", () => {
   test("is reported lost shortly before it expires if no node responds", async () => {
     const { lease, network, passes } = await begin();
     await passes(2_900);
-    for (const endpoint of [A, B]) network.tell(endpoint, "refused");
+    for (const endpoint of [A, B]) network.script(endpoint, "refused");
     await passes(5_000);
     expect(lease.signal.aborted).toBe(false);
     await passes(1_000);
@@ -57,13 +57,13 @@ describe("a lease", () => {
       [403, "forbidden"],
     ]) {
       for (const endpoint of [A, B]) {
-        network.tell(endpoint, (request) =>
+        network.script(endpoint, (request) =>
           request.method === "POST"
-            ? answerOf(status, problem(status, code))
+            ? fakeResponse(status, problem(status, code))
             : network.backend.api.handle(request),
         );
       }
-      network.asked.length = 0;
+      network.requests.length = 0;
       await passes(10_000);
       expect(renewalsIn(network).filter((asked) => asked.includes("PUT"))).toHaveLength(3);
       expect(lease.signal.aborted).toBe(false);
@@ -95,10 +95,10 @@ describe("a registration", () => {
   test("survives an outage", async () => {
     const { client, network, node, registration } = await begin();
     const lease = node.items.get("web/1").lease;
-    network.tell(A, "refused");
+    network.script(A, "refused");
     await network.settle(network.passes(12_000));
-    network.tell(A, "up");
-    network.asked.length = 0;
+    network.script(A, "up");
+    network.requests.length = 0;
     await network.settle(network.passes(2_000));
     expect(renewalsIn(network)).not.toBeEmpty();
     await network.settle(registration.set({ port: 81 }));
@@ -146,7 +146,7 @@ describe("a registration", () => {
 
   test("end returns within its timeout while an update hangs", async () => {
     const { network, registration } = await begin();
-    network.tell(A, "frozen");
+    network.script(A, "frozen");
     const set = registration.set({ port: 81 });
     await network.settle(network.passes(100));
     await network.settle(Promise.allSettled([set, registration.end({ timeoutMs: 500 })]));

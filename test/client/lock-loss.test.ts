@@ -1,8 +1,8 @@
 /** A holder is notified when its lock is lost, and cleanup does not delay a failed call. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
-import { testApi } from "../api/asking";
-import { answerOf, FakeNetwork, failure, problem } from "./fake-network";
+import { testApi } from "../api/test-api";
+import { FakeNetwork, failure, fakeResponse, problem } from "./fake-network";
 
 const A = "http://a:1";
 const HOUR_MS = 3_600_000;
@@ -60,7 +60,7 @@ describe("a holder's signal", () => {
     const network = new FakeNetwork();
     const client = createClient({ endpoints: [A], surroundings: network.surroundings });
     const work = (_token, signal) => {
-      network.tell(A, () => answerOf(status, problem(status, code)));
+      network.script(A, () => fakeResponse(status, problem(status, code)));
       return aborted(signal);
     };
     await expect(
@@ -79,7 +79,7 @@ describe.each(["refused", "frozen"])("when the node is %s after the grant", (out
   /** The node serves this many requests, and the signal aborts after a second. */
   function outageAfter(requests) {
     const network = new FakeNetwork();
-    network.tell(A, ...Array(requests).fill("up"), outage);
+    network.script(A, ...Array(requests).fill("up"), outage);
     const stop = new AbortController();
     network.surroundings.after(1_000, () => stop.abort());
     const client = createClient({ endpoints: [A], surroundings: network.surroundings });

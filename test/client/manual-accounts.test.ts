@@ -1,7 +1,7 @@
 /** Runs the accounts example of docs/client.md against a node. */
 import { afterAll, expect, test } from "bun:test";
 import { createClient } from "balsa";
-import { testApi } from "../api/asking";
+import { testApi } from "../api/test-api";
 import { readPage } from "../markdown";
 
 const server = Bun.serve({ port: 0, hostname: "127.0.0.1", fetch: testApi().api.fetch });

@@ -58,7 +58,7 @@ async function expectRejected(call, message) {
     message: expect.stringContaining(message),
     facts: { outcome: "not_applied" },
   });
-  expect(network.asked).toEqual([]);
+  expect(network.requests).toEqual([]);
 }
 
 describe("options", () => {

@@ -5,19 +5,19 @@ import { A, B, C, clientOf, noLeader } from "./three-endpoints";
 describe("exactly once", () => {
   test("a write is retried with the same idempotency key after a lost response", async () => {
     const { client, network, node } = clientOf(A, B);
-    network.tell(A, "answer lost");
+    network.script(A, "answer lost");
     expect(await network.settle(client.set("name", 1))).toMatchObject({ revision: 1 });
     expect(network.keysSent).toEqual(["key-1", "key-1"]);
     expect(node.items.get("name")).toMatchObject({ version: 1 });
-    network.tell(A, "up");
-    network.tell(B, "answer lost");
+    network.script(A, "up");
+    network.script(B, "answer lost");
     expect(await network.settle(client.delete("name"))).toMatchObject({ deleted: true });
     expect(network.keysSent.slice(2)).toEqual(["key-2", "key-2"]);
   });
 
   test("a retried conditional write does not conflict with its own first attempt", async () => {
     const { client, network } = clientOf(A, B);
-    network.tell(A, "answer lost");
+    network.script(A, "answer lost");
     expect(await network.settle(client.set("name", 1, { ifRevision: 0 }))).toMatchObject({
       revision: 1,
     });
@@ -25,8 +25,8 @@ describe("exactly once", () => {
 
   test("a rejection after a lost response reports an unknown outcome", async () => {
     const { client, network } = clientOf(A, B);
-    network.tell(A, "answer lost", "refused");
-    network.tell(B, noLeader);
+    network.script(A, "answer lost", "refused");
+    network.script(B, noLeader);
     const late = network.settle(client.set("name", 1));
     await expect(late).rejects.toMatchObject({
       code: "outcome_unknown",
@@ -37,10 +37,10 @@ describe("exactly once", () => {
 
   test("a cached result is final for all attempts", async () => {
     const { client, network } = clientOf(A, B);
-    network.tell(A, "request lost");
+    network.script(A, "request lost");
     await network.settle(client.set("name", 0, { idempotencyKey: "before" }));
-    network.tell(B, "request lost", "up");
-    network.tell(A, "up");
+    network.script(B, "request lost", "up");
+    network.script(A, "up");
     const late = network.settle(client.set("name", 1, { ifRevision: 0 }));
     await expect(late).rejects.toMatchObject({
       code: "precondition_failed",
@@ -50,8 +50,8 @@ describe("exactly once", () => {
 
   test("a write that no node accepted reports not_applied", async () => {
     const { client, network } = clientOf(A, B);
-    network.tell(A, "refused");
-    network.tell(B, noLeader);
+    network.script(A, "refused");
+    network.script(B, noLeader);
     await expect(network.settle(client.set("name", 1))).rejects.toMatchObject({
       code: "no_leader",
       facts: { outcome: "not_applied", retryable: true },
@@ -60,10 +60,10 @@ describe("exactly once", () => {
 
   test("reusing the idempotency key resolves an unknown outcome", async () => {
     const { client, network, node } = clientOf(A);
-    network.tell(A, "answer lost", "refused");
+    network.script(A, "answer lost", "refused");
     const error = await network.settle(client.set("name", 1).catch((thrown: unknown) => thrown));
     expect(error).toMatchObject({ facts: { outcome: "unknown", idempotencyKey: "key-1" } });
-    network.tell(A, "up");
+    network.script(A, "up");
     await network.settle(client.set("name", 1, { idempotencyKey: "key-1" }));
     expect(node.items.get("name")).toMatchObject({ version: 1 });
   });
@@ -72,8 +72,8 @@ describe("exactly once", () => {
 describe("cluster changes are applied at most once", () => {
   test("retries only if the change was certainly not applied", async () => {
     const { askedOf, client, network } = clientOf(A, B, C);
-    network.tell(A, "refused");
-    network.tell(B, "up", noLeader);
+    network.script(A, "refused");
+    network.script(B, "up", noLeader);
     await network.settle(client.members.add(9, "127.0.0.1:9099"));
     // A probe precedes each try.
     expect(askedOf()).toEqual([A, B, B, C, C]);
@@ -81,7 +81,7 @@ describe("cluster changes are applied at most once", () => {
 
   test("reports a lost response instead of retrying", async () => {
     const { askedOf, client, network } = clientOf(A, B);
-    network.tell(A, "up", "answer lost");
+    network.script(A, "up", "answer lost");
     await expect(network.settle(client.members.remove(1))).rejects.toMatchObject({
       code: "no_answer",
       facts: { outcome: "unknown", retryable: false },
@@ -99,7 +99,7 @@ describe("the caller's signal", () => {
 
   test("aborts an in-flight write with an unknown outcome", async () => {
     const { client, network } = clientOf(A, B);
-    network.tell(A, "frozen");
+    network.script(A, "frozen");
     await expect(client.set("name", 1, { signal: abortSoon() })).rejects.toMatchObject({
       code: "aborted",
       facts: { outcome: "unknown", retryable: false },
@@ -112,12 +112,12 @@ describe("the caller's signal", () => {
 
   test("aborts a backoff and reports the outcome of earlier attempts", async () => {
     const { client, network } = clientOf(A);
-    network.tell(A, "refused");
+    network.script(A, "refused");
     await expect(client.set("name", 1, { signal: abortSoon() })).rejects.toMatchObject({
       code: "aborted",
       facts: { outcome: "not_applied" },
     });
-    network.tell(A, "answer lost");
+    network.script(A, "answer lost");
     await expect(client.set("name", 1, { signal: abortSoon() })).rejects.toMatchObject({
       code: "aborted",
       facts: { outcome: "unknown" },
@@ -130,6 +130,6 @@ describe("the caller's signal", () => {
       code: "aborted",
       facts: { outcome: "not_applied" },
     });
-    expect(network.asked).toEqual([]);
+    expect(network.requests).toEqual([]);
   });
 });

@@ -1,7 +1,7 @@
 /** Runs the recipes of docs/coordination.md unchanged. */
 import { afterAll, beforeEach, expect, spyOn, test } from "bun:test";
 import { createClient, isClientError } from "../../src/client";
-import { testApi } from "../api/asking";
+import { testApi } from "../api/test-api";
 import { readPage } from "../markdown";
 
 const codes = [

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { generateResponses, responsesPath } from "../../scripts/client-responses";
-import { answerOf } from "./fake-network";
+import { fakeResponse } from "./fake-network";
 import { A, clientOf } from "./three-endpoints";
 
 test("responses.ts matches the schemas; run `npm run generate` if this fails", async () => {
@@ -9,7 +9,7 @@ test("responses.ts matches the schemas; run `npm run generate` if this fails", a
 
 function respondingWith(body) {
   const { client, network } = clientOf(A);
-  network.tell(A, () => answerOf(200, body, { "content-type": "application/json" }));
+  network.script(A, () => fakeResponse(200, body, { "content-type": "application/json" }));
   return client;
 }
 

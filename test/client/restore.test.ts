@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
 import { KnownCluster } from "../../src/client/known-cluster";
-import { testApi } from "../api/asking";
+import { testApi } from "../api/test-api";
 import { A, B, C, clientOf } from "./three-endpoints";
 
 /** A cluster whose streams break when it is stopped, and a client that reaches it directly. */
@@ -28,12 +28,12 @@ describe.each([
     const [old, restored] = [clusterOf("old"), clusterOf("restored")];
     // The client has reached the old cluster at every endpoint.
     for (const up of [B, C, A]) {
-      for (const at of [A, B, C]) network.tell(at, at === up ? old.behaviour : "refused");
+      for (const at of [A, B, C]) network.script(at, at === up ? old.behaviour : "refused");
       await network.settle(client.status());
     }
     const restore = () => {
       for (const at of [A, B, C]) {
-        network.tell(at, restoredAt.includes(at) ? restored.behaviour : "refused");
+        network.script(at, restoredAt.includes(at) ? restored.behaviour : "refused");
       }
       old.stop();
     };
@@ -117,11 +117,11 @@ describe.each([
 test("a client follows two restores in a row to fewer endpoints", () => {
   const cluster = new KnownCluster();
   const meet = (endpoint, id) =>
-    cluster.meet(new Response(null, { headers: { "x-balsa-cluster": id } }), endpoint);
+    cluster.checkResponse(new Response(null, { headers: { "x-balsa-cluster": id } }), endpoint);
   for (const endpoint of [A, B]) meet(endpoint, "old");
   meet(B, "first");
   expect(cluster.id).toBe("old");
-  cluster.noteAbsent(A);
+  cluster.markUnreachable(A);
   meet(B, "second");
   expect(cluster.id).toBe("second");
 });

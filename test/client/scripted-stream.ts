@@ -24,7 +24,7 @@ export const transition = (
 });
 
 /** Formats a server-sent event. */
-export const told = (item: Transition): string =>
+export const transitionEvent = (item: Transition): string =>
   `id: ${item.seq}\nevent: transition\ndata: ${JSON.stringify(item)}\n\n`;
 
 /** Builds a stream of these chunks that then closes, breaks or stays idle until aborted. */

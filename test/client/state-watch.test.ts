@@ -9,7 +9,7 @@ test("the initial state of an empty store excludes keys set during the read", as
     await client.txn({ then: ["a", "b"].map((set) => ({ set, value: 1 })) });
     return response;
   };
-  network.tell(A, answerThenWrite, "up");
+  network.script(A, answerThenWrite, "up");
   const watch = client.watch({ key: ["a", "b"], initial: true });
   const told = [(await watch.next()).value, (await watch.next()).value];
   await watch.return();

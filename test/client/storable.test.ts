@@ -92,7 +92,7 @@ describe("a value that JSON would change is refused before anything is sent", ()
         message: expect.stringContaining(detail),
         facts: { outcome: "not_applied", retryable: false, endpoint: null },
       });
-      expect(network.asked).toEqual([]);
+      expect(network.requests).toEqual([]);
     });
   }
 
@@ -113,7 +113,7 @@ describe("a value that JSON would change is refused before anything is sent", ()
         message: expect.stringContaining(" cannot be sent: "),
       });
     }
-    expect(network.asked).toEqual([]);
+    expect(network.requests).toEqual([]);
   });
 });
 
@@ -155,7 +155,7 @@ describe("a value is stored as JSON.stringify serializes it", () => {
   test("even if the caller mutates it before a retry", async () => {
     const { client, network } = clientOnMap();
     for (const value of [new Uint8Array([1]), [1]]) {
-      network.tell("http://127.0.0.1:8081", "request lost", "up");
+      network.script("http://127.0.0.1:8081", "request lost", "up");
       const done = client.set("k", value);
       value[0] = 2;
       await network.settle(done);

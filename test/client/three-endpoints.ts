@@ -1,6 +1,6 @@
 /** A client with three scripted endpoints. */
 import { createClient } from "../../src/client";
-import { answerOf, FakeNetwork, problem } from "./fake-network";
+import { FakeNetwork, fakeResponse, problem } from "./fake-network";
 
 export const [A, B, C] = ["http://a:1", "http://b:2", "http://c:3"] as const;
 
@@ -9,7 +9,7 @@ export function clientOf(...endpoints: string[]) {
   const network = new FakeNetwork();
   const { surroundings } = network;
   const client = createClient({ endpoints, surroundings, timeoutMs: 10_000, tryTimeoutMs: 2_000 });
-  const askedOf = () => network.asked.map((line) => line.split(" ")[0]);
+  const askedOf = () => network.requests.map((line) => line.split(" ")[0]);
   return {
     network,
     client,
@@ -21,8 +21,8 @@ export function clientOf(...endpoints: string[]) {
 }
 
 /** Builds a node's problem response. */
-export const saying =
+export const respondWith =
   (status: number, code: string, more: object = {}, headers: Record<string, string> = {}) =>
   () =>
-    answerOf(status, problem(status, code, more), headers);
-export const noLeader = saying(503, "no_leader", { retryable: true });
+    fakeResponse(status, problem(status, code, more), headers);
+export const noLeader = respondWith(503, "no_leader", { retryable: true });

@@ -44,7 +44,7 @@ test("a transaction encodes and decodes values", async () => {
 
 test("a transaction is applied once even if its response is lost", async () => {
   const { client, network } = clientOnMap();
-  network.tell("http://127.0.0.1:8081", "answer lost", "up");
+  network.script("http://127.0.0.1:8081", "answer lost", "up");
   const answer = await network.settle(client.txn({ then: [{ set: "k", value: 1 }] }));
   expect(answer).toMatchObject({ revision: 1, results: [{ key: "k", version: 1 }] });
   expect(network.keysSent).toEqual(["key-1", "key-1"]);
@@ -55,7 +55,7 @@ test("a value that JSON would change is refused before anything is sent", async 
   const { client, network } = clientOnMap();
   const failing = client.txn({ then: [{ set: "k", value: Number.NaN }] });
   await expect(failing).rejects.toMatchObject({ code: "invalid_request" });
-  expect(network.asked).toEqual([]);
+  expect(network.requests).toEqual([]);
 });
 
 test("old revisions can be read until they are compacted", async () => {

@@ -1,7 +1,7 @@
 /** Watches resume across broken streams and nodes without gaps. */
 import { describe, expect, test } from "bun:test";
 import { createClient } from "../../src/client";
-import { answerOf, FakeNetwork, problem } from "./fake-network";
+import { FakeNetwork, fakeResponse, problem } from "./fake-network";
 import { streaming } from "./scripted-stream";
 
 const [A, B] = ["http://a:1", "http://b:2"];
@@ -28,15 +28,19 @@ async function hear(network, count, options = {}) {
   await network.settle(listen());
   return heard;
 }
-const queriesOf = ({ asked }) =>
+const queriesOf = ({ requests: asked }) =>
   asked.map((request) => /watch\?(.*)&timeout=\d+ms$/.exec(request)?.[1]);
 
 describe("a watch", () => {
   test("resumes on another node after the last revision or progress notification", async () => {
     const network = new FakeNetwork();
     const first = [progress(3), change(5, [set("k", "a", 5)])];
-    network.tell(A, streaming(1, first, "breaks"), streaming(1, [change(10, [set("k", "c", 10)])]));
-    network.tell(B, streaming(2, [change(7, [set("k", "b", 7)]), progress(9)]), "refused");
+    network.script(
+      A,
+      streaming(1, first, "breaks"),
+      streaming(1, [change(10, [set("k", "c", 10)])]),
+    );
+    network.script(B, streaming(2, [change(7, [set("k", "b", 7)]), progress(9)]), "refused");
     const lost = [];
     const onLost = (reason) => lost.push(reason);
     expect(await hear(network, 3, { onLost })).toEqual(["5 a", "7 b", "10 c"]);
@@ -47,8 +51,8 @@ describe("a watch", () => {
   test("emits a revision once and completely if a node dies while sending it", async () => {
     const network = new FakeNetwork();
     const parts = [change(5, [set("a", 1, 5)], { more: true }), change(5, [set("b", 2, 5)])];
-    network.tell(A, streaming(1, parts.slice(0, 1), "breaks"));
-    network.tell(B, streaming(2, parts, "is silent"));
+    network.script(A, streaming(1, parts.slice(0, 1), "breaks"));
+    network.script(B, streaming(2, parts, "is silent"));
     const asked = { key: ["a", "b"], prefix: "c/", from: 5, previous: true };
     expect(await hear(network, 1, asked)).toEqual(["5 1 2"]);
     const query = "key=a&key=b&prefix=c%2F&previous=true&from=5";
@@ -59,7 +63,10 @@ describe("a watch", () => {
     const network = new FakeNetwork();
     const bytes = { ...set("k", "AQI=", 6), encoding: "base64" };
     const previous = { ...bytes, type: undefined };
-    network.tell(A, streaming(1, [progress(4), change(6, [{ ...bytes, previous }])], "is silent"));
+    network.script(
+      A,
+      streaming(1, [progress(4), change(6, [{ ...bytes, previous }])], "is silent"),
+    );
     const client = createClient({ endpoints: [A], surroundings: network.surroundings });
     const watch = client.watch({ key: "k", progress: true });
     expect((await watch.next()).value).toEqual({ revision: 4, events: [] });
@@ -72,7 +79,7 @@ describe("a watch", () => {
   test("stops immediately if it is closed while waiting for a change", async () => {
     const network = new FakeNetwork();
     let isOpen = true;
-    network.tell(A, (request) => {
+    network.script(A, (request) => {
       request.signal.addEventListener("abort", () => {
         isOpen = false;
       });
@@ -90,8 +97,8 @@ describe("a watch", () => {
   test("fails over from an idle node, but not because its consumer is slow", async () => {
     const network = new FakeNetwork();
     const { surroundings } = network;
-    network.tell(A, streaming(1, [progress(4), progress(5)], "is silent"));
-    network.tell(B, streaming(2, [progress(6)], "is silent"));
+    network.script(A, streaming(1, [progress(4), progress(5)], "is silent"));
+    network.script(B, streaming(2, [progress(6)], "is silent"));
     const lost = [];
     const client = createClient({ endpoints: [A, B], surroundings });
     const onLost = (reason) => lost.push(reason);
@@ -108,10 +115,12 @@ describe("a watch", () => {
   test("throws compacted with the oldest available revision", async () => {
     const end = { code: "compacted", says: "gone", compacted_revision: 9 };
     const network = new FakeNetwork();
-    network.tell(A, streaming(1, [told("end", end)]));
+    network.script(A, streaming(1, [told("end", end)]));
     const facts = { compactedRevision: 9 };
     await expect(hear(network, 1)).rejects.toMatchObject({ code: "compacted", facts });
-    network.tell(B, () => answerOf(410, problem(410, "compacted", { compacted_revision: 9 })));
+    network.script(B, () =>
+      fakeResponse(410, problem(410, "compacted", { compacted_revision: 9 })),
+    );
     await expect(hear(network, 1)).rejects.toMatchObject({ code: "compacted", facts });
   });
 
@@ -125,7 +134,7 @@ describe("a watch", () => {
     ];
     const answer = (request) =>
       request.url.includes("/v1/watch?") ? streams.shift()(request) : backend.api.handle(request);
-    network.tell(A, answer);
+    network.script(A, answer);
     const client = createClient({ endpoints: [A], surroundings });
     const write = (key, value) => network.settle(client.set(key, value));
     for (const key of ["a/1", "a/2", "k", "k/other"]) await write(key, "x");
@@ -136,31 +145,31 @@ describe("a watch", () => {
     };
     expect(await next()).toBe("4, set k, set a/1, set a/2");
     expect(await next()).toBe("5, set a/1");
-    expect(network.asked.at(-1)).toContain("key=k&key=none&prefix=a%2F&from=5&");
+    expect(network.requests.at(-1)).toContain("key=k&key=none&prefix=a%2F&from=5&");
     await write("a/1", "z");
     await write("a/3", "new");
     await network.settle(client.delete("a/2"));
-    network.tell(A, ...Array(30).fill("refused"), answer);
+    network.script(A, ...Array(30).fill("refused"), answer);
     expect(await next()).toBe("7, set a/3, delete a/2");
     await watch.return();
     const all = client.watch({ prefix: "", initial: true });
     expect((await network.settle(all.next())).value.events).toHaveLength(4);
     await all.return();
-    const asked = network.asked.length;
+    const asked = network.requests.length;
     for (const key of [[], "", "\ud800", Array(129).fill("k")]) {
       const refused = client.watch({ key, initial: true }).next();
       await expect(refused).rejects.toMatchObject({ code: "invalid_request" });
     }
-    expect(network.asked).toHaveLength(asked);
+    expect(network.requests).toHaveLength(asked);
   });
 
   test("fails to start if no node responds, but survives a later outage", async () => {
     const network = new FakeNetwork();
-    network.tell(A, "refused");
-    network.tell(B, "refused");
+    network.script(A, "refused");
+    network.script(B, "refused");
     await expect(hear(network, 1)).rejects.toMatchObject({ code: "unreachable" });
     const gone = Array.from({ length: 40 }, () => "refused");
-    network.tell(A, streaming(1, [progress(4)]), ...gone, streaming(1, [change(5, [])]));
+    network.script(A, streaming(1, [progress(4)]), ...gone, streaming(1, [change(5, [])]));
     expect(await hear(network, 2, { progress: true })).toEqual(["4", "5"]);
     await expect(hear(network, 1, { key: "\ud800" })).rejects.toMatchObject({
       code: "invalid_request",

@@ -2,14 +2,14 @@ import { describe, expect, test } from "bun:test";
 import { pack } from "msgpackr";
 import { MalformedError } from "../../src/codec/byte-reader";
 import {
-  accountIn,
+  decodeAccountId,
   decodeCommand,
   decodeStored,
   encodeCommand,
-  encodeCommandOf,
+  encodeCommandWithAccount,
 } from "../../src/codec/commands";
 import { keyOfText } from "../../src/model/key";
-import { accountId, NOBODY, revision, type Value } from "../../src/model/types";
+import { accountId, NO_ACCOUNT, revision, type Value } from "../../src/model/types";
 import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 import { seededRandom } from "../seeded-random";
 
@@ -160,11 +160,11 @@ describe("malformed commands", () => {
 
   test("wraps a command with the ID of the account that issued it", () => {
     const command = set("some key", text("some value"));
-    const bytes = encodeCommandOf(accountId(300), command);
-    expect(accountIn(bytes)).toBe(accountId(300));
+    const bytes = encodeCommandWithAccount(accountId(300), command);
+    expect(decodeAccountId(bytes)).toBe(accountId(300));
     expect(decodeCommand(bytes)).toEqual(command);
-    expect(accountIn(encodeCommandOf(NOBODY, command))).toBe(NOBODY);
-    expect(encodeCommandOf(NOBODY, command)).toEqual(encodeCommand(command));
+    expect(decodeAccountId(encodeCommandWithAccount(NO_ACCOUNT, command))).toBe(NO_ACCOUNT);
+    expect(encodeCommandWithAccount(NO_ACCOUNT, command)).toEqual(encodeCommand(command));
     for (let length = 0; length < bytes.length; length++) {
       expect(() => decodeCommand(bytes.slice(0, length))).toThrow(MalformedError);
     }

@@ -2,9 +2,16 @@ import { describe, expect, test } from "bun:test";
 import { Packr } from "msgpackr";
 import { crc32, crc32ByTable } from "../../src/base/crc32";
 import { ByteReader, MalformedError } from "../../src/codec/byte-reader";
-import { RECORD_HEADER_BYTES, recordOf } from "../../src/codec/byte-writer";
+import { encodeRecordPayload, RECORD_HEADER_BYTES } from "../../src/codec/byte-writer";
 import { COMMAND_OVERHEAD_BYTES, decodeEntries, encodeEntry } from "../../src/codec/entries";
-import { diskId, type EntryDraft, foundedBy, logIndex, nodeId, term } from "../../src/model/types";
+import {
+  diskId,
+  type EntryDraft,
+  initialConfiguration,
+  logIndex,
+  nodeId,
+  term,
+} from "../../src/model/types";
 
 const place = { index: logIndex(2 ** 33), term: term(7), timeMs: 1_700_000_000_123 };
 const drafts: readonly EntryDraft[] = [
@@ -30,7 +37,7 @@ const drafts: readonly EntryDraft[] = [
 /** Wraps a custom payload in a record with a valid checksum. */
 function record(payload: unknown): Uint8Array {
   const body = new Packr({ useRecords: false }).pack(payload);
-  return recordOf(body);
+  return encodeRecordPayload(body);
 }
 
 describe("log entries", () => {
@@ -90,12 +97,15 @@ describe("log entries", () => {
       ],
     ],
   ])("rejects a configuration with %s", (_, wire) => {
-    const model = encodeEntry({ kind: "configuration", configuration: foundedBy([]) }, place);
+    const model = encodeEntry(
+      { kind: "configuration", configuration: initialConfiguration([]) },
+      place,
+    );
     const body = new Packr({ useRecords: false }).pack(wire);
     const head = model.record.subarray(RECORD_HEADER_BYTES, model.record.length - 4);
     const decode = (voters: Uint8Array) =>
       decodeEntries(
-        recordOf(Buffer.concat([head, Buffer.of(0x93), voters, Buffer.of(0x90, 0x90)])),
+        encodeRecordPayload(Buffer.concat([head, Buffer.of(0x93), voters, Buffer.of(0x90, 0x90)])),
       );
     expect(decode(Buffer.of(0x90))).toHaveLength(1);
     expect(() => decode(body)).toThrow(MalformedError);

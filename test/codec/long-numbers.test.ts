@@ -5,13 +5,13 @@ import { pack, unpack } from "msgpackr";
 import { readLease } from "../../src/api/http/requests";
 import { MalformedError } from "../../src/codec/byte-reader";
 import { MARK } from "../../src/codec/byte-writer";
-import { decodeCommand, encodeCommandOf } from "../../src/codec/commands";
+import { decodeCommand, encodeCommandWithAccount } from "../../src/codec/commands";
 import { decodePeerMessage, encodePeerMessage } from "../../src/codec/messages";
-import { idOfLease, leaseOf } from "../../src/etcd/mapping";
+import { fromEtcdLease, toEtcdLease } from "../../src/etcd/mapping";
 import { decode, encode } from "../../src/etcd/protocol/binary";
 import { fromJson, toJson } from "../../src/etcd/protocol/json";
 import { MESSAGES } from "../../src/etcd/protocol/tables";
-import { fieldsOf } from "../../src/grpc/schema";
+import { messageFields } from "../../src/grpc/schema";
 import { HISTORY_LEVEL } from "../../src/model/levels";
 import { leaseId } from "../../src/model/types";
 import { simulate } from "../../src/simulation";
@@ -87,7 +87,7 @@ test("commands keep every lease id", () => {
   const commands = [...LEASES.map(grant), ...LEASES.map(attach), renew(LEASES), revoke(LEASES)];
   for (const command of commands) {
     for (const account of [0, Number.MAX_SAFE_INTEGER]) {
-      expect(decodeCommand(encodeCommandOf(account, command))).toEqual(command);
+      expect(decodeCommand(encodeCommandWithAccount(account, command))).toEqual(command);
     }
   }
 });
@@ -122,7 +122,7 @@ test("every 64-bit field of etcd's messages survives protobuf and JSON", () => {
   };
   let checked = 0;
   for (const message of Object.keys(MESSAGES)) {
-    for (const { isRepeated, name, type } of fieldsOf(MESSAGES, message)) {
+    for (const { isRepeated, name, type } of messageFields(MESSAGES, message)) {
       const values = valuesByType[type] ?? [];
       const fields = isRepeated && values.length > 0 ? [values] : values;
       const read = (json) => fromJson(message, json)[name];
@@ -137,7 +137,7 @@ test("every 64-bit field of etcd's messages survives protobuf and JSON", () => {
 });
 
 test("both APIs map every lease id to the same lease", () => {
-  expect(LEASES.map((lease) => leaseOf(idOfLease(lease)))).toEqual(LEASES);
+  expect(LEASES.map((lease) => fromEtcdLease(toEtcdLease(lease)))).toEqual(LEASES);
   expect(LEASES.map((lease) => readLease(`${lease}`))).toEqual(LEASES);
 });
 

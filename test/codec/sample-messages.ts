@@ -1,6 +1,11 @@
 import { Packr } from "msgpackr";
 import { encodeEntry } from "../../src/codec/entries";
-import type { AppendEntries, PeerAnswer, PeerMessage, RaftMessage } from "../../src/model/messages";
+import type {
+  AppendEntries,
+  PeerMessage,
+  PeerResponse,
+  RaftMessage,
+} from "../../src/model/messages";
 import { diskId, type LogEntry, leaseId, logIndex, revision, term } from "../../src/model/types";
 
 export const foreign = new Packr({ useRecords: false });
@@ -97,7 +102,7 @@ const raftMessages: readonly RaftMessage[] = [
 ];
 
 const decision = { revision: revision(6), term: term(3), index: logIndex(8) };
-const answers: readonly PeerAnswer[] = [
+const answers: readonly PeerResponse[] = [
   { type: "proposed", result: { kind: "set", ...decision } },
   { type: "proposed", result: { kind: "deleted", deleted: true, ...decision } },
   {

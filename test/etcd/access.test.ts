@@ -5,7 +5,7 @@ import { type CallContext, GrpcError, STATUS } from "../../src/grpc/calls";
 import type { Rights } from "../../src/model/account";
 import type { Key } from "../../src/model/types";
 import { testNode } from "../api/test-node";
-import { bytes, complete, contextOf, testEtcd, textOf } from "./calling";
+import { bytes, complete, contextOf, testEtcd, textOf } from "./test-calls";
 
 const AUTHENTICATE = "/etcdserverpb.Auth/Authenticate";
 const RANGE = "/etcdserverpb.KV/Range";

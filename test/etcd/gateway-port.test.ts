@@ -13,11 +13,11 @@ import { NESTED_MESSAGES_MAX } from "../../src/grpc/grpc";
 import { BODY_BYTES_MAX, SMALL_BODY_BYTES_MAX } from "../../src/model/limits";
 import type { Key } from "../../src/model/types";
 import { type EtcdPortOptions, listenEtcd } from "../../src/program/client-ports";
-import { loginOf } from "../../src/service/auth/secrets";
-import { serve as serveApi } from "../api/serving";
+import { encodeLogin } from "../../src/service/auth/secrets";
+import { serve as serveApi } from "../api/test-server";
 import { credentialsOf, ours } from "../certificates";
 import { framed, put } from "../grpc/frame-client";
-import { testEtcd } from "./calling";
+import { testEtcd } from "./test-calls";
 
 const TOO_LARGE = "etcdserver: request is too large";
 const NO_USER = "etcdserver: user name is empty";
@@ -35,7 +35,7 @@ function serve(options: Partial<EtcdPortOptions> = {}) {
     at: { host: "127.0.0.1", port: 0 },
     calls: etcd.calls,
     admit: (path, headers) => admit(etcd.service, path, headers),
-    gateway: (request) => gateway.answer(request),
+    gateway: (request) => gateway.handle(request),
     ...options,
   });
   closers.push(() => port.stop(0));
@@ -51,7 +51,7 @@ function serve(options: Partial<EtcdPortOptions> = {}) {
 /** Adds the account `ann` and turns authentication on. Returns her login. */
 async function requireAccounts({ enableAuth }: ReturnType<typeof serve>): Promise<string> {
   await enableAuth({ ann: { write: ["k" as Key] } });
-  return loginOf({ name: "ann", password: "secret" });
+  return encodeLogin({ name: "ann", password: "secret" });
 }
 
 /** Sends one request. Trailers are merged into `headers`. */
@@ -181,7 +181,7 @@ test("a gRPC message is decoded only after its caller is authenticated", async (
   const session = etcd.http2();
   const malformed = framed(Buffer.from([0xff]));
   expect((await request(session, GRPC_PUT, malformed)).headers["grpc-message"]).toBe(NO_USER);
-  const wrong = { ...GRPC_PUT, token: loginOf({ name: "ann", password: "wrong" }) };
+  const wrong = { ...GRPC_PUT, token: encodeLogin({ name: "ann", password: "wrong" }) };
   expect((await request(session, wrong, malformed)).headers["grpc-status"]).toBe("16");
   // The message exceeds the initial window, so it arrives partly before the password is verified.
   const { headers } = await request(session, { ...GRPC_PUT, token }, framed(put(200_000)));

@@ -6,7 +6,7 @@ import { etcdError } from "../../src/etcd/errors";
 import { Gateway } from "../../src/etcd/gateway";
 import type { Listener } from "../../src/net/listener";
 import { listenEtcd } from "../../src/program/client-ports";
-import { testEtcd } from "./calling";
+import { testEtcd } from "./test-calls";
 
 const ports: Listener[] = [];
 afterEach(async () => {
@@ -22,7 +22,7 @@ function serve(options = {}) {
   const port = listenEtcd({
     at: { host: "127.0.0.1", port: 0 },
     calls: world.calls,
-    gateway: (request) => gateway.answer(request),
+    gateway: (request) => gateway.handle(request),
   });
   ports.push(port);
   const fetchAt = (path: string, init?: RequestInit) =>
@@ -203,7 +203,7 @@ test("a stream that the node aborts ends with the reason", async () => {
     },
   };
   const request = new Request("http://localhost/v3/watch", { method: "POST", body: "{}" });
-  const response = await new Gateway(testEtcd().service, calls).answer(request);
+  const response = await new Gateway(testEtcd().service, calls).handle(request);
   const lines = (await response.text()).trimEnd().split("\n");
   expect(lines.map((line) => JSON.parse(line))).toEqual([
     { result: { created: true } },

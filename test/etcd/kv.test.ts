@@ -1,7 +1,7 @@
 /** etcd's KV service. The expected revisions and messages are those of etcd itself. */
 import { describe, expect, test } from "bun:test";
 import { keyOfText } from "../../src/model/key";
-import { bytes, kvText, kvTexts, testEtcd } from "./calling";
+import { bytes, kvText, kvTexts, testEtcd } from "./test-calls";
 
 /** Sets `a` at revisions 2 and 5, `b` at 3, and `c` at 4. */
 async function filled() {

@@ -1,7 +1,7 @@
 /** What etcd's clients and probes see on a node that lags behind the leader. */
 import { expect, test } from "bun:test";
-import { answerProbe } from "../../src/etcd/probes";
-import { bytes, complete, contextOf, testEtcd } from "./calling";
+import { handleProbe } from "../../src/etcd/probes";
+import { bytes, complete, contextOf, testEtcd } from "./test-calls";
 
 const LAGGING = { code: 14, message: "etcdserver: this member lags behind the leader" };
 
@@ -57,7 +57,7 @@ test("/health names the lag as the reason while a leader is known", async () => 
   node.lag();
   const { startIndex: applied } = node;
   const reason = `this node has applied ${applied} of the ${applied + 1} committed entries`;
-  const response = answerProbe(node.handle, new URL("http://localhost/health"));
+  const response = handleProbe(node.handle, new URL("http://localhost/health"));
   expect(response.status).toBe(503);
   expect(await response.json()).toEqual({ health: "false", reason });
 });

@@ -1,7 +1,7 @@
 /** Leases of etcd's API. */
 import { expect, jest, test } from "bun:test";
 import type { Draft } from "../../src/etcd/protocol/messages";
-import { bytes, complete, contextOf, testEtcd, textOf } from "./calling";
+import { bytes, complete, contextOf, testEtcd, textOf } from "./test-calls";
 
 const GRANT = "/etcdserverpb.Lease/LeaseGrant";
 const REVOKE = "/etcdserverpb.Lease/LeaseRevoke";

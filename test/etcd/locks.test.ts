@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { Draft } from "../../src/etcd/protocol/messages";
 import type { CallContext } from "../../src/grpc/calls";
-import { bytes, complete, contextOf, testEtcd, textOf } from "./calling";
+import { bytes, complete, contextOf, testEtcd, textOf } from "./test-calls";
 
 const LOCK = "/v3lockpb.Lock/Lock";
 const UNLOCK = "/v3lockpb.Lock/Unlock";

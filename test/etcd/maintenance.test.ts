@@ -1,6 +1,6 @@
 /** etcd's Maintenance and Cluster services, and gRPC health checks. */
 import { expect, test } from "bun:test";
-import { complete, contextOf, testEtcd } from "./calling";
+import { complete, contextOf, testEtcd } from "./test-calls";
 
 test("gRPC health Check and Watch report SERVING", async () => {
   const { call, calls, refusal } = testEtcd();

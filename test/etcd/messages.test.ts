@@ -4,7 +4,7 @@ import { fromJson, toJson } from "../../src/etcd/protocol/json";
 import type { MessageName } from "../../src/etcd/protocol/messages";
 import { ENUMS, MESSAGES } from "../../src/etcd/protocol/tables";
 import { DEPTH_MAX } from "../../src/grpc/protobuf";
-import { type Field, fieldsOf, MalformedMessage } from "../../src/grpc/schema";
+import { type Field, MalformedMessage, messageFields } from "../../src/grpc/schema";
 import { type SeededRandom, seededRandom } from "../seeded-random";
 
 const bytes = (text: string) => new Uint8Array(Buffer.from(text));
@@ -49,7 +49,7 @@ function randomMessage(name: string, random: SeededRandom, depth = 0): Record<st
     return elements.filter((element) => element !== null);
   };
   return Object.fromEntries(
-    (fieldsOf(MESSAGES, name) ?? []).map((field) => [field.name, value(field)]),
+    (messageFields(MESSAGES, name) ?? []).map((field) => [field.name, value(field)]),
   );
 }
 

@@ -5,7 +5,7 @@ import { Gateway } from "../../src/etcd/gateway";
 import { encode } from "../../src/etcd/protocol/binary";
 import { ERROR, FRAME } from "../../src/grpc/h2/frames";
 import { FrameClient, settle, uint32 } from "../grpc/frame-client";
-import { bytes, complete, contextOf, testEtcd } from "./calling";
+import { bytes, complete, contextOf, testEtcd } from "./test-calls";
 
 afterEach(() => jest.useRealTimers());
 
@@ -22,7 +22,7 @@ async function tight() {
 }
 
 const post = ({ calls, service }, path: string, body: string) =>
-  new Gateway(service, calls).answer(
+  new Gateway(service, calls).handle(
     new Request(`http://localhost/v3/kv/${path}`, { method: "POST", body }),
   );
 

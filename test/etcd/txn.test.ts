@@ -1,7 +1,7 @@
 /** Transactions of etcd's API. */
 import { describe, expect, test } from "bun:test";
 import type { Draft } from "../../src/etcd/protocol/messages";
-import { bytes, kvTexts, testEtcd } from "./calling";
+import { bytes, kvTexts, testEtcd } from "./test-calls";
 
 const put = (key: string, value = ""): Draft<"RequestOp"> => ({
   request_put: { key: bytes(key), value: bytes(value) },

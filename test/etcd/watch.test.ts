@@ -4,7 +4,7 @@ import type { Draft } from "../../src/etcd/protocol/messages";
 import { WatchedKeys } from "../../src/etcd/watched-keys";
 import { type Key, revision } from "../../src/model/types";
 import type { WatchSink } from "../../src/model/watch";
-import { bytes, complete, contextOf, kvText, testEtcd, textOf } from "./calling";
+import { bytes, complete, contextOf, kvText, testEtcd, textOf } from "./test-calls";
 
 type WatchResponse = Draft<"WatchResponse">;
 const ends = new Set<() => void>();
@@ -161,7 +161,7 @@ describe("progress", () => {
   test("never falls below a revision that was already sent, even if a watch lags", async () => {
     const world = testEtcd();
     const sinks: WatchSink[] = [];
-    const watch = { resume() {}, tellProgress() {}, cancel() {} };
+    const watch = { resume() {}, requestProgress() {}, cancel() {} };
     world.node.overrides.watch = (_request, _timeoutMs, sink, done) => {
       sinks.push(sink);
       done(watch);

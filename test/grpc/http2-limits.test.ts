@@ -4,7 +4,7 @@ import { encode } from "../../src/etcd/protocol/binary";
 import { HEADER_BYTES_MAX, IDLE_FRAMES_MAX, STREAMS_MAX } from "../../src/grpc/h2/connection";
 import { HEADER_BLOCK_BYTES_MAX } from "../../src/grpc/h2/frame-reader";
 import { ERROR, FLAG, FRAME, SETTING } from "../../src/grpc/h2/frames";
-import { testEtcd } from "../etcd/calling";
+import { testEtcd } from "../etcd/test-calls";
 import { FrameClient, framed, put, setting, settle, uint32 } from "./frame-client";
 
 const PUT = "KV/Put";

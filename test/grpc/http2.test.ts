@@ -3,7 +3,7 @@ import type { Calls } from "../../src/etcd/calls";
 import { encode } from "../../src/etcd/protocol/binary";
 import { ERROR, FLAG, FRAME, SETTING } from "../../src/grpc/h2/frames";
 import { encodeHeaders } from "../../src/grpc/h2/hpack";
-import { PING_ANSWER_MS } from "../../src/grpc/h2/sender";
+import { PING_ACK_DELAY_MS } from "../../src/grpc/h2/sender";
 import { FrameClient, framed, put, setting, settle, uint32 } from "./frame-client";
 
 const PUT = "KV/Put";
@@ -45,7 +45,7 @@ describe("an HTTP/2 connection", () => {
     client.call(1, PUT, put());
     expect(await client.frameNames()).not.toContain("PING 0");
     client.send(FRAME.PING, 0, 0, Buffer.from("second.."));
-    jest.advanceTimersByTime(PING_ANSWER_MS);
+    jest.advanceTimersByTime(PING_ACK_DELAY_MS);
     jest.useRealTimers();
     const frames = await client.frames();
     expect(frames.map(({ flags, payload, type }) => `${type} ${flags} ${payload}`)).toEqual([

@@ -3,7 +3,7 @@
  * A majority of such members could start the cluster over and lose all committed entries.
  */
 import { describe, expect, test } from "bun:test";
-import { shapeBehind } from "../../src/machines/raft/log-shape";
+import { emptyLogAfter } from "../../src/machines/raft/log-shape";
 import type { RaftEffect } from "../../src/machines/raft/types";
 import type { OutgoingRaftMessage } from "../../src/model/messages";
 import { nodeId, term } from "../../src/model/types";
@@ -21,7 +21,7 @@ import {
   sends,
   snapshotAt,
   votersUpTo,
-} from "./raft-words";
+} from "./raft-fixtures";
 
 const unbound = votersUpTo(3, () => false);
 
@@ -102,7 +102,7 @@ describe("a founding member with an empty log", () => {
 
   describe("a founding member restored from a backup", () => {
     const backup = snapshotAt([1000, 1]);
-    const restored = ({ log = shapeBehind(backup), voters = unbound } = {}) => {
+    const restored = ({ log = emptyLogAfter(backup), voters = unbound } = {}) => {
       const node = new MachineDriver({ voters, hardState: hardState(1), snapshot: backup, log });
       node.meet(2, { last: [1005, 2] });
       return node;
@@ -124,7 +124,7 @@ describe("a founding member with an empty log", () => {
     });
 
     test("stops comparing with peers once it holds an entry or has disk bindings", () => {
-      const log = appendRun(shapeBehind(backup), { term: term(1), byteLengths: [10] });
+      const log = appendRun(emptyLogAfter(backup), { term: term(1), byteLengths: [10] });
       expect(restored({ log }).receive(3, preVote(3, [1001, 1])).effects).toEqual(granted);
       expect(restored({ voters: votersUpTo(3) }).receive(3, preVote(3, [1000, 1])).effects).toEqual(
         granted,

@@ -3,19 +3,19 @@ import { describe, expect, test } from "bun:test";
 import {
   bytesBetween,
   compact,
+  emptyLogAfter,
   emptyLogShape,
   firstIndexOfTerm,
   type LogShape,
   lastIndexUpToTerm,
   lastIndexWithin,
   SIZE_MARK_SPACING_BYTES,
-  shapeBehind,
   termAt,
   truncateFrom,
 } from "../../src/machines/raft/log-shape";
 import { logIndex, term } from "../../src/model/types";
 import { type SeededRandom, seededRandom } from "../seeded-random";
-import { appendRun } from "./raft-words";
+import { appendRun } from "./raft-fixtures";
 
 interface NaiveEntry {
   readonly term: number;
@@ -170,24 +170,24 @@ describe("a log shape", () => {
   });
 
   test("starts empty after a snapshot and accepts appends", () => {
-    const behind = shapeBehind({ lastIndex: logIndex(7), lastTerm: term(3) });
+    const behind = emptyLogAfter({ lastIndex: logIndex(7), lastTerm: term(3) });
     expect(behind).toMatchObject({ baseIndex: 7, baseTerm: 3, lastIndex: 7, lastTerm: 3 });
     expect(appendRun(behind, run(3, 2))).toMatchObject({ lastIndex: 9, lastTerm: 3 });
     const none = { lastIndex: logIndex(0), lastTerm: term(0) };
-    expect(shapeBehind(none)).toBe(emptyLogShape);
+    expect(emptyLogAfter(none)).toBe(emptyLogShape);
   });
 
   test("rejects a decreasing term and the truncation of compacted entries", () => {
     expect(() => appendRun(appendRun(emptyLogShape, run(2, 1)), run(1, 1))).toThrow(
       "terms never fall along a log",
     );
-    const behind = shapeBehind({ lastIndex: logIndex(5), lastTerm: term(1) });
+    const behind = emptyLogAfter({ lastIndex: logIndex(5), lastTerm: term(1) });
     const compacted = appendRun(behind, run(1, 2));
     expect(() => truncateFrom(compacted, logIndex(5))).toThrow("a compacted entry is committed");
   });
 
   test("returns the term at the base, and null before it", () => {
-    const behind = shapeBehind({ lastIndex: logIndex(5), lastTerm: term(2) });
+    const behind = emptyLogAfter({ lastIndex: logIndex(5), lastTerm: term(2) });
     const compacted = appendRun(behind, run(2, 2));
     expect(termAt(compacted, logIndex(4))).toBeNull();
     expect(termAt(compacted, logIndex(5)) as number | null).toBe(2);

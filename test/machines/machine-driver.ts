@@ -13,7 +13,7 @@ import type { LogShape } from "../../src/machines/raft/log-shape";
 import { defaultWindow, type WindowLimits } from "../../src/machines/raft/progress";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
 import type {
-  Forgotten,
+  LostEntries,
   RaftContext,
   RaftEffect,
   RaftEvent,
@@ -40,7 +40,7 @@ import {
   preVoteReply,
   requestVoteReply,
   votersUpTo,
-} from "./raft-words";
+} from "./raft-fixtures";
 
 export interface NodeFacts {
   readonly id: number;
@@ -50,7 +50,7 @@ export interface NodeFacts {
   readonly log: LogShape;
   readonly hardState: HardState;
   readonly commitIndex: number;
-  readonly forgotten: Forgotten | null;
+  readonly forgotten: LostEntries | null;
   readonly snapshot: SnapshotInfo | null;
   /** Defaults to the initial configuration with all voters. */
   readonly configurations: readonly ConfigurationEntry[];

@@ -19,8 +19,8 @@ import {
   removing,
   three,
   withLearner,
-} from "./member-words";
-import { accepted, appendsDrafts, diskOf, votersUpTo } from "./raft-words";
+} from "./member-fixtures";
+import { accepted, appendsDrafts, diskOf, votersUpTo } from "./raft-fixtures";
 
 describe("membership change validation", () => {
   const removed = [{ id: nodeId(9), diskId: diskOf(9) }];

@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { nodeId } from "../../src/model/types";
 import { timing } from "./machine-driver";
-import { ask, check, leaderOf, learner, removing, three, withLearner } from "./member-words";
-import { accepted, sends, timeoutNow, votersUpTo } from "./raft-words";
+import { ask, check, leaderOf, learner, removing, three, withLearner } from "./member-fixtures";
+import { accepted, sends, timeoutNow, votersUpTo } from "./raft-fixtures";
 
 test("a removed leader makes no automatic changes and transfers leadership", () => {
   const node = leaderOf({ ...three, learners: [learner(4, { bound: false })] });

@@ -6,7 +6,7 @@
 import { describe, expect, test } from "bun:test";
 import { becomeLeader } from "../../src/machines/raft/leadership";
 import type { RaftMessage } from "../../src/model/messages";
-import { type Configuration, diskId, foundedBy } from "../../src/model/types";
+import { type Configuration, diskId, initialConfiguration } from "../../src/model/types";
 import { campaign, elect, MachineDriver, preCampaign, timing } from "./machine-driver";
 import {
   accepted,
@@ -26,7 +26,7 @@ import {
   stepsDown,
   timeoutNow,
   votersUpTo,
-} from "./raft-words";
+} from "./raft-fixtures";
 
 const unbound = votersUpTo(3, () => false);
 const boundUpTo = (last: number) => votersUpTo(3, (id) => id <= last);
@@ -155,7 +155,7 @@ describe("a node without a valid disk binding", () => {
   });
 
   test("does not vote if its id is bound to another disk", () => {
-    const others = foundedBy(
+    const others = initialConfiguration(
       votersUpTo(3).voters.map((member) =>
         member.id === 3 ? { ...member, diskId: wiped.disk } : member,
       ),

@@ -1,8 +1,8 @@
 /** The next index to probe after a rejection, in complete and compacted logs. */
 import { describe, expect, test } from "bun:test";
-import { compact, nextIndexToProbe, shapeBehind } from "../../src/machines/raft/log-shape";
+import { compact, emptyLogAfter, nextIndexToProbe } from "../../src/machines/raft/log-shape";
 import { logIndex, term } from "../../src/model/types";
-import { logOf } from "./raft-words";
+import { logOf } from "./raft-fixtures";
 
 const rejection = (prev: number, [index, of]: readonly [number, number | null]) => ({
   prevLogIndex: logIndex(prev),
@@ -40,7 +40,7 @@ describe("nextIndexToProbe on a compacted log", () => {
       const log = compact(whole, logIndex(base));
       expect(nextIndexToProbe(log, logIndex(0), rejection(6, [3, 2])) as number).toBe(5);
     }
-    const restarted = shapeBehind({ lastIndex: logIndex(4), lastTerm: term(2) });
+    const restarted = emptyLogAfter({ lastIndex: logIndex(4), lastTerm: term(2) });
     expect(nextIndexToProbe(restarted, logIndex(0), rejection(6, [3, 2])) as number).toBe(5);
   });
   test("handles a conflict in an unknown term that starts before the base", () => {

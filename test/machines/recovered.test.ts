@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { logIndex, nodeId } from "../../src/model/types";
 import { MachineDriver } from "./machine-driver";
-import { appendEntries, diskOf, entriesFrom, hardState, logOf, votersUpTo } from "./raft-words";
+import { appendEntries, diskOf, entriesFrom, hardState, logOf, votersUpTo } from "./raft-fixtures";
 
 /** Node 1 was down while 3 was replaced by 4; then it was recovered, and knows nothing of 4. */
 const recovered = () => {

@@ -11,10 +11,10 @@ import {
   type Progress,
   type WindowLimits,
 } from "../../src/machines/raft/progress";
-import { type ProgressEvents, tellPeers } from "../../src/machines/raft/replicator";
+import { type ProgressEvents, stepReplicators } from "../../src/machines/raft/replicator";
 import type { RaftContext, RaftEffect } from "../../src/machines/raft/types";
 import { logIndex, nodeId, type SnapshotInfo, term } from "../../src/model/types";
-import { appendRun } from "./raft-words";
+import { appendRun } from "./raft-fixtures";
 
 /** An AppendEntries as its previous index and entry range, which is null if it is empty. */
 type SentEntries = readonly [prevLogIndex: number, range: readonly [number, number] | null];
@@ -65,7 +65,7 @@ export class ReplicatorDriver {
     const { peer } = this.progress;
     const leadership = { round: 0, progress: new Map([[peer, this.progress]]) };
     const leader = { log: this.#log, window: this.window, snapshot: this.snapshot, leadership };
-    const { context, effects } = tellPeers(leader as unknown as RaftContext, type, event);
+    const { context, effects } = stepReplicators(leader as unknown as RaftContext, type, event);
     this.progress = context.leadership?.progress.get(peer) ?? this.progress;
     return { state: this.state, sent: effects.map(sentBy) };
   }

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { compact } from "../../src/machines/raft/log-shape";
 import { logIndex } from "../../src/model/types";
-import { logOf, snapshotAt } from "./raft-words";
+import { logOf, snapshotAt } from "./raft-fixtures";
 import { ReplicatorDriver, type Sent } from "./replicator-driver";
 
 const snapshot = snapshotAt([5, 1], { byteLength: 95 });

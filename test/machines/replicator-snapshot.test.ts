@@ -1,9 +1,9 @@
 /** Sending a snapshot to a peer that needs compacted entries (Raft §7). */
 import { describe, expect, test } from "bun:test";
-import { compact, type LogShape, shapeBehind } from "../../src/machines/raft/log-shape";
+import { compact, emptyLogAfter, type LogShape } from "../../src/machines/raft/log-shape";
 import { QUIET_BEATS_MAX, SILENT_BEATS_MAX } from "../../src/machines/raft/snapshot-transfer";
 import { logIndex } from "../../src/model/types";
-import { logOf, snapshotAt } from "./raft-words";
+import { logOf, snapshotAt } from "./raft-fixtures";
 import { logOfMarks, ReplicatorDriver, type Sent } from "./replicator-driver";
 
 /** Ten bytes a chunk, three of them at once. */
@@ -52,7 +52,7 @@ describe("starting a snapshot transfer", () => {
   });
 
   test("starts when the whole log is compacted", () => {
-    const driver = new ReplicatorDriver(shapeBehind(snapshot), window, snapshot);
+    const driver = new ReplicatorDriver(emptyLogAfter(snapshot), window, snapshot);
     expect(driver.beat().sent).toEqual([[5, null]]);
     expect(driver.reject(5, [1, null])).toEqual(begins);
   });

@@ -6,7 +6,7 @@ import {
   SIZE_MARK_SPACING_BYTES,
 } from "../../src/machines/raft/log-shape";
 import { entriesInFlight } from "../../src/machines/raft/progress";
-import { logOf } from "./raft-words";
+import { logOf } from "./raft-fixtures";
 import { logOfMarks, ReplicatorDriver } from "./replicator-driver";
 
 /** Replicating, everything up to the end of `log` acknowledged. */

@@ -13,7 +13,7 @@
 import { describe, expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
 import { raftInput } from "../../src/actors/raft-input";
-import type { Forgotten } from "../../src/machines/raft/types";
+import type { LostEntries } from "../../src/machines/raft/types";
 import { clusterId, diskId, incarnation, logIndex, nodeId, term } from "../../src/model/types";
 import type { OpenedStore } from "../../src/store/directory/open-store";
 import { roomy, SEGMENT } from "../store/log/damaged-log";
@@ -37,7 +37,7 @@ import {
   requestVote,
   requestVoteReply,
   sends,
-} from "./raft-words";
+} from "./raft-fixtures";
 
 const identity = {
   nodeId: nodeId(1),
@@ -64,7 +64,7 @@ function leaderWithAnAcknowledgement(): MachineDriver {
 
 /** The recovered state: the log ends at 2, below the durable mark at 5. */
 function restartedPeer(
-  forgotten: Forgotten | null = { upTo: logIndex(5), inTerm: term(4) },
+  forgotten: LostEntries | null = { upTo: logIndex(5), inTerm: term(4) },
 ): MachineDriver {
   return new MachineDriver({ id: 2, hardState: hardState(4, 1), log: logOf(1, 2), forgotten });
 }

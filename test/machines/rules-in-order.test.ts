@@ -4,8 +4,8 @@ import { nothing } from "../../src/machines/raft/context";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
 import { action } from "../../src/machines/raft/setup";
 import { MachineDriver } from "./machine-driver";
-import { snapshotAt } from "./raft-words";
-import { chunk } from "./receiving-words";
+import { snapshotAt } from "./raft-fixtures";
+import { chunk } from "./snapshot-fixtures";
 
 /** A stale snapshot, which runs three actions: follow, refuse and acknowledge. */
 const stale = chunk(0, { of: snapshotAt([0, 0]), inTerm: 0, round: 5 });

@@ -21,7 +21,7 @@ import {
   sends,
   stepsDown,
   timeoutNow,
-} from "./raft-words";
+} from "./raft-fixtures";
 
 const commands = [command("a")];
 

@@ -8,7 +8,7 @@ import type { RaftEffect } from "../../src/machines/raft/types";
 import type { OutgoingRaftMessage, RaftMessage } from "../../src/model/messages";
 import { type HardState, indexPlus, type LogEntry } from "../../src/model/types";
 import { MachineDriver, preCampaign, type Step, timing } from "./machine-driver";
-import { command, entryAt, hardState, logOfEntries, votersUpTo } from "./raft-words";
+import { command, entryAt, hardState, logOfEntries, votersUpTo } from "./raft-fixtures";
 import { describeMessage, type Names, termsOf } from "./story-words";
 
 /** A member's durable state, and its machine while it is running. */

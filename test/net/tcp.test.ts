@@ -73,8 +73,8 @@ async function startNode(hello: Hello, judge: (hello: Hello) => Refusal | null =
   const node: Node = { links, diary: new Diary(), received: [] };
   await links.start({
     hello: () => hello,
-    judge,
-    onMet: ({ nodeId }) => node.diary.note(`met ${nodeId}`),
+    validateHello: judge,
+    onHandshake: ({ nodeId }) => node.diary.note(`met ${nodeId}`),
     onLost: (peer, reason) => node.diary.note(`lost ${peer}: ${reason}`),
     onRefused: (peer, { detail }) => node.diary.note(`refused by ${peer}: ${detail}`),
     onMessage: (_, message) => {
@@ -156,8 +156,8 @@ describe("two transports over TCP", () => {
     const diary = new Diary();
     await again.start({
       hello: () => helloOf(2),
-      judge: () => null,
-      onMet: ({ nodeId }) => diary.note(`met ${nodeId}`),
+      validateHello: () => null,
+      onHandshake: ({ nodeId }) => diary.note(`met ${nodeId}`),
       onLost() {},
       onRefused() {},
       onMessage: (_, message) => diary.note(Buffer.from(message).toString()),

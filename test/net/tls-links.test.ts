@@ -25,8 +25,8 @@ async function startNode(id: number, credentials: Credentials | null, acceptsPla
   const links = new PeerLinks({ listen: "127.0.0.1:0", network, clock: bunClock, seed: id });
   await links.start({
     hello: () => helloOf(id),
-    judge: () => null,
-    onMet: ({ nodeId }) => note(`met ${nodeId}`),
+    validateHello: () => null,
+    onHandshake: ({ nodeId }) => note(`met ${nodeId}`),
     onLost: () => {},
     onRefused: (peer, { detail }) => note(`refused by ${peer}: ${detail}`),
     onMessage: (_, message) => note(`heard ${message.length} bytes`),

@@ -1,14 +1,14 @@
 /** Builds synthetic evidence for `why`. */
-import type { Situation } from "../../src/actors/status/situation";
+import type { Diagnostics } from "../../src/actors/status/diagnostics";
 import type { Progress } from "../../src/machines/raft/progress";
 import type { RaftContext } from "../../src/machines/raft/types";
 import { logIndex, type NodeId, nodeId } from "../../src/model/types";
 import type { Evidence } from "../../src/observe/why/evidence";
-import { stillContext, stillSituation } from "./still-situation";
+import { stillContext, stillSituation } from "./static-diagnostics";
 
 /** Evidence for a healthy follower, with overrides. */
 export const evidence = (
-  diagnostics: Partial<Situation>,
+  diagnostics: Partial<Diagnostics>,
   change: Partial<Evidence> = {},
 ): Evidence => ({
   diagnostics: stillSituation(diagnostics),

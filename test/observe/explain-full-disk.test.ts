@@ -2,9 +2,9 @@
 import { describe, expect, test } from "bun:test";
 import { incarnation, logIndex, nodeId, term } from "../../src/model/types";
 import { explain } from "../../src/observe/why/why";
-import { diskOf } from "../machines/raft-words";
+import { diskOf } from "../machines/raft-fixtures";
 import { evidence, leading } from "./evidence";
-import { stillSituation } from "./still-situation";
+import { stillSituation } from "./static-diagnostics";
 import { WatchedCluster } from "./watched-cluster";
 
 describe("a leader whose own disk is full", () => {

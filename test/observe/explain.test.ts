@@ -1,20 +1,20 @@
 /** Tests each sentence of `why` with synthetic evidence. */
 import { describe, expect, test } from "bun:test";
-import type { Reach } from "../../src/actors/members/peer-reach";
-import type { Situation } from "../../src/actors/status/situation";
+import type { PeerReachability } from "../../src/actors/members/peer-reach";
+import type { Diagnostics } from "../../src/actors/status/diagnostics";
 import { beginProgress, type ProgressState } from "../../src/machines/raft/progress";
 import type { RaftContext } from "../../src/machines/raft/types";
 import { logIndex, nodeId, term } from "../../src/model/types";
-import type { Progress } from "../../src/observe/pulse";
+import type { TrackedIndex } from "../../src/observe/stall-detector";
 import type { Evidence } from "../../src/observe/why/evidence";
 import { BEHIND_ENTRIES_MIN } from "../../src/observe/why/followers";
-import { CLOCK_TROUBLE_TOLD_MS, explain } from "../../src/observe/why/why";
-import { logOf, votersUpTo } from "../machines/raft-words";
+import { CLOCK_ANOMALY_REPORT_MS, explain } from "../../src/observe/why/why";
+import { logOf, votersUpTo } from "../machines/raft-fixtures";
 import { evidence, leading } from "./evidence";
-import { stillContext, stillSituation } from "./still-situation";
+import { stillContext, stillSituation } from "./static-diagnostics";
 
-const standstill = (ms: Partial<Record<Progress, number>>) => ({
-  stalledForMs: (what: Progress) => ms[what] ?? 0,
+const standstill = (ms: Partial<Record<TrackedIndex, number>>) => ({
+  stalledForMs: (what: TrackedIndex) => ms[what] ?? 0,
 });
 
 /** A leader with the given replication progress for node 2. */
@@ -99,7 +99,7 @@ describe("why: writes", () => {
     const gone = { state: "backoff", reason: "connection refused", isHeard: false };
     const link = leader?.link && { ...leader.link, ...gone };
     const peers = [{ ...leader, healthy: false, silenceMs: 14_000, link }, ...rest];
-    const { summary, writes } = explain(evidence({ peers } as Partial<Situation>));
+    const { summary, writes } = explain(evidence({ peers } as Partial<Diagnostics>));
     const why = "node 2 unreachable for 14 s: connection refused";
     expect(writes).toMatchObject({ code: "no_leader", says: `writes wait for the leader: ${why}` });
     expect(summary).toBe(`node 2 is the leader of term 3, as far as this node knows; ${why}`);
@@ -171,7 +171,7 @@ describe("why: followers", () => {
 
 describe("why: a link that works in only one direction", () => {
   const deaf = "this node reaches it, but it has no connection to this node";
-  const peersWith = (change: Partial<Reach>) =>
+  const peersWith = (change: Partial<PeerReachability>) =>
     stillSituation().peers.map((peer) => {
       if (peer.id !== 2 || peer.link === null) return peer;
       return { ...peer, ...change, link: { ...peer.link, isHeard: false } };
@@ -230,8 +230,8 @@ describe("why: the clock", () => {
     expect(clock("jumped", 2_000, 3_000)?.says).toStartWith(
       "the wall clock of this node was set f",
     );
-    expect(clock("paused", 14_000, CLOCK_TROUBLE_TOLD_MS)?.ok).toBe(false);
-    expect(clock("paused", 14_000, CLOCK_TROUBLE_TOLD_MS + 1)?.ok).toBe(true);
+    expect(clock("paused", 14_000, CLOCK_ANOMALY_REPORT_MS)?.ok).toBe(false);
+    expect(clock("paused", 14_000, CLOCK_ANOMALY_REPORT_MS + 1)?.ok).toBe(true);
   });
 });
 

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { percentiles, RequestTally } from "../../src/observe/requests";
+import { percentiles, RequestCounter } from "../../src/observe/requests";
 
 test("percentiles cover the requests between two readings, accurate to an eighth", () => {
-  const latencies = new RequestTally();
+  const latencies = new RequestCounter();
   for (let count = 0; count < 100; count++) latencies.observe(60, false);
   const before = latencies.read().latencies;
   for (let ms = 1; ms <= 1_000; ms++) latencies.observe(ms / 1_000, false);
@@ -14,12 +14,12 @@ test("percentiles cover the requests between two readings, accurate to an eighth
 });
 
 test("percentiles are null without requests", () => {
-  const counts = new RequestTally().read().latencies;
+  const counts = new RequestCounter().read().latencies;
   expect(percentiles(counts, counts).p50_ms).toBeNull();
 });
 
 test("every duration falls into a latency bucket", () => {
-  const latencies = new RequestTally();
+  const latencies = new RequestCounter();
   const none = latencies.read().latencies;
   for (const seconds of [0, 1e-9, 4e-6, 1, 130, 1e9, Number.POSITIVE_INFINITY]) {
     latencies.observe(seconds, false);

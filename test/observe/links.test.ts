@@ -24,8 +24,8 @@ async function watched() {
   const links = new PeerLinks({ ...shared, listen: addressOf(1), seed: 1, watch: recorder });
   await links.start({
     hello: () => helloOf(1),
-    judge: () => null,
-    onMet: () => {},
+    validateHello: () => null,
+    onHandshake: () => {},
     onLost: () => {},
     onRefused: () => {},
     onMessage: () => {},

@@ -22,11 +22,11 @@ test("counts sent and received messages by peer and kind", async () => {
   };
   const counts = new MessageCounts();
   const heard: Uint8Array[] = [];
-  const counted = counts.over(transport);
+  const counted = counts.wrapTransport(transport);
   await counted.start({
     hello: () => helloOf(1),
-    judge: () => null,
-    onMet: () => {},
+    validateHello: () => null,
+    onHandshake: () => {},
     onLost: () => {},
     onRefused: () => {},
     onMessage: (_, message) => heard.push(message),

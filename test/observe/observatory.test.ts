@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import { stillObservatory } from "./still-situation";
+import { stubObservatory } from "./static-diagnostics";
 
 test("logs every transition with its reason at debug level", () => {
   const lines: string[] = [];
-  const { observatory } = stillObservatory({
+  const { observatory } = stubObservatory({
     logger: (level, message, facts) => lines.push(`${level} ${message}: ${facts?.reason}`),
   });
   expect(lines).toEqual([

@@ -2,19 +2,19 @@
 import { describe, expect, test } from "bun:test";
 import { charts } from "../../src/machines/chart/charts";
 import { defineChart } from "../../src/machines/chart/definition";
-import type { LifeEnd } from "../../src/observe/recorder";
+import type { ExitEvent } from "../../src/observe/recorder";
 import { SimulatedDisk } from "../../src/simulation/disk";
 import { StillClock } from "../still-clock";
-import { stillObservatory } from "./still-situation";
+import { stubObservatory } from "./static-diagnostics";
 import { WatchedCluster } from "./watched-cluster";
 
 describe("the startup transition", () => {
-  const startAfter = (event: LifeEnd | null) => {
+  const startAfter = (event: ExitEvent | null) => {
     const clock = new StillClock();
     const disk = new SimulatedDisk();
     const life = () => {
       const options = { clock, files: disk.mount(clock) };
-      return stillObservatory(options).observatory;
+      return stubObservatory(options).observatory;
     };
     const before = life();
     if (event !== null) before.end(event, "for a reason");

@@ -28,9 +28,9 @@ export class WatchedCluster {
           files: node.disk.mount(clock),
           clock,
           logger: () => {},
-          look: () => {
+          diagnostics: () => {
             assert(node.running !== null, "who is looked at runs");
-            return node.running.actor.situation();
+            return node.running.actor.diagnostics();
           },
         });
         this.#observatories.set(node.id, observatory);

@@ -4,11 +4,11 @@ import { nodeId, term } from "../../src/model/types";
 import {
   RecentTransitions,
   type Transition,
-  TransitionPlace,
+  TransitionCursor,
+  type TransitionFilter,
   transitionJson,
-  type Wanted,
 } from "../../src/observe/transitions";
-import { BEAT_MS, type Said, Watchers } from "../../src/observe/watchers";
+import { WATCHER_HEARTBEAT_MS, type WatcherMessage, Watchers } from "../../src/observe/watchers";
 import { StillClock } from "../still-clock";
 
 const at = (seq: number, machine = "raft"): Transition => ({
@@ -24,13 +24,13 @@ const at = (seq: number, machine = "raft"): Transition => ({
   monotonicMs: 0,
   wallMs: 0,
 });
-const idsOf = (said: readonly Said[]) =>
+const idsOf = (said: readonly WatcherMessage[]) =>
   said.map((one) => (one.kind === "event" ? (one.id ?? one.event) : one.kind));
 
-function placed(wanted: Partial<Wanted> = {}, seqs = 5, max = 100) {
+function placed(wanted: Partial<TransitionFilter> = {}, seqs = 5, max = 100) {
   const ring = new RecentTransitions(max);
   for (let seq = 1; seq <= seqs; seq++) ring.add(at(seq, seq % 2 === 0 ? "raft" : "link/2"));
-  const place = new TransitionPlace(ring, { machine: null, from: null, ...wanted });
+  const place = new TransitionCursor(ring, { machine: null, from: null, ...wanted });
   return { ring, place, take: () => idsOf(place.take()) };
 }
 
@@ -103,7 +103,7 @@ describe("watchers", () => {
   function watching() {
     const clock = new StillClock();
     const watchers = new Watchers(clock);
-    const news: Said[] = [];
+    const news: WatcherMessage[] = [];
     let calls = 0;
     const place = { isLost: false, take: () => news.splice(0) };
     const subscription = watchers.add(
@@ -125,10 +125,10 @@ describe("watchers", () => {
   });
   test("receive heartbeats while idle", () => {
     const { clock, news, subscription } = watching();
-    clock.advance(BEAT_MS);
+    clock.advance(WATCHER_HEARTBEAT_MS);
     expect(subscription.take()).toEqual([{ kind: "beat" }]);
     expect(subscription.take()).toEqual([]);
-    clock.advance(BEAT_MS);
+    clock.advance(WATCHER_HEARTBEAT_MS);
     news.push({ kind: "event", event: "x", data: "{}" });
     expect(subscription.take()).toHaveLength(1);
     expect(subscription.take()).toEqual([]);

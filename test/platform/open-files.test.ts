@@ -11,12 +11,12 @@ const source = (name: string) => JSON.stringify(join(import.meta.dir, "../../src
 const script = (folder: string) => `
 import { openSync } from "node:fs";
 import { DataDirectory } from ${source("platform/files")};
-import { isShortOfFiles, keepFilesBack, withOwnFiles } from ${source("platform/open-files")};
+import { isShortOfFiles, reserveFileDescriptors, retryWithReservedFiles } from ${source("platform/open-files")};
 import { bunTcp } from ${source("net/tcp")};
 import { readPem } from ${source("base/pem")};
 const directory = new DataDirectory(${JSON.stringify(folder)});
 const listener = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
-keepFilesBack();
+reserveFileDescriptors();
 const before = isShortOfFiles();
 let code = null;
 while (code === null) {
@@ -28,7 +28,7 @@ while (code === null) {
 }
 const file = directory.open("log", { create: true });
 file.write(0, new Uint8Array(3));
-const certificate = withOwnFiles(() => readPem(${source("base/pem.ts")}));
+const certificate = retryWithReservedFiles(() => readPem(${source("base/pem.ts")}));
 directory.syncDirectory();
 const link = await new Promise((resolve) =>
   bunTcp.dial("127.0.0.1:" + listener.port, { onOpen: () => resolve("open"), onClose: resolve }));

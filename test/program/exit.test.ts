@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { AssertionError, assert } from "../../src/base/assert";
 import { FatalError, StartupError } from "../../src/model/errors";
-import { describeEnd } from "../../src/program/exit";
+import { describeFatalError } from "../../src/program/exit";
 
 const messages: readonly (readonly [what: string, message: string])[] = [
   ["a plain one", "the term never goes back"],
@@ -18,7 +18,7 @@ describe("the last line of a process", () => {
   for (const [what, message] of messages) {
     test(`is one line with the location, for ${what} as the message`, () => {
       for (const error of [new Error(message), new AssertionError(message)]) {
-        const words = describeEnd(error);
+        const words = describeFatalError(error);
         expect(words).toMatch(/^(internal|assertion_failed): /);
         expect(words).toMatch(/, at [^,]*exit\.test\.ts:\d+:\d+\)?; next: keep [^;]*$/);
         expect(words).not.toContain("\n");
@@ -32,20 +32,20 @@ describe("the last line of a process", () => {
     try {
       fail();
     } catch (error) {
-      expect(describeEnd(error)).toMatch(/: one is two, at [^,]*exit\.test\.ts:\d+/);
+      expect(describeFatalError(error)).toMatch(/: one is two, at [^,]*exit\.test\.ts:\d+/);
     }
   });
 
   test("describes a thrown value that is not an Error", () => {
-    expect(describeEnd("a text")).toStartWith("internal: a text; next: ");
-    expect(describeEnd(undefined)).toStartWith("internal: undefined; next: ");
-    expect(describeEnd(Object.create(null))).toStartWith("internal: a value was thrown");
+    expect(describeFatalError("a text")).toStartWith("internal: a text; next: ");
+    expect(describeFatalError(undefined)).toStartWith("internal: undefined; next: ");
+    expect(describeFatalError(Object.create(null))).toStartWith("internal: a value was thrown");
   });
 
   test("stays on one line for any file path", () => {
     const nextStep = "check the disk";
     const fatal = new FatalError("write_failed", "/a\nb/log: refused", { nextStep });
-    expect(describeEnd(fatal)).toBe("write_failed: /a b/log: refused; next: check the disk");
-    expect(describeEnd(new StartupError("bad_flag", "a\r\n\tb"))).toBe("bad_flag: a b");
+    expect(describeFatalError(fatal)).toBe("write_failed: /a b/log: refused; next: check the disk");
+    expect(describeFatalError(new StartupError("bad_flag", "a\r\n\tb"))).toBe("bad_flag: a b");
   });
 });

@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, test } from "bun:test";
 import type { MembersAnswer } from "../../src/api/schemas";
 import { StartupError } from "../../src/model/errors";
-import { clusterId, foundedBy, nodeId } from "../../src/model/types";
-import { askMembers, awaitMembership } from "../../src/program/join";
+import { clusterId, initialConfiguration, nodeId } from "../../src/model/types";
+import { awaitMembership, fetchMembers } from "../../src/program/join";
 import { credentialsOf } from "../certificates";
 
 type View = typeof MembersAnswer.static;
@@ -43,7 +43,7 @@ async function join(id: number, rounds: readonly Readonly<Record<string, View | 
     nodeId: nodeId(id),
     addresses: Object.keys(rounds[0] ?? {}),
     logger: (level, message) => lines.push(`${level} ${message}`),
-    ask: async (address) => {
+    fetchMembers: async (address) => {
       const answer = rounds[round]?.[address] ?? "no such member";
       if (typeof answer === "string") throw new Error(answer);
       return answer;
@@ -70,7 +70,7 @@ describe("a node that is being added", () => {
     const { joinInfo, lines } = await join(4, [{ "h:8081": added }]);
     expect(joinInfo).toEqual({
       clusterId: clusterId("c0ffee"),
-      founders: foundedBy([{ id: nodeId(1), peerAddress: "h:9081", diskId: null }]),
+      founders: initialConfiguration([{ id: nodeId(1), peerAddress: "h:9081", diskId: null }]),
       peerAddress: "h:9084",
     });
     expect(lines).toEqual([]);
@@ -147,12 +147,12 @@ describe("fetching the member list over HTTP", () => {
 
   test("accepts a valid member list", async () => {
     const { address, paths } = answering(added);
-    expect(await askMembers(address)).toEqual(added);
+    expect(await fetchMembers(address)).toEqual(added);
     expect(paths).toEqual(["/v1/cluster/members"]);
   });
   test("ignores fields from a later release", async () => {
     const { address } = answering({ ...added, epoch: 7, members: [{ ...voter, rack: "a" }] });
-    expect(await askMembers(address)).toEqual({ ...added, members: [voter] });
+    expect(await fetchMembers(address)).toEqual({ ...added, members: [voter] });
   });
   test("rejects any other response", async () => {
     const answers: readonly (readonly [body: unknown, status: number, reason: string])[] = [
@@ -162,16 +162,16 @@ describe("fetching the member list over HTTP", () => {
       [null, 404, "it answers 404, which is not a list of members"],
     ];
     for (const [body, status, reason] of answers) {
-      await expect(askMembers(answering(body, status).address)).rejects.toThrow(reason);
+      await expect(fetchMembers(answering(body, status).address)).rejects.toThrow(reason);
     }
   });
   test("uses this node's certificates, and plain HTTP only where that is accepted", async () => {
     const credentials = credentialsOf({ hosts: ["127.0.0.1"] });
     const secured = answering(added, 200, { ...credentials, requestCert: true });
-    expect(await askMembers(secured.address, { credentials })).toEqual(added);
+    expect(await fetchMembers(secured.address, { credentials })).toEqual(added);
     const plain = answering(added);
-    await expect(askMembers(plain.address, { credentials })).rejects.toThrow();
-    expect(await askMembers(plain.address, { credentials, acceptsPlain: true })).toEqual(added);
+    await expect(fetchMembers(plain.address, { credentials })).rejects.toThrow();
+    expect(await fetchMembers(plain.address, { credentials, acceptsPlain: true })).toEqual(added);
   });
   test("bypasses the proxy in the environment", async () => {
     const { address, paths } = answering(added);
@@ -179,7 +179,7 @@ describe("fetching the member list over HTTP", () => {
     const { http_proxy: before } = process.env;
     process.env.http_proxy = `http://${proxy.address}`;
     try {
-      expect(await askMembers(address)).toEqual(added);
+      expect(await fetchMembers(address)).toEqual(added);
     } finally {
       if (before === undefined) delete process.env.http_proxy;
       else process.env.http_proxy = before;
@@ -189,6 +189,6 @@ describe("fetching the member list over HTTP", () => {
   test("fails with a reason if the connection is refused", async () => {
     const { address } = answering(added);
     servers.pop()?.stop(true);
-    await expect(askMembers(address)).rejects.toThrow();
+    await expect(fetchMembers(address)).rejects.toThrow();
   });
 });

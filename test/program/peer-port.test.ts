@@ -2,8 +2,8 @@ import { describe, expect, test } from "bun:test";
 import {
   clusterId,
   diskId,
-  foundedBy,
   incarnation,
+  initialConfiguration,
   logIndex,
   type Member,
   nodeId,
@@ -16,7 +16,7 @@ import {
   givenAddresses,
   listenAddress,
 } from "../../src/program/peer-port";
-import type { FirstPeerPort } from "../../src/store/ports";
+import type { PeerAddresses } from "../../src/store/ports";
 
 function configOf(...flags: string[]) {
   const invocation = readInvocation(["--id", "2", ...flags], {});
@@ -25,15 +25,15 @@ function configOf(...flags: string[]) {
 }
 
 describe("the advertised peer address", () => {
-  const direct: FirstPeerPort = { listen: "10.0.0.2:9082", configured: "10.0.0.2:9082" };
-  const proxied: FirstPeerPort = { listen: "127.0.0.1:9082", configured: "kv.example:19082" };
-  const everywhere: FirstPeerPort = { listen: "0.0.0.0:9082", configured: "kv.example:9082" };
-  const moved: FirstPeerPort = { listen: "10.0.0.7:9082", configured: null };
-  const unknown: FirstPeerPort = { listen: null, configured: null };
+  const direct: PeerAddresses = { listen: "10.0.0.2:9082", configured: "10.0.0.2:9082" };
+  const proxied: PeerAddresses = { listen: "127.0.0.1:9082", configured: "kv.example:19082" };
+  const everywhere: PeerAddresses = { listen: "0.0.0.0:9082", configured: "kv.example:9082" };
+  const moved: PeerAddresses = { listen: "10.0.0.7:9082", configured: null };
+  const unknown: PeerAddresses = { listen: null, configured: null };
   const table: readonly (readonly [
     what: string,
     listen: string,
-    first: FirstPeerPort,
+    first: PeerAddresses,
     announced: string | null,
   ])[] = [
     ["nothing where it always was: they may know better", "10.0.0.2:9082", direct, null],
@@ -56,7 +56,7 @@ describe("the advertised peer address", () => {
 });
 
 describe("the peer listen address", () => {
-  const founders = foundedBy([{ id: nodeId(2), peerAddress: "h:2", diskId: null }]);
+  const founders = initialConfiguration([{ id: nodeId(2), peerAddress: "h:2", diskId: null }]);
   const identityOf = (listen: string | null, members = founders) => ({
     nodeId: nodeId(2),
     clusterId: clusterId("c"),
@@ -75,7 +75,7 @@ describe("the peer listen address", () => {
     expect(listenAddress(configOf(), identityOf("h:3"), given)).toBe("h:4");
     expect(listenAddress(configOf(), identityOf("h:3"), none)).toBe("h:3");
     expect(listenAddress(configOf(), identityOf(null), none)).toBe("h:2");
-    const nowhere = identityOf(null, foundedBy([]));
+    const nowhere = identityOf(null, initialConfiguration([]));
     expect(() => listenAddress(configOf(), nowhere, none)).toThrow("give it with --peer host:port");
   });
   test("is stored on the first start with the configured address", () => {
@@ -98,14 +98,14 @@ describe("a --cluster at a later start", () => {
     clusterId: clusterId("c"),
     diskId: diskId("d"),
     incarnation: incarnation(1),
-    founders: foundedBy([member(1), member(2), member(3)]),
+    founders: initialConfiguration([member(1), member(2), member(3)]),
     restoredFrom: null,
     listen: "h:2",
     configured: "h:2",
   };
   /** Builds a configuration in a snapshot or in a log entry. */
   const recoveredWith = (...voters: Member[]) => {
-    const configuration = { ...foundedBy([]), voters };
+    const configuration = { ...initialConfiguration([]), voters };
     const entry = {
       index: logIndex(1),
       term: term(1),

@@ -4,14 +4,14 @@ import { encodeEntry } from "../../src/codec/entries";
 import {
   type Configuration,
   diskId,
-  foundedBy,
+  initialConfiguration,
   logIndex,
   membersOf,
   nodeId,
   type RemovedMember,
   term,
 } from "../../src/model/types";
-import { carryOut, planRecovery } from "../../src/program/recover";
+import { applyRecovery, planRecovery } from "../../src/program/recover";
 import type { OpenedStore } from "../../src/store/directory/open-store";
 import { randomFrom } from "../seeded-random";
 import { SEGMENT } from "../store/log/damaged-log";
@@ -65,7 +65,7 @@ class Survivor {
     const opened = this.open();
     const recovery = planRecovery(opened, null);
     let isDone = false;
-    carryOut(recovery, opened, {
+    applyRecovery(recovery, opened, {
       wallMs: WALL_MS,
       whenDurable: (then) => {
         this.#onDurable = then;
@@ -143,7 +143,7 @@ describe("recovery", () => {
   test("may be repeated", () => {
     const survivor = Survivor.withEntries(3);
     survivor.recover();
-    const { configuration, index, story } = survivor.recover();
+    const { configuration, index, summary: story } = survivor.recover();
     expect(configuration).toEqual({ voters: [alone], learners: [], removed: tombstones });
     expect(index).toBe(logIndex(5));
     expect(story.join()).toContain("removes nobody for good");
@@ -174,7 +174,7 @@ describe("recovery", () => {
 
 describe("the recovery plan", () => {
   test("describes the end of the log, the removed nodes and the risks", () => {
-    const { doubts, story } = planRecovery(Survivor.withEntries(5).open(), null);
+    const { warnings: doubts, summary: story } = planRecovery(Survivor.withEntries(5).open(), null);
     expect(doubts).toEqual([]);
     expect(story).toEqual([
       "node 1 of cluster c: its log ends with entry 5 of term 1, known to be committed up to " +
@@ -193,7 +193,7 @@ describe("the recovery plan", () => {
   test("warns of lost log entries, and clears that state when forced", () => {
     const survivor = Survivor.withEntries(5);
     survivor.rig.disk.lose(SEGMENT);
-    const { doubts, index } = survivor.recover();
+    const { warnings: doubts, index } = survivor.recover();
     expect(doubts).toEqual([
       "its log ends with entry 0, yet it has acknowledged entries up to 5, which are lost here: " +
         "another survivor may hold them",
@@ -223,18 +223,21 @@ describe("the recovery plan", () => {
   test("warns if the log shows the node as removed or unknown", () => {
     const removed = Survivor.withEntries(1);
     const others = founders.voters.slice(1);
-    removed.configure({ ...foundedBy(others), removed: [{ id: nodeId(1), diskId: DISK }] });
-    const { configuration, doubts } = planRecovery(removed.open(), "h:1");
+    removed.configure({
+      ...initialConfiguration(others),
+      removed: [{ id: nodeId(1), diskId: DISK }],
+    });
+    const { configuration, warnings: doubts } = planRecovery(removed.open(), "h:1");
     expect(doubts).toEqual([
       "its own log says that node 1 was removed: another survivor may be more up to date",
     ]);
     expect(configuration.removed).toEqual(tombstones);
 
     const stranger = Survivor.withEntries(1);
-    stranger.configure(foundedBy(others));
+    stranger.configure(initialConfiguration(others));
     const opened = stranger.open();
     expect(() => planRecovery(opened, null)).toThrow("give it with --peer host:port");
-    expect(planRecovery(opened, "h:1").doubts).toEqual([
+    expect(planRecovery(opened, "h:1").warnings).toEqual([
       "its own log does not list node 1: it holds little or nothing of the cluster",
     ]);
   });

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { clusterId, diskId, foundedBy, logIndex, nodeId } from "../../src/model/types";
+import { clusterId, diskId, initialConfiguration, logIndex, nodeId } from "../../src/model/types";
 import { backupFile, DataDirectory } from "../../src/platform/files";
 import {
   type OpenedStore,
@@ -70,7 +70,7 @@ test("the contents of the restored backup hash as in 4782e54", () => {
   const options = {
     clusterId: id,
     clusterIdOf: () => id,
-    founders: foundedBy([{ id: nodeId(1), peerAddress: "127.0.0.1:1", diskId: null }]),
+    founders: initialConfiguration([{ id: nodeId(1), peerAddress: "127.0.0.1:1", diskId: null }]),
     restoreFrom: backupFile(join(folder, "backup.balsa")),
   };
   return withStore("restored", options, ({ projection }) => {

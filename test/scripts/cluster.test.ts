@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { projectRoot } from "../../scripts/procfile";
-import { askDev, shortLine } from "../../src/program/dev";
+import { controlDev, shortLine } from "../../src/program/dev";
 import { eventually } from "../cluster/harness/deadline";
 import { EVENT_MS_MAX } from "../patience";
 import { runProgram } from "../run-program";
@@ -76,16 +76,16 @@ test("killing a node leaves the others running and prints how to restart it", as
 test("dev kill and dev start reach the runner, even when no node is left", async () => {
   const { data, runner, says, ended } = startRunner(["n1"]);
   await says(/\[n1\] pid=(\d+)/);
-  await expect(askDev(data, "start", "1")).rejects.toThrow("node 1 runs already");
-  await expect(askDev(data, "kill", "2")).rejects.toThrow("there is no node 2");
-  expect(await askDev(data, "kill", "1")).toBe("node 1 is killed");
+  await expect(controlDev(data, "start", "1")).rejects.toThrow("node 1 runs already");
+  await expect(controlDev(data, "kill", "2")).rejects.toThrow("there is no node 2");
+  expect(await controlDev(data, "kill", "1")).toBe("node 1 is killed");
   await says(/\[n1\] was killed by SIGKILL; all are gone/);
-  expect(await askDev(data, "start", "all")).toBe("node 1 is started");
+  expect(await controlDev(data, "start", "all")).toBe("node 1 is started");
   await says(/\[n1\] pid=(\d+)\n.*\[n1\] pid=(\d+)/s);
   runner.kill("SIGTERM");
   expect(await runner.exited).toBe(0);
   expect(await ended()).toContain("[n1] stopping");
-  await expect(askDev(data, "kill", "1")).rejects.toThrow("no balsa dev or npm start runs");
+  await expect(controlDev(data, "kill", "1")).rejects.toThrow("no balsa dev or npm start runs");
 });
 
 test("a second runner for the same nodes exits immediately", async () => {
@@ -96,7 +96,7 @@ test("a second runner for the same nodes exits immediately", async () => {
   const { exitCode, stderr } = await runProgram(command, { cwd: projectRoot });
   expect(stderr).toBe(`balsa: the nodes under ${data} run already\n`);
   expect(exitCode).toBe(1);
-  expect(await askDev(data, "start", "all")).toBe("all nodes run already");
+  expect(await controlDev(data, "start", "all")).toBe("all nodes run already");
 });
 
 test("log lines are shortened to fit a terminal, except for warnings", () => {

@@ -1,8 +1,8 @@
 /** Every way to write or delete follows the same rules, whichever front end it comes through. */
 import { describe, expect, test } from "bun:test";
 import { deleteTxn, IF_ABSENT, IF_PRESENT, ifRevision, setTxn } from "../../src/model/single-key";
-import { testApi } from "../api/asking";
-import { bytes } from "../etcd/calling";
+import { testApi } from "../api/test-api";
+import { bytes } from "../etcd/test-calls";
 import { frontEndsOf } from "./front-ends";
 import { command, text } from "./test-service";
 

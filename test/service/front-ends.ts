@@ -4,7 +4,7 @@ import { encode } from "../../src/etcd/protocol/binary";
 import { toJson } from "../../src/etcd/protocol/json";
 import { METHODS } from "../../src/etcd/protocol/methods";
 import { etcdCalls } from "../../src/etcd/service";
-import type { testApi } from "../api/asking";
+import type { testApi } from "../api/test-api";
 import { FrameClient } from "../grpc/frame-client";
 
 export interface Sender {
@@ -54,7 +54,7 @@ export function frontEndsOf({ ask, service }: ReturnType<typeof testApi>) {
       const { request, routes } = METHODS[path];
       const body = JSON.stringify(toJson(request, message));
       const init = { method: "POST", body, headers: authorization(token) };
-      const response = await gateway.answer(new Request(`http://localhost/v3${routes[0]}`, init));
+      const response = await gateway.handle(new Request(`http://localhost/v3${routes[0]}`, init));
       return etcdWord((await response.json()).message);
     },
 
@@ -71,7 +71,7 @@ export function frontEndsOf({ ask, service }: ReturnType<typeof testApi>) {
     /** The lines of `/metrics` on the API port and on the etcd port. */
     async metrics(token: string): Promise<readonly string[][]> {
       const headers = authorization(token);
-      const ofEtcd = await gateway.answer(new Request("http://localhost/metrics", { headers }));
+      const ofEtcd = await gateway.handle(new Request("http://localhost/metrics", { headers }));
       const texts = [(await ask("GET", "/metrics", { headers })).text, await ofEtcd.text()];
       return texts.map((text) => text.split("\n"));
     },

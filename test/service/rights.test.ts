@@ -80,7 +80,7 @@ test("sends no events to a watch whose right is revoked while the node catches u
   node.overrides.watch = (_request, _timeoutMs, sink, done) => {
     node.overrides.access = tableOf();
     sink({ kind: "progress", revision: revision(7) });
-    done({ resume() {}, tellProgress() {}, cancel() {} });
+    done({ resume() {}, requestProgress() {}, cancel() {} });
   };
   const messages: unknown[] = [];
   const request = { spans: [spanOfPrefix("" as Key)], wantsPrevious: false, from: null };

@@ -5,13 +5,13 @@ import { etcdCalls } from "../../src/etcd/service";
 import { bunClock } from "../../src/platform/clock";
 import { createCryptography } from "../../src/platform/cryptography";
 import { QUEUES_MAX, WAITING_PER_NAME_MAX } from "../../src/service/auth/password-checker";
-import { loginOf } from "../../src/service/auth/secrets";
+import { encodeLogin } from "../../src/service/auth/secrets";
 import { issueSession, SESSION_TTL_MS } from "../../src/service/auth/sessions";
 import { SignInLog, SUMMARY_MS } from "../../src/service/auth/sign-in-log";
 import { simulate } from "../../src/simulation";
 import { guardedApi } from "../api/accounts";
 import { testNode } from "../api/test-node";
-import { bytes, complete, contextOf } from "../etcd/calling";
+import { bytes, complete, contextOf } from "../etcd/test-calls";
 import { serviceOn } from "./test-service";
 
 afterEach(() => {
@@ -50,7 +50,7 @@ async function cluster() {
           ({ message }) => message,
         ),
       attempt: (name, password) =>
-        Promise.resolve(service.authenticate({ token: loginOf({ name, password }) })).then(
+        Promise.resolve(service.authenticate({ token: encodeLogin({ name, password }) })).then(
           () => "ok",
           ({ code }) => code,
         ),
@@ -110,7 +110,7 @@ describe("a session token", () => {
     const { newNode, state } = await cluster();
     state.overrides.peerSessionKeys.push(null);
     const token = await newNode().signIn(ANN);
-    expect([token, await newNode().read(token)]).toEqual([loginOf(ANN), "ok"]);
+    expect([token, await newNode().read(token)]).toEqual([encodeLogin(ANN), "ok"]);
 
     const sim = simulate({ seed: 1, nodes: 3 });
     const { handle } = sim.leader().running.actor;
@@ -207,7 +207,7 @@ describe("over HTTP", () => {
   test("a 401 of the etcd gateway has a challenge", async () => {
     const { service } = (await cluster()).newNode();
     const gateway = new Gateway(service, etcdCalls(service));
-    const { headers, status } = await gateway.answer(new Request("http://localhost/metrics"));
+    const { headers, status } = await gateway.handle(new Request("http://localhost/metrics"));
     expect([status, headers.get("www-authenticate")]).toEqual([
       401,
       expect.stringMatching(/^Basic/),
@@ -218,7 +218,7 @@ describe("over HTTP", () => {
     const { add, admin, ask } = await guardedApi();
     await add({ ...ANN, read: [""] });
     const statusWith = async (password) => {
-      const headers = { authorization: `Basic ${loginOf({ name: "ann", password })}` };
+      const headers = { authorization: `Basic ${encodeLogin({ name: "ann", password })}` };
       return (await ask("GET", "/v1/kv", { headers })).status;
     };
     const change = async (name, password) => {

@@ -21,13 +21,13 @@ import {
   type LeaseId,
   leaseId,
   logIndex,
+  NO_ACCOUNT,
   NO_LEASE,
-  NOBODY,
 } from "../../src/model/types";
 import { hashOfToken } from "../../src/service/auth/secrets";
 import { type ClientHost, endpointOf } from "../../src/simulation/client-network";
-import type { Life } from "../../src/simulation/life";
 import type { ClusterObserver, NodeRecipe, SimulatedNode } from "../../src/simulation/node";
+import type { SimulatedProcess } from "../../src/simulation/simulated-process";
 import { fitsRest, rangeOf, sendByEtcd, sendByRest, txnOf } from "./key-apis";
 import { ADMIN_TOKEN, type Via } from "./programs";
 import { type Demand, demandOf, reading } from "./rights-model";
@@ -113,7 +113,7 @@ interface Visit extends Holder {
 /** An open watch, and the process that serves it. */
 interface Stream extends Visit {
   readonly demand: Demand;
-  readonly life: Life;
+  readonly life: SimulatedProcess;
 }
 
 export class AccountHolders {
@@ -206,7 +206,7 @@ export class AccountHolders {
       const password = host.random.chance(0.3) ? `password of ${name}` : undefined;
       const { token } = await accounts.add({ name, password, ...rights });
       this.#holders[holder] = {
-        id: this.#ids.get(name) ?? NOBODY,
+        id: this.#ids.get(name) ?? NO_ACCOUNT,
         name,
         token: token ?? `${name}:${password}`,
       };

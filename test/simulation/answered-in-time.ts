@@ -8,7 +8,7 @@ export const ANSWERED = "L answered in time";
 /** How long after its timeout a request may complete. */
 const LATE_MS_MAX = 2 * DEADLINE_TICK_MS;
 
-export interface Asked {
+export interface TimedRequest {
   readonly node: SimulatedNode;
   readonly timeoutMs: number;
   readonly isAnswered: () => boolean;
@@ -17,7 +17,7 @@ export interface Asked {
 /** Starts the deadline check. Dead nodes are exempt, and paused ones get time after they resume. */
 export function demandAnswer(
   cluster: SimulatedCluster,
-  { node, timeoutMs, isAnswered }: Asked,
+  { node, timeoutMs, isAnswered }: TimedRequest,
 ): void {
   const { clock } = cluster;
   const { life } = node;

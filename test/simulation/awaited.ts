@@ -3,10 +3,10 @@ import type { NodeHandle } from "../../src/actors/node-handle";
 import type { Command, CommandResult } from "../../src/model/command";
 import { RequestError } from "../../src/model/errors";
 import type { Done, RequestKind, RequestOf, ResponseOf } from "../../src/model/request";
-import { NOBODY } from "../../src/model/types";
+import { NO_ACCOUNT } from "../../src/model/types";
 import type { Simulation } from "../../src/simulation";
-import { trusted } from "../../src/simulation/asked";
 import type { SimulatedNode } from "../../src/simulation/node";
+import { trusted } from "../../src/simulation/pending-request";
 
 export function handleOf({ running }: SimulatedNode): NodeHandle {
   if (!running) throw new Error("the node is not running");
@@ -34,7 +34,7 @@ export function executed<Kind extends RequestKind>(
 export function proposed(
   { running }: SimulatedNode,
   command: Command,
-  account = NOBODY,
+  account = NO_ACCOUNT,
 ): Promise<CommandResult> {
   if (!running) throw new Error("the node is not running");
   const { proposals } = running.actor.parts;

@@ -7,18 +7,21 @@ import { keyOfText } from "../../src/model/key";
 import type { OperationResult } from "../../src/model/txn";
 import type { Key, KeyValue, LogIndex, Revision } from "../../src/model/types";
 import { logIndex, revision } from "../../src/model/types";
-import { trusted } from "../../src/simulation/asked";
 import { HistoryRecorder, type PendingOperation } from "../../src/simulation/history";
-import { checkLinearizability, type Verdict } from "../../src/simulation/linearizability";
+import {
+  checkLinearizability,
+  type LinearizabilityResult,
+} from "../../src/simulation/linearizability";
 import type { SimulatedNode } from "../../src/simulation/node";
+import { trusted } from "../../src/simulation/pending-request";
 import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 import { type KeyRange, pageOf } from "../store/kv/pages";
 import { contextOf } from "./invariant";
 import { type Floor, type LogOrder, wishOf } from "./log-order";
-import { type Copy, Questions } from "./questions";
+import { type LogicalWrite, recordWrite } from "./logical-write";
+import { type Copy, RequestTracker } from "./request-tracker";
 import type { Run } from "./run";
 import { textOf } from "./txn-model";
-import { recordWrite, type Wish } from "./wish";
 
 type WriteEnd = CommandResult | RequestError | "refused" | "lost";
 
@@ -28,11 +31,11 @@ interface Attempt {
   readonly timeoutMs: number;
 }
 
-export class Clients extends Questions {
+export class Clients extends RequestTracker {
   readonly history = new HistoryRecorder();
   readonly #run: Run;
   readonly #order: LogOrder;
-  readonly #wishes = new Map<number, Wish>();
+  readonly #wishes = new Map<number, LogicalWrite>();
   readonly #asked = new Set<string>();
   readonly #keys: readonly Key[];
   readonly #lastRevisions = new Map<string, Revision>();
@@ -89,7 +92,7 @@ export class Clients extends Questions {
   }
 
   /** Checks the recorded history for linearizability. */
-  judge(): Verdict {
+  judge(): LinearizabilityResult {
     return checkLinearizability(this.history.operations);
   }
 
@@ -139,8 +142,8 @@ export class Clients extends Questions {
     }
   }
 
-  #wish(id: number, command: Command | WriteCall): Wish {
-    const wish: Wish = {
+  #wish(id: number, command: Command | WriteCall): LogicalWrite {
+    const wish: LogicalWrite = {
       command,
       floor: this.#floor(),
       record: recordWrite(this.history, command, { ...this.#asker(id), keys: this.#keys }),
@@ -155,7 +158,7 @@ export class Clients extends Questions {
     return wish;
   }
 
-  #attempt(wish: Wish, node: SimulatedNode, timeoutMs: number): void {
+  #attempt(wish: LogicalWrite, node: SimulatedNode, timeoutMs: number): void {
     wish.underWay++;
     wish.attempts++;
     this.ask<CommandResult | RequestError>({
@@ -171,7 +174,7 @@ export class Clients extends Questions {
     });
   }
 
-  #onWritten(wish: Wish, at: Attempt, end: WriteEnd): void {
+  #onWritten(wish: LogicalWrite, at: Attempt, end: WriteEnd): void {
     const { command, record } = wish;
     const nowMs = this.#run.cluster.clock.nowMs;
     if (end === "lost" || (end instanceof RequestError && end.facts.outcome === "unknown")) {
@@ -192,7 +195,7 @@ export class Clients extends Questions {
     this.#onDecided(wish, at, end);
   }
 
-  #onDecided(wish: Wish, { node, timeoutMs }: Attempt, result: CommandResult): void {
+  #onDecided(wish: LogicalWrite, { node, timeoutMs }: Attempt, result: CommandResult): void {
     const { cluster, ghost } = this.#run;
     const { command, floor, record } = wish;
     this.#order.onDecided(command, result, floor);

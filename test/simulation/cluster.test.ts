@@ -4,9 +4,9 @@ import { describe, expect, test } from "bun:test";
 import type { CommandResult } from "../../src/model/command";
 import { StartupError } from "../../src/model/errors";
 import { nodeId } from "../../src/model/types";
-import { trusted } from "../../src/simulation/asked";
 import { SimulatedCluster } from "../../src/simulation/cluster";
 import type { SimulatedNode } from "../../src/simulation/node";
+import { trusted } from "../../src/simulation/pending-request";
 import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 
 function started(nodes = 3, seed = "kit"): SimulatedCluster {

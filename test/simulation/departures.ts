@@ -2,11 +2,11 @@
  * Liveness checks for membership: added nodes reach their intended role, and removed nodes are
  * notified and stop.
  */
-import type { ChangeAnswer } from "../../src/model/cluster-status";
+import type { MembershipResult } from "../../src/model/cluster-status";
 import type { RequestError } from "../../src/model/errors";
 import { membersOf } from "../../src/model/types";
-import { trusted } from "../../src/simulation/asked";
 import type { SimulatedNode } from "../../src/simulation/node";
+import { trusted } from "../../src/simulation/pending-request";
 import { leaversOf } from "./core";
 import type { Run } from "./run";
 
@@ -61,10 +61,10 @@ export function demandChange({ cluster, configuration }: Run, core: Core): void 
   const node = core.find(({ id }) => id !== cluster.leader()?.id) ?? core[0];
   if (!member || !node) return;
   const { id, peerAddress } = member;
-  let end: ChangeAnswer | RequestError | string = "not answered";
+  let end: MembershipResult | RequestError | string = "not answered";
   const isDone = () => !(end instanceof Error) && typeof end !== "string";
   const ask = () =>
-    node.ask<ChangeAnswer | RequestError>(
+    node.ask<MembershipResult | RequestError>(
       (told) => {
         end = told;
         if (!isDone()) cluster.clock.schedule(ATTEMPT_MS, ask);

@@ -9,7 +9,7 @@ import type { SimulatedCluster } from "../../src/simulation/cluster";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import type { SentMessage } from "../../src/simulation/observer";
 import type { Ghost } from "./ghost";
-import { roundOf } from "./places";
+import { roundOf } from "./numeric-keys";
 
 /** Times closer than this are equal, because the clock counts whole microseconds. */
 const INSTANT_MS = 0.0005;

@@ -13,7 +13,7 @@ test("a write through the routes of a follower is visible through etcd's gateway
 
   const body = JSON.stringify({ key: btoa("a") });
   const range = new Request("http://localhost/v3/kv/range", { method: "POST", body });
-  const found = await runUntilSettled(sim.cluster, gateway.answer(range));
+  const found = await runUntilSettled(sim.cluster, gateway.handle(range));
   expect((await found.json()).kvs).toMatchObject([{ value: btoa("one") }]);
   expect(errors).toEqual([]);
 });

@@ -49,9 +49,9 @@ for (const streams of [false, true])
         }
         expect(sim.leader().id).not.toBe(leader.id);
         sim.delete("after", { on: leader }).wait();
-        const { term } = sim.leader().running?.actor.raft.standing ?? {};
+        const { term } = sim.leader().running?.actor.raft.roleStatus ?? {};
         sim.run(3000);
-        expect(sim.leader().running?.actor.raft.standing.term).toBe(term);
+        expect(sim.leader().running?.actor.raft.roleStatus.term).toBe(term);
       }
     });
 

@@ -3,7 +3,7 @@
  * written from the specification, independently of the projection that it checks.
  */
 
-import { accountOf, decodeCommandIn } from "../../src/codec/entries";
+import { decodeEntryAccount, decodeEntryCommand } from "../../src/codec/entries";
 import { toLongForm } from "../../src/codec/single-key";
 import type { Command, CommandResult, RevokeCommand } from "../../src/model/command";
 import { OWNER_LEVEL } from "../../src/model/levels";
@@ -145,7 +145,7 @@ export class KvModel {
 
   #executeOnce(command: Command | WriteCall, entry: LogEntry): string {
     const { idempotencyKey } = command;
-    const account = accountOf(entry);
+    const account = decodeEntryAccount(entry);
     const leases = {
       keysOf: (lease: LeaseId) => this.#keysOf([lease], entry),
       ownerOf: (lease: LeaseId) => this.leases.ownerOf(lease),
@@ -311,7 +311,7 @@ export const canonicalResult = (result: CommandResult): string => canonical(resu
 
 /** The result of a command depends on its stored form, so the model follows that form. */
 function modelCommandIn(entry: LogEntry): Command | WriteCall {
-  const command = fromCommand(decodeCommandIn(entry));
+  const command = fromCommand(decodeEntryCommand(entry));
   if (command.op !== "txn") return command;
   return { op: "txn", idempotencyKey: command.idempotencyKey, ...toLongForm(command) };
 }

@@ -7,13 +7,14 @@ import type { NodeHandle } from "../../src/actors/node-handle";
 import { keyOfText } from "../../src/model/key";
 import { LEVEL_MAX } from "../../src/model/levels";
 import { membersOf } from "../../src/model/types";
-import { trusted } from "../../src/simulation/asked";
 import type { SimulatedNode } from "../../src/simulation/node";
+import { trusted } from "../../src/simulation/pending-request";
 import { toCommand, type WriteCall } from "../../src/simulation/write-call";
 import { SLOW_SYNC_MS_MAX } from "./actions/slow-disk";
 import { demandClientProgress } from "./client-progress";
 import { coreOf, leaversOf } from "./core";
 import { demandAddresses, demandChange, demandDepartures, demandPromotions } from "./departures";
+import { demandRoom } from "./full-disk-liveness";
 import {
   demandBindings,
   demandFreshness,
@@ -23,7 +24,6 @@ import {
 } from "./leadership-demands";
 import { demandLinks } from "./link-liveness";
 import { demandPromptness } from "./promptness";
-import { demandRoom } from "./room";
 import type { Run } from "./run";
 
 /** Deadline for recovery, in virtual time. */
@@ -142,7 +142,7 @@ function hasAgreed(core: Core): boolean {
     if (!running) return false;
     const { actor } = running;
     return (
-      actor.raft.standing.leaderId === leader.id &&
+      actor.raft.roleStatus.leaderId === leader.id &&
       witness.lastIndex === leader.witness.lastIndex &&
       actor.appliedIndex === witness.lastIndex
     );
@@ -203,7 +203,7 @@ function demandHealth(run: Run, core: Core): void {
       if (!running) return [`${id} is down`];
       const { handle } = running.actor;
       const complaint =
-        handle.status.unreadiness() ?? (hasRoom(handle) ? null : "there is no room");
+        handle.status.notReadyReason() ?? (hasRoom(handle) ? null : "there is no room");
       return complaint === null ? [] : [`${id}: ${complaint}`];
     });
   if (cluster.runUntil(() => complaints().length === 0, PROGRESS_MS_MAX)) return;
@@ -252,7 +252,7 @@ function describe({ end, id, running, witness }: SimulatedNode): string {
   if (!running) {
     return `${id} is down (${end?.kind}${end?.kind === "stopped" ? ` ${end.reason}` : ""})`;
   }
-  const { state, term, leaderId } = running.actor.raft.standing;
+  const { state, term, leaderId } = running.actor.raft.roleStatus;
   const { appliedIndex } = running.actor;
   return `${id} ${state} of term ${term}, leader ${leaderId}, ${appliedIndex}/${witness.lastIndex}`;
 }

@@ -99,7 +99,7 @@ const marks: Readonly<Record<string, Mark>> = {
     const candidates = new Set<SimulatedNode>();
     return {
       onChanged(node) {
-        const state = node.running?.actor.raft.standing.state;
+        const state = node.running?.actor.raft.roleStatus.state;
         if (state === "candidate") candidates.add(node);
         else if (candidates.delete(node) && state === "preCandidate") reach();
       },

@@ -100,6 +100,6 @@ test("a learner detects that there is no leader", () => {
   const h = four.running?.actor.handle;
   const asked = sim.set("key", "2", { on: four, timeoutMs: 2000 });
   sim.run(5000);
-  expect(h?.status.unreadiness()).toContain("no leader");
+  expect(h?.status.notReadyReason()).toContain("no leader");
   expect(asked.error).toMatchObject({ code: "no_leader" });
 });

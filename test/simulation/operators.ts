@@ -6,8 +6,8 @@ import {
   membersOf,
   type NodeId,
 } from "../../src/model/types";
-import { trusted } from "../../src/simulation/asked";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
+import { trusted } from "../../src/simulation/pending-request";
 import { demandAnswer } from "./answered-in-time";
 import type { Run } from "./run";
 

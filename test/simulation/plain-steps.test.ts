@@ -2,9 +2,9 @@
 import { describe, expect, test } from "bun:test";
 import { createMachine, transition } from "xstate";
 import { nothing, updated } from "../../src/machines/raft/context";
+import { FastPath } from "../../src/machines/raft/fast-path";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
 import { action, actionOn, ruleOf } from "../../src/machines/raft/setup";
-import { FastPath } from "../../src/machines/raft/steps";
 import { drawScenario } from "./draw-scenario";
 import { Run } from "./run";
 import { cutAt } from "./shrink";

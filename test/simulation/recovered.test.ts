@@ -1,9 +1,9 @@
 /** `balsa recover` on the wrong node. */
 import { expect, test } from "bun:test";
 import { diskId } from "../../src/model/types";
-import { carryOut, planRecovery } from "../../src/program/recover";
+import { applyRecovery, planRecovery } from "../../src/program/recover";
 import { tinyStore } from "../../src/simulation/cluster";
-import { Life } from "../../src/simulation/life";
+import { SimulatedProcess } from "../../src/simulation/simulated-process";
 import { simulate } from "../../src/simulation/simulation";
 import { openStore } from "../../src/store/directory/open-store";
 
@@ -17,7 +17,7 @@ for (const streams of [false, true])
     sim.run(1000);
     sim.kill(stale);
     sim.set("key", "2").wait();
-    const life = new Life(() => {});
+    const life = new SimulatedProcess(() => {});
     const clock = sim.cluster.clock.clockOf(life, () => 0);
     let onDurable = () => {};
     const opened = openStore(stale.disk.mount(clock), {
@@ -32,7 +32,7 @@ for (const streams of [false, true])
       limits: tinyStore,
     });
     let done = false;
-    carryOut(planRecovery(opened, null), opened, {
+    applyRecovery(planRecovery(opened, null), opened, {
       wallMs: 1,
       whenDurable: (then) => {
         onDurable = then;

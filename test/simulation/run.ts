@@ -25,7 +25,7 @@ import { Operators } from "./operators";
 import { Past } from "./past";
 import { Programs } from "./programs";
 import type { Action, Scenario, Target } from "./scenario";
-import { TOLD_AT_ONCE, watchSteppedDown } from "./told-at-once";
+import { TOLD_AT_ONCE, watchSteppedDown } from "./step-down-responses";
 import { WantedChanges } from "./wanted-changes";
 import { Watchers } from "./watchers";
 import { WrongCopies } from "./wrong-copies";

@@ -2,7 +2,11 @@
 import { describe, expect, test } from "bun:test";
 import { nodeId } from "../../src/model/types";
 import { MessageNetwork } from "../../src/simulation/message-network";
-import { homeOf, type NetworkOptions, type SimulatedNetwork } from "../../src/simulation/network";
+import {
+  initialAddress,
+  type NetworkOptions,
+  type SimulatedNetwork,
+} from "../../src/simulation/network";
 import { StreamNetwork } from "../../src/simulation/stream-network";
 import { ONE, peerAt, send, TWO, twoNodes } from "./two-nodes";
 
@@ -54,7 +58,7 @@ for (const [name, connect] of Object.entries(networks)) {
       const before = network.linkOf(ONE, TWO);
       one.transport.setPeers([peerAt(2), peerAt(3)]);
       expect(run(2000)).toEqual([]);
-      network.place(THREE, homeOf(THREE));
+      network.place(THREE, initialAddress(THREE));
       start(3);
       expect(run(2000)).toContain("3 meets 1");
       expect(network.linkOf(ONE, TWO)).toBe(before);
@@ -74,18 +78,18 @@ for (const [name, connect] of Object.entries(networks)) {
       expect(network.linkOf(TWO, ONE)).not.toBeNull();
       expect(network.linkOf(ONE, TWO)).toBeNull();
       // Another node takes the old address and must not be mistaken for the peer.
-      network.place(THREE, homeOf(TWO));
+      network.place(THREE, initialAddress(TWO));
       start(3);
       run(5000);
       expect([network.linkOf(ONE, TWO), network.linkOf(ONE, THREE)]).toEqual([null, null]);
-      one.transport.setPeers([peerAt(2, elsewhere), peerAt(3, homeOf(TWO))]);
+      one.transport.setPeers([peerAt(2, elsewhere), peerAt(3, initialAddress(TWO))]);
       run(1000);
       expect([network.linkOf(ONE, TWO), network.linkOf(ONE, THREE)]).not.toContain(null);
       send(one.transport, 2, 1);
       send(one.transport, 3, 2);
       expect(run(100).sort()).toEqual(["2 hears 1 from 1", "3 hears 2 from 1"]);
       // The two nodes swap addresses.
-      network.place(TWO, homeOf(TWO));
+      network.place(TWO, initialAddress(TWO));
       network.place(THREE, elsewhere);
       one.transport.setPeers([peerAt(2), peerAt(3, elsewhere)]);
       run(1000);

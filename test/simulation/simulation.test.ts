@@ -103,7 +103,7 @@ describe("fault injection", () => {
     const next = sim.leader({ except: [old] });
     expect(sim.others(old)).toContain(next);
     sim.resume(old);
-    sim.until(() => old.running?.actor.raft.standing.leaderId === next.id);
+    sim.until(() => old.running?.actor.raft.roleStatus.leaderId === next.id);
   });
 
   test("a one-way cut lets the other direction through", () => {

@@ -1,7 +1,7 @@
 /** Manual and automatic snapshots in the test kit, and their transfer to lagging nodes. */
 import { describe, expect, test } from "bun:test";
 import { type Simulation, simulate } from "../../src/simulation";
-import { trusted } from "../../src/simulation/asked";
+import { trusted } from "../../src/simulation/pending-request";
 
 function write(sim: Simulation, count: number): void {
   for (let place = 0; place < count; place++) sim.set("key", `${place}`).wait();

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "bun:test";
 import type { NodeId } from "../../src/model/types";
-import { Life } from "../../src/simulation/life";
 import { calmNetwork, type NetworkFaults } from "../../src/simulation/network";
 import { Reachability } from "../../src/simulation/reachability";
 import { Seeded } from "../../src/simulation/seeded";
+import { SimulatedProcess } from "../../src/simulation/simulated-process";
 import type { Wire } from "../../src/simulation/stream-connection";
 import { StreamConnection } from "../../src/simulation/stream-connection";
 import { VirtualClock } from "../../src/simulation/virtual-clock";
@@ -15,7 +15,7 @@ class TestWire extends Reachability implements Wire {
   isPoweredOff(id: NodeId): boolean {
     return this.dark.has(id);
   }
-  happenTo(life: Life, work: () => void): void {
+  happenTo(life: SimulatedProcess, work: () => void): void {
     life.run(work);
   }
 }
@@ -25,7 +25,7 @@ function connected(faults: Partial<NetworkFaults> = {}) {
   const clock = new VirtualClock(new Seeded("clock"));
   const wire = new TestWire(clock);
   wire.faults = { ...calmNetwork, ...faults };
-  const holder = (id: NodeId) => ({ id, life: new Life(() => {}), reading: null });
+  const holder = (id: NodeId) => ({ id, life: new SimulatedProcess(() => {}), reading: null });
   const random = new Seeded("connection");
   const connection = new StreamConnection(1, holder(ONE), "node-2:1", random);
   const { dialler } = connection;

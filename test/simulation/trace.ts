@@ -10,7 +10,7 @@ const WHO_WIDTH = 26;
 
 const stateOf = ({ running }: SimulatedNode): string => {
   if (!running) return "down";
-  const { state, term } = running.actor.raft.standing;
+  const { state, term } = running.actor.raft.roleStatus;
   return `${state} of term ${term}`;
 };
 

@@ -10,15 +10,15 @@ import {
   startId,
   term,
 } from "../../src/model/types";
-import { Life } from "../../src/simulation/life";
 import {
   calmNetwork,
-  homeOf,
+  initialAddress,
   type NetworkFaults,
   type NetworkOptions,
   type SimulatedNetwork,
 } from "../../src/simulation/network";
 import { Seeded } from "../../src/simulation/seeded";
+import { SimulatedProcess } from "../../src/simulation/simulated-process";
 import { VirtualClock } from "../../src/simulation/virtual-clock";
 
 export const [ONE, TWO] = [nodeId(1), nodeId(2)];
@@ -44,7 +44,7 @@ export const helloOf = (id: number, life = 1): Hello => ({
 });
 
 /** Returns a peer, by default at its initial address. */
-export const peerAt = (id: number, address = homeOf(nodeId(id))): Peer => ({
+export const peerAt = (id: number, address = initialAddress(nodeId(id))): Peer => ({
   id: nodeId(id),
   address,
 });
@@ -65,20 +65,20 @@ export function twoNodes<Network extends SimulatedNetwork>(
   const seen: string[] = [];
   const unheard: string[] = [];
   let lives = 0;
-  for (const id of [ONE, TWO]) network.place(id, homeOf(id));
+  for (const id of [ONE, TWO]) network.place(id, initialAddress(id));
   /** Node 1 dials node 2, and any other dials node 1. */
   const start = (id: number, judge: (hello: Hello) => Refusal | null = () => null) => {
     const hello = helloOf(id, ++lives);
-    const life = new Life((error) => {
+    const life = new SimulatedProcess((error) => {
       throw error;
     });
     const transport = network.transportOf(nodeId(id), life);
     void transport.start({
       hello: () => hello,
-      judge,
-      onMet: (hello) => seen.push(`${id} meets ${hello.nodeId}`),
+      validateHello: judge,
+      onHandshake: (hello) => seen.push(`${id} meets ${hello.nodeId}`),
       onLost: (peer, reason) => seen.push(`${id} loses ${peer}: ${reason}`),
-      onUnheard: (peer) => unheard.push(`${id} hears no more of ${peer}`),
+      onInboundClosed: (peer) => unheard.push(`${id} hears no more of ${peer}`),
       onRefused: () => {},
       onMessage: (from, bytes) => seen.push(`${id} hears ${bytes[0]} from ${from.nodeId}`),
     });

@@ -1,13 +1,13 @@
 import { describe, expect, test } from "bun:test";
-import { Life } from "../../src/simulation/life";
 import { Seeded } from "../../src/simulation/seeded";
+import { SimulatedProcess } from "../../src/simulation/simulated-process";
 import { SIMULATION_EPOCH_MS, VirtualClock } from "../../src/simulation/virtual-clock";
 
 const clockOf = (seed: string) => new VirtualClock(new Seeded(seed));
 
 function process(onThrow: (error: unknown) => void = () => {}) {
   const virtual = clockOf("clock");
-  const life = new Life(onThrow);
+  const life = new SimulatedProcess(onThrow);
   const clock = virtual.clockOf(life, () => -5);
   const seen: string[] = [];
   const note = (what: string) => () => seen.push(`${what} at ${virtual.nowMs}`);

@@ -7,9 +7,9 @@ import { RequestError } from "../../src/model/errors";
 import { HISTORY_LEVEL } from "../../src/model/levels";
 import type { Revision } from "../../src/model/types";
 import type { Watch, WatchMessage } from "../../src/model/watch";
-import type { Life } from "../../src/simulation/life";
 import type { ClusterObserver, SimulatedNode } from "../../src/simulation/node";
 import type { Seeded } from "../../src/simulation/seeded";
+import type { SimulatedProcess } from "../../src/simulation/simulated-process";
 import { installs } from "./marks";
 import type { Run } from "./run";
 import { changeText } from "./txn-model";
@@ -39,7 +39,7 @@ const HEARD_MS_MAX = 10_000;
 /** One connection. */
 interface Stream {
   readonly node: SimulatedNode;
-  readonly life: Life;
+  readonly life: SimulatedProcess;
   /** null until the node has answered. */
   watch: Watch | null;
   /** Messages since the last rest. */
@@ -54,7 +54,7 @@ interface Stream {
 export class Watchers {
   readonly #run: Run;
   readonly #watchers: Watcher[] = [];
-  readonly #checks: { readonly check: WatchCheck; readonly life?: Life }[] = [];
+  readonly #checks: { readonly check: WatchCheck; readonly life?: SimulatedProcess }[] = [];
 
   constructor(run: Run) {
     this.#run = run;

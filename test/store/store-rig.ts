@@ -5,8 +5,8 @@ import type { FatalError } from "../../src/model/errors";
 import {
   clusterId,
   diskId,
-  foundedBy,
   type HardState,
+  initialConfiguration,
   type LogEntry,
   logIndex,
   nodeId,
@@ -29,7 +29,7 @@ export const tinyLimits: Partial<StoreLimits> = {
   markEveryBytes: 3000,
 };
 
-export const founders = foundedBy(
+export const founders = initialConfiguration(
   [1, 2, 3].map((id) => ({
     id: nodeId(id),
     peerAddress: `127.0.0.1:908${id}`,

@@ -9,13 +9,13 @@ import { encodeHeaders } from "../../../src/grpc/h2/hpack";
 import { PREFIX_BYTES, writeLength } from "../../../src/grpc/message-stream";
 import type { MicroBenchmark } from "../micro-benchmark";
 import { keyAt, setCommand } from "../sample-data";
-import { stillService } from "../still-node";
+import { stubService } from "../stub-node";
 
 const CALLS = 200;
 /** Calls that arrive together. */
 const BATCH_CALLS = 10;
 
-const acceptCall = etcdGrpc(etcdCalls(stillService));
+const acceptCall = etcdGrpc(etcdCalls(stubService));
 
 const command = setCommand(0);
 const value =

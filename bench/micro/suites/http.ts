@@ -2,13 +2,13 @@
 import { createApi } from "../../../src/api/app";
 import { keep, type MicroBenchmark } from "../micro-benchmark";
 import { keyAt, setCommand } from "../sample-data";
-import { stillService } from "../still-node";
-import { stillObservatory } from "../still-observatory";
+import { stubService } from "../stub-node";
+import { stubObservatory } from "../stub-observatory";
 
 const REQUESTS = 200;
 const requests = Array.from({ length: REQUESTS }, (_, at) => at);
 
-const api = createApi(stillService, { apiAddresses: ["localhost"], observatory: stillObservatory });
+const api = createApi(stubService, { apiAddresses: ["localhost"], observatory: stubObservatory });
 
 const requestBenchmark = (name: string, request: (at: number) => Request): MicroBenchmark => ({
   name,

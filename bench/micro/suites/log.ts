@@ -3,7 +3,7 @@
 import {
   clusterId,
   diskId,
-  foundedBy,
+  initialConfiguration,
   type LogEntry,
   logIndex,
   nodeId,
@@ -16,7 +16,7 @@ import { entriesFrom } from "../sample-data";
 const ENTRIES = 6_400;
 
 const entries = entriesFrom(1, ENTRIES);
-const founders = foundedBy(
+const founders = initialConfiguration(
   [1, 2, 3].map((id) => ({ id: nodeId(id), peerAddress: `127.0.0.1:908${id}`, diskId: null })),
 );
 

@@ -10,7 +10,7 @@
 import { majority } from "../../machines/raft/context";
 import { FatalError } from "../../model/errors";
 import { HISTORY_LEVEL } from "../../model/levels";
-import type { StateMark } from "../../model/messages";
+import type { StateCheckpoint } from "../../model/messages";
 import { type LogIndex, membersOf, type NodeId } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
 import type { LogStore } from "../../store/ports";
@@ -61,7 +61,7 @@ export interface StateComparisonOptions {
 export class StateComparison implements Module {
   readonly #options: StateComparisonOptions;
   /** Oldest first. */
-  #marks: StateMark[] = [];
+  #marks: StateCheckpoint[] = [];
   #latest: Comparison | null = null;
   readonly #interval: Interval;
 
@@ -96,11 +96,11 @@ export class StateComparison implements Module {
   }
 
   /** Returns the recorded hashes and the current one, which lets an idle cluster compare too. */
-  marks(): readonly StateMark[] {
+  marks(): readonly StateCheckpoint[] {
     return [...this.#marks, this.#currentMark()];
   }
 
-  #currentMark(): StateMark {
+  #currentMark(): StateCheckpoint {
     const { appliedIndex: index, stateHash: hash } = this.#options.projection;
     return { index, hash };
   }
@@ -112,7 +112,7 @@ export class StateComparison implements Module {
   #compare(): void {
     const { host, id, levels, limits, projection, requests } = this.#options;
     if (projection.level < HISTORY_LEVEL) return;
-    const marks = new Map<NodeId, readonly StateMark[]>();
+    const marks = new Map<NodeId, readonly StateCheckpoint[]>();
     let pending = 0;
     for (const { id: peer } of membersOf(host.configuration)) {
       if (peer === id || !levels.canApply(peer, HISTORY_LEVEL)) continue;
@@ -132,7 +132,7 @@ export class StateComparison implements Module {
     }
   }
 
-  #evaluate(marks: ReadonlyMap<NodeId, readonly StateMark[]>): void {
+  #evaluate(marks: ReadonlyMap<NodeId, readonly StateCheckpoint[]>): void {
     const { host, id } = this.#options;
     const voters = host.configuration.voters.map((voter) => voter.id);
     const comparisons = compareStates(marks, voters);
@@ -179,7 +179,7 @@ const isIn = ({ groups }: Comparison, id: NodeId): boolean =>
 
 /** Groups members by hash at each index that at least two of them reported, in index order. */
 export function compareStates(
-  marks: ReadonlyMap<NodeId, readonly StateMark[]>,
+  marks: ReadonlyMap<NodeId, readonly StateCheckpoint[]>,
   voters: readonly NodeId[],
 ): readonly Comparison[] {
   const byIndex = new Map<LogIndex, Map<string, Set<NodeId>>>();

@@ -26,7 +26,7 @@ export class ClusterTime {
    * Adopts the leader's time. A follower neither advances it nor keeps the maximum, because one
    * fast clock or partitioned leader would then move the whole cluster's time forward.
    */
-  onTold(timeMs: number): void {
+  onLeaderTime(timeMs: number): void {
     this.#timeMs = timeMs;
   }
 

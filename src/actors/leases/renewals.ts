@@ -6,7 +6,7 @@ import { ANONYMOUS } from "../../model/access";
 import type { CommandResult } from "../../model/command";
 import { RequestError, shuttingDown, timedOut } from "../../model/errors";
 import type { RenewalOptions } from "../../model/lease";
-import { type LeaseId, NOBODY } from "../../model/types";
+import { type LeaseId, NO_ACCOUNT } from "../../model/types";
 import type { Clock } from "../clock";
 import type { Module } from "../module";
 import type { Deadline, Deadlines } from "../requests/deadlines";
@@ -106,7 +106,7 @@ export class Renewals implements Module {
         this.#settle(caller, callerTtls);
       }
     };
-    const account = this.#isAnonymous ? ANONYMOUS : NOBODY;
+    const account = this.#isAnonymous ? ANONYMOUS : NO_ACCOUNT;
     proposals.propose(command, { account, timeoutMs: limits.renewalTimeoutMs }, settle);
   }
 

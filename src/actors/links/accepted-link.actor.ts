@@ -14,11 +14,11 @@ import type { ByteStream } from "./stream";
 export interface AcceptedLinkHandlers {
   /** Returns this node's hello message. */
   hello(): Hello;
-  judge(hello: Hello): Refusal | null;
+  validateHello(hello: Hello): Refusal | null;
   /** Returns the expected address of the peer, for checking its certificate. */
   addressOf(hello: Hello): Address;
   /** Called when the handshake succeeds, before any message. */
-  onMet(hello: Hello): void;
+  onHandshake(hello: Hello): void;
   onMessage(from: Hello, message: Uint8Array): void;
   onClosed(reason: string, faulty: boolean): void;
 }
@@ -113,7 +113,8 @@ export class AcceptedLink implements FrameHandlers {
     if (type !== "hello") throw new MalformedError("link", `a ${type} frame before any greeting`);
     const hello = decodeHello(body);
     const { handlers, stream } = this;
-    const refusal = stream.identify(hello, handlers.addressOf(hello)) ?? handlers.judge(hello);
+    const refusal =
+      stream.identify(hello, handlers.addressOf(hello)) ?? handlers.validateHello(hello);
     if (refusal !== null) {
       this.machine.send({ type: "greeting.refused", refusal });
       return;
@@ -121,7 +122,7 @@ export class AcceptedLink implements FrameHandlers {
     this.peer = hello;
     this.stream.trust(this.environment.limits.frameBytesMax);
     this.machine.send({ type: "greeting.accepted" });
-    this.handlers.onMet(hello);
+    this.handlers.onHandshake(hello);
   }
 
   private perform(effect: AcceptanceEffect): void {

@@ -16,7 +16,7 @@ export interface DialledLinkHandlers {
   /** Returns this node's hello message. */
   hello(): Hello;
   /** Returns a refusal, or null if the peer's hello is acceptable. */
-  judge(hello: Hello): Refusal | null;
+  validateHello(hello: Hello): Refusal | null;
   onOpen(hello: Hello): void;
   /** Called once for each `onOpen`, whatever closed the link. */
   onLost(reason: string): void;
@@ -51,7 +51,7 @@ export class DialledLink implements FrameHandlers {
   }
 
   /** Skips the remaining backoff, because the peer has connected to this node. */
-  noteMet(): void {
+  skipBackoff(): void {
     this.machine.send({ type: "peer.met" });
   }
 
@@ -123,7 +123,7 @@ export class DialledLink implements FrameHandlers {
 
   private checkHello(hello: Hello): void {
     const impostor = this.stream?.identify(hello, this.peer.address) ?? null;
-    const refusal = impostor ?? this.handlers.judge(hello) ?? this.wrongTarget(hello);
+    const refusal = impostor ?? this.handlers.validateHello(hello) ?? this.wrongTarget(hello);
     if (refusal === null) this.machine.send({ type: "greeting.accepted", hello });
     else this.machine.send({ type: "greeting.refused", refusal, by: "us" });
   }

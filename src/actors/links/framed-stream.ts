@@ -51,7 +51,7 @@ export class FramedStream implements StreamHandlers {
 
   /** Returns a refusal if the TLS certificate does not match the node's id and `address`. */
   identify({ nodeId }: Hello, address: Address): Refusal | null {
-    const detail = this.stream?.whyNot?.(nodeId, address) ?? null;
+    const detail = this.stream?.checkCertificate?.(nodeId, address) ?? null;
     return detail === null ? null : { code: "impostor", detail };
   }
 

@@ -3,15 +3,15 @@ import { decodeCommand } from "../../codec/commands";
 import { decodePeerMessage, encodePeerMessage } from "../../codec/messages";
 import { isFromMember, isUntrusted, type Sender } from "../../machines/raft/context";
 import type { RaftContext } from "../../machines/raft/types";
-import type { ChangeAnswer } from "../../model/cluster-status";
+import type { MembershipResult } from "../../model/cluster-status";
 import type { CommandResult } from "../../model/command";
 import { RequestError } from "../../model/errors";
 import type {
   AppendEntries,
   Hello,
-  PeerAnswer,
   PeerMessage,
   PeerRequest,
+  PeerResponse,
   RaftMessage,
 } from "../../model/messages";
 import type { NodeId } from "../../model/types";
@@ -31,7 +31,7 @@ import type { Proposals } from "../requests/proposals";
 import type { Reads } from "../requests/reads";
 import type { QueuedRequest } from "../requests/request-queue";
 import type { RoundClock } from "../requests/round-clock";
-import type { Gate } from "./gate";
+import type { Handshake } from "./handshake";
 import type { Transport } from "./transport";
 
 export interface InboxOptions {
@@ -41,7 +41,7 @@ export interface InboxOptions {
   readonly comparison: StateComparison;
   readonly clock: Clock;
   readonly transfers: Transfers;
-  readonly gate: Gate;
+  readonly handshake: Handshake;
   readonly host: RaftHost;
   readonly lag: ReplicationLag;
   readonly log: LogStore;
@@ -65,19 +65,19 @@ export class Inbox {
 
   /** Throws `MalformedError` for an invalid message, which closes the link. */
   onMessage(from: Hello, bytes: Uint8Array): void {
-    const { clock, gate, host, requests, transport, view } = this.#options;
+    const { clock, handshake, host, requests, transport, view } = this.#options;
     const peerMessage = decodePeerMessage(bytes);
     const sender = { from: from.nodeId, incarnation: from.incarnation, diskId: from.diskId };
     // The handshake may have completed before this node learned the peer's disk binding.
-    const refusal = isFromMember(host.context, sender) ? null : gate.judgeDisk(from);
+    const refusal = isFromMember(host.context, sender) ? null : handshake.validateDisk(from);
     if (refusal !== null) {
       transport.disconnect(from.nodeId, refusal.detail);
       return;
     }
-    view.heardMs.set(from.nodeId, clock.nowMs());
+    view.lastContactMs.set(from.nodeId, clock.nowMs());
     if (peerMessage.kind === "request") this.#onRequest(from.nodeId, peerMessage);
     else if (peerMessage.kind === "raft") this.#onRaftMessage(sender, peerMessage);
-    else requests.onAnswer(from.nodeId, peerMessage.id, peerMessage.answer);
+    else requests.onResponse(from.nodeId, peerMessage.id, peerMessage.answer);
   }
 
   /** Reports a change in the free-space flag that peers include in every Raft message. */
@@ -95,17 +95,17 @@ export class Inbox {
     const message = log.isFull ? withoutEntries(arrived) : arrived;
     const before = host.context;
     host.step({ ...sender, type: "received", message });
-    if (message.type !== "AppendEntries" || host.standing.leaderId !== sender.from) return;
+    if (message.type !== "AppendEntries" || host.roleStatus.leaderId !== sender.from) return;
     // Update the time on every message, so that this node can continue from it if it becomes
     // leader.
     if (message.term === host.context.currentTerm) {
-      time.onTold(message.timeMs ?? 0);
+      time.onLeaderTime(message.timeMs ?? 0);
       lag.onLeaderCommit(message.leaderCommit);
     }
     if (message.confirmedAgeMs === null || !isFirstOfRound(before, message)) return;
     // The machine may have ignored the message, such as one from before the leader's restart.
     if (host.context.leaderRound !== message.round) return;
-    rounds.onTold(message.confirmedAgeMs, message.leaderCommit, applier.appliedIndex);
+    rounds.onLeaderConfirmation(message.confirmedAgeMs, message.leaderCommit, applier.appliedIndex);
   }
 
   #onRequest(
@@ -113,9 +113,9 @@ export class Inbox {
     { id, request, timeoutMs }: { id: number; request: PeerRequest; timeoutMs: number },
   ): void {
     const { changes, comparison, proposals, reads, transfers, view } = this.#options;
-    const answer = (response: PeerAnswer) => this.#respond(from, id, response);
+    const answer = (response: PeerResponse) => this.#respond(from, id, response);
     const forwarded = <Result>(
-      toAnswer: (result: Result) => PeerAnswer,
+      toAnswer: (result: Result) => PeerResponse,
     ): QueuedRequest<Result> => ({
       origin: "peer",
       timeoutMs,
@@ -146,7 +146,7 @@ export class Inbox {
         answer({ type: "stateMarks", marks: comparison.marks() });
         break;
       case "changeMembers": {
-        const caller = forwarded<ChangeAnswer>((done) => ({ type: "membersChanged", ...done }));
+        const caller = forwarded<MembershipResult>((done) => ({ type: "membersChanged", ...done }));
         changes.submit({ ...caller, change: request.change, account: request.account });
         break;
       }
@@ -158,7 +158,7 @@ export class Inbox {
     }
   }
 
-  #respond(to: NodeId, id: number, answer: PeerAnswer): void {
+  #respond(to: NodeId, id: number, answer: PeerResponse): void {
     this.#options.transport.send(to, encodePeerMessage({ kind: "answer", id, answer }));
   }
 }
@@ -176,7 +176,7 @@ const isFirstOfRound = (
   { round, term }: AppendEntries,
 ) => term > currentTerm || (term === currentTerm && round > leaderRound);
 
-const failed = (error: RequestError): PeerAnswer => ({
+const failed = (error: RequestError): PeerResponse => ({
   type: "failed",
   code: error.code,
   facts: error.facts,

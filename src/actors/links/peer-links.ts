@@ -117,7 +117,7 @@ export class PeerLinks implements Transport {
   private dial(peer: Peer, handlers: TransportHandlers): void {
     const link: DialledLink = new DialledLink(peer, this.environment, {
       hello: () => handlers.hello(),
-      judge: (hello) => this.validateHello(hello, handlers),
+      validateHello: (hello) => this.validateHello(hello, handlers),
       onOpen: (hello) => this.onHandshake(hello, handlers),
       onLost: (reason) =>
         handlers.onLost(peer.id, this.closing.has(link) ? this.closeReason(peer) : reason),
@@ -146,11 +146,11 @@ export class PeerLinks implements Transport {
     }
     const link: AcceptedLink = new AcceptedLink(stream, this.environment, {
       hello: () => handlers.hello(),
-      judge: (hello) => this.validateHello(hello, handlers),
+      validateHello: (hello) => this.validateHello(hello, handlers),
       // A new member may not know every peer yet, so it falls back to the address in the hello.
       addressOf: ({ apiAddress, configuredAddress, nodeId, peerAddress }) =>
         this.dialled.get(nodeId)?.peer.address ?? configuredAddress ?? peerAddress ?? apiAddress,
-      onMet: (hello) => this.registerInbound(link, hello, handlers),
+      onHandshake: (hello) => this.registerInbound(link, hello, handlers),
       onMessage: (from, message) => handlers.onMessage(from, message),
       onClosed: (reason, faulty) => {
         this.unregisterInbound(link, handlers);
@@ -167,10 +167,10 @@ export class PeerLinks implements Transport {
     this.inbound.set(hello.nodeId, link);
     if (older) {
       older.replace();
-      handlers.onUnheard?.(hello.nodeId);
+      handlers.onInboundClosed?.(hello.nodeId);
     }
     this.onHandshake(hello, handlers);
-    this.dialled.get(hello.nodeId)?.noteMet();
+    this.dialled.get(hello.nodeId)?.skipBackoff();
   }
 
   private unregisterInbound(link: AcceptedLink, handlers: TransportHandlers): void {
@@ -178,7 +178,7 @@ export class PeerLinks implements Transport {
     for (const [peer, inbound] of this.inbound) {
       if (inbound !== link) continue;
       this.inbound.delete(peer);
-      handlers.onUnheard?.(peer);
+      handlers.onInboundClosed?.(peer);
     }
     this.settleStop();
   }
@@ -188,7 +188,7 @@ export class PeerLinks implements Transport {
    * the same incarnation, because it lacks the votes and acknowledgements of the known process.
    */
   private validateHello(hello: Hello, handlers: TransportHandlers): Refusal | null {
-    const refusal = handlers.judge(hello);
+    const refusal = handlers.validateHello(hello);
     if (refusal !== null) return refusal;
     const known = this.hellos.get(hello.nodeId);
     const { incarnation, nodeId } = hello;
@@ -204,7 +204,7 @@ export class PeerLinks implements Transport {
 
   private onHandshake(hello: Hello, handlers: TransportHandlers): void {
     this.hellos.set(hello.nodeId, hello);
-    handlers.onMet(hello);
+    handlers.onHandshake(hello);
   }
 
   private settleStop(): void {

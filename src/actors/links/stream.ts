@@ -22,7 +22,7 @@ export interface ByteStream {
    * Checks that the remote certificate is valid for `node` at `address`. Returns the reason for a
    * mismatch, or null. Not implemented by networks without TLS.
    */
-  whyNot?(node: NodeId, address: Address): string | null;
+  checkCertificate?(node: NodeId, address: Address): string | null;
 }
 
 /** Stream callbacks. None is called after the stream has closed or was terminated. */

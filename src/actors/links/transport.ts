@@ -35,13 +35,13 @@ export interface TransportHandlers {
   /** Returns this node's hello message for a new connection. */
   hello(): Hello;
   /** Returns null to accept a hello, or a refusal that is sent to the peer before closing. */
-  judge(hello: Hello): Refusal | null;
+  validateHello(hello: Hello): Refusal | null;
   /** A handshake succeeded on an inbound or outbound link. */
-  onMet(hello: Hello): void;
+  onHandshake(hello: Hello): void;
   /** The outbound link closed. `reason` is human-readable. */
   onLost(peer: NodeId, reason: string): void;
   /** The inbound link closed or was replaced, so messages from the peer may have been lost. */
-  onUnheard?(peer: NodeId): void;
+  onInboundClosed?(peer: NodeId): void;
   /** A peer refused this node. */
   onRefused(peer: NodeId, refusal: Refusal): void;
   /** Delivers one encoded message (`codec/messages`) from a peer that completed the handshake. */

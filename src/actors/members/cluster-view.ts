@@ -2,7 +2,7 @@
 
 import { majority } from "../../machines/raft/context";
 import type { ClusterStatus, Members, NodeStatus } from "../../model/cluster-status";
-import type { Hello, NodeReport, PeerAnswer } from "../../model/messages";
+import type { Hello, NodeReport, PeerResponse } from "../../model/messages";
 import type { Address, ClusterId, Member, NodeId } from "../../model/types";
 import { logIndex, membersOf } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
@@ -39,14 +39,14 @@ export interface ClusterViewOptions {
   readonly requests: PeerRequests;
   readonly transport: Pick<Transport, "links">;
   readonly projection: Pick<KvProjection, "appliedIndex" | "clusterId" | "level">;
-  readonly host: Pick<RaftHost, "configuration" | "context" | "role" | "standing">;
+  readonly host: Pick<RaftHost, "configuration" | "context" | "role" | "roleStatus">;
   readonly levels: Pick<Levels, "heldBackBy">;
 }
 
 export class ClusterView implements Module {
   readonly #options: ClusterViewOptions;
   /** Monotonic time of the last message from each peer. */
-  readonly heardMs = new Map<NodeId, number>();
+  readonly lastContactMs = new Map<NodeId, number>();
   readonly #contacts = new Map<NodeId, Contact>();
   /** When this node started to campaign or lead. Null while it follows a leader. */
   #expectingRepliesSinceMs: number | null = null;
@@ -89,7 +89,7 @@ export class ClusterView implements Module {
       judgesOperators,
       sessionKey,
     });
-    this.heardMs.set(hello.nodeId, this.#options.clock.nowMs());
+    this.lastContactMs.set(hello.nodeId, this.#options.clock.nowMs());
   }
 
   /** Returns the session key from each member's most recent handshake. */
@@ -100,7 +100,7 @@ export class ClusterView implements Module {
   }
 
   /** Whether the peer advertised that it authorizes membership changes and transfers. */
-  judgesOperators(id: NodeId): boolean {
+  authorizesOperators(id: NodeId): boolean {
     return this.#contacts.get(id)?.judgesOperators ?? false;
   }
 
@@ -112,7 +112,7 @@ export class ClusterView implements Module {
   }
 
   /** How long this node has been campaigning or leading. Null while it follows a leader. */
-  get askingMs(): number | null {
+  get expectingRepliesMs(): number | null {
     return this.msSince(this.#expectingRepliesSinceMs);
   }
 
@@ -181,7 +181,7 @@ export class ClusterView implements Module {
     return {
       clusterId: this.clusterId,
       term: host.context.currentTerm,
-      leaderId: host.standing.leaderId,
+      leaderId: host.roleStatus.leaderId,
       quorum: this.quorum(),
       level: projection.level,
       levelHeldBackBy: levels.heldBackBy(),
@@ -249,7 +249,7 @@ export class ClusterView implements Module {
     const timer = clock.setTimeout(() => {
       if (!this.#wasAliveAfter(peer, requestedMs)) done();
     }, limits.reportTimeoutMs);
-    const end = (answer: PeerAnswer | null) => {
+    const end = (answer: PeerResponse | null) => {
       clock.clearTimeout(timer);
       if (answer?.type === "report") this.#contact(peer).report = answer.report;
       done();
@@ -261,7 +261,7 @@ export class ClusterView implements Module {
 
   #wasAliveAfter(peer: NodeId, atMs: number): boolean {
     const link = this.#options.transport.links().find((candidate) => candidate.peer === peer);
-    return Math.max(this.heardMs.get(peer) ?? atMs, link?.aliveMs ?? atMs) > atMs;
+    return Math.max(this.lastContactMs.get(peer) ?? atMs, link?.aliveMs ?? atMs) > atMs;
   }
 
   #nodeStatus({ id, peerAddress }: Pick<Member, "id" | "peerAddress">, voter: boolean): NodeStatus {
@@ -289,7 +289,7 @@ export class ClusterView implements Module {
 
   /** Returns the time since the last message from `peer`, or null if there was none. */
   silenceMs(peer: NodeId): number | null {
-    return this.msSince(this.heardMs.get(peer) ?? null);
+    return this.msSince(this.lastContactMs.get(peer) ?? null);
   }
 
   #contact(peer: NodeId): Contact {

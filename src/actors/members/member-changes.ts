@@ -1,7 +1,7 @@
 /** Queues membership changes until they are committed or refused. */
 
 import type { ChangeRefusal } from "../../machines/raft/types";
-import type { ChangeAnswer } from "../../model/cluster-status";
+import type { MembershipResult } from "../../model/cluster-status";
 import {
   membershipConflict,
   notFound,
@@ -9,7 +9,7 @@ import {
   type RequestError,
   timedOut,
 } from "../../model/errors";
-import type { OperatorRequest, PeerAnswer, PeerRequest } from "../../model/messages";
+import type { OperatorRequest, PeerRequest, PeerResponse } from "../../model/messages";
 import type { LogIndex, MembershipChange, NodeId } from "../../model/types";
 import type { RaftHost } from "../raft-host";
 import { LeaderRequests } from "../requests/leader-requests";
@@ -23,7 +23,7 @@ export const defaultMemberChangeLimits = {
 };
 export type MemberChangeLimits = Readonly<typeof defaultMemberChangeLimits>;
 
-export interface ChangeRequest extends QueuedRequest<ChangeAnswer>, OperatorRequest {
+export interface ChangeRequest extends QueuedRequest<MembershipResult>, OperatorRequest {
   readonly change: MembershipChange;
 }
 
@@ -43,7 +43,7 @@ const ACCOUNTS_UNKNOWN: ChangeRefusal = {
   detail: "the leader has not applied the earlier entries of its log yet",
 };
 
-export class MemberChanges extends LeaderRequests<ChangeRequest, ChangeAnswer> {
+export class MemberChanges extends LeaderRequests<ChangeRequest, MembershipResult> {
   readonly #options: MemberChangesOptions;
   readonly #offered = new Map<number, Pending<ChangeRequest>>();
   /** Changes in this leader's log, by index. */
@@ -92,7 +92,7 @@ export class MemberChanges extends LeaderRequests<ChangeRequest, ChangeAnswer> {
     const { operators } = this.#options;
     return { type: "changeMembers", change, account: operators.accountFor(leader, account) };
   }
-  protected fromPeer(answer: PeerAnswer): ChangeAnswer | undefined {
+  protected fromPeer(answer: PeerResponse): MembershipResult | undefined {
     if (answer.type !== "membersChanged") return undefined;
     return { index: answer.index, isPending: answer.isPending };
   }
@@ -103,7 +103,7 @@ export class MemberChanges extends LeaderRequests<ChangeRequest, ChangeAnswer> {
 
   protected runHere(): void {
     for (const pending of this.takeAll()) {
-      const permission = this.#options.operators.judge(pending.request.account);
+      const permission = this.#options.operators.authorize(pending.request.account);
       if (permission === "allowed") this.#offer(pending);
       else if (permission === "not yet") this.#decline(pending, ACCOUNTS_UNKNOWN);
       else this.settle(pending, permission);

@@ -116,7 +116,7 @@ export class Membership implements Module {
   }
 
   /** Stops reconnecting to a non-member once its inbound link has closed. */
-  onUnheard(peer: NodeId): void {
+  onInboundClosed(peer: NodeId): void {
     if (isMember(this.#options.host.context, peer)) return;
     this.#announced.delete(peer);
     this.#selfConfigured.delete(peer);
@@ -148,7 +148,7 @@ export class Membership implements Module {
   /**
    * Calls back with true once `id` is a voter or a bound permanent learner, or false on timeout.
    */
-  whenSettled(id: NodeId, timeoutMs: number, settle: (hasJoined: boolean) => void): void {
+  whenJoined(id: NodeId, timeoutMs: number, settle: (hasJoined: boolean) => void): void {
     const { clock, deadlines } = this.#options;
     const hasJoined = this.#hasJoined(id);
     if (hasJoined || this.#isStopped) {

@@ -14,12 +14,12 @@ import type { Proposals } from "../requests/proposals";
 import type { ClusterView } from "./cluster-view";
 
 /** "not yet" means that the log may contain account changes that are not applied yet. */
-export type Verdict = "allowed" | "not yet" | RequestError;
+export type OperatorPermission = "allowed" | "not yet" | RequestError;
 
 interface Parts {
   readonly host: Pick<RaftHost, "context">;
   readonly proposals: Pick<Proposals, "isChangingAccess">;
-  readonly view: Pick<ClusterView, "judgesOperators">;
+  readonly view: Pick<ClusterView, "authorizesOperators">;
 }
 
 export class OperatorRights {
@@ -29,7 +29,7 @@ export class OperatorRights {
   ) {}
 
   /** Must run in the same event loop turn as the operation. Internal requests have no `account`. */
-  judge(account: AccountId | undefined): Verdict {
+  authorize(account: AccountId | undefined): OperatorPermission {
     if (account === undefined) return "allowed";
     const { access, appliedIndex } = this.projection;
     const { currentTerm, log } = this.parts.host.context;
@@ -45,6 +45,6 @@ export class OperatorRights {
    * Returns the account to forward to `leader`. It is omitted for versions that cannot decode it.
    */
   accountFor(leader: NodeId, account: AccountId | undefined): AccountId | undefined {
-    return this.parts.view.judgesOperators(leader) ? account : undefined;
+    return this.parts.view.authorizesOperators(leader) ? account : undefined;
   }
 }

@@ -9,7 +9,7 @@ import { duration } from "../status/phrases";
 import type { ClusterView } from "./cluster-view";
 
 /** The reachability of another member from this node. */
-export interface Reach {
+export interface PeerReachability {
   readonly id: NodeId;
   readonly voter: boolean;
   /**
@@ -30,7 +30,7 @@ export interface Reach {
 }
 
 /** Returns the reachability of every other member. */
-export function reachOf(host: RaftHost, view: ClusterView): readonly Reach[] {
+export function getReachability(host: RaftHost, view: ClusterView): readonly PeerReachability[] {
   const { context } = host;
   const links = view.links();
   return peersOf(context).map((id) => {
@@ -38,11 +38,11 @@ export function reachOf(host: RaftHost, view: ClusterView): readonly Reach[] {
     const isOpen = link?.state === "open";
     const sinceAliveMs = view.msSince(link?.aliveMs ?? null);
     // A peer can reply to pings and still ignore Raft messages.
-    const linkMs = isOpen ? (view.askingMs ?? sinceAliveMs) : sinceAliveMs;
+    const linkMs = isOpen ? (view.expectingRepliesMs ?? sinceAliveMs) : sinceAliveMs;
     return {
       id,
       voter: isVoter(context, id),
-      healthy: view.isHealthy(id) || (isOpen && view.isRecent(view.askingMs ?? 0)),
+      healthy: view.isHealthy(id) || (isOpen && view.isRecent(view.expectingRepliesMs ?? 0)),
       silenceMs: minOrNull(view.silenceMs(id), linkMs),
       hasRoom: !context.fullDisks.has(id),
       link,
@@ -55,7 +55,7 @@ const minOrNull = (a: number | null, b: number | null): number | null =>
 
 /** Returns the number of voters, the quorum size, and the reachable voters including this node. */
 export function quorumAmong(
-  peers: readonly Reach[],
+  peers: readonly PeerReachability[],
   context: RaftContext,
 ): ClusterStatus["quorum"] {
   const voters = configurationOf(context).voters.length;
@@ -66,7 +66,7 @@ export function quorumAmong(
 
 /** Example: "2 voters needed, 1 reachable; node 2 unreachable for 14 s: connection refused". */
 export function missingQuorumSentence(
-  peers: readonly Reach[],
+  peers: readonly PeerReachability[],
   { needed, reachable }: Pick<ClusterStatus["quorum"], "needed" | "reachable">,
   uptimeMs: number,
 ): string {
@@ -80,7 +80,10 @@ const isUnresponsive = (reason: string | null): boolean =>
   reason !== null && /^(silent for|no greeting within)/.test(reason);
 
 /** Example: "node 2 unreachable for 14 s: connection refused". */
-export function unreachableSentence({ id, link, silenceMs }: Reach, uptimeMs: number): string {
+export function unreachableSentence(
+  { id, link, silenceMs }: PeerReachability,
+  uptimeMs: number,
+): string {
   const isOpen = link?.state === "open";
   if (!isOpen && link?.isHeard)
     return `node ${id} reaches this node, but this node cannot reach it: ${explainSilence(link)}`;

@@ -1,6 +1,6 @@
 /** Queues leadership transfers that an operator requested. */
 import { membershipConflict, notFound, type RequestError, timedOut } from "../../model/errors";
-import type { OperatorRequest, PeerAnswer, PeerRequest } from "../../model/messages";
+import type { OperatorRequest, PeerRequest, PeerResponse } from "../../model/messages";
 import type { NodeId } from "../../model/types";
 import { membersOf } from "../../model/types";
 import type { RaftHost, RoleStatus } from "../raft-host";
@@ -54,7 +54,7 @@ export class Transfers extends LeaderRequests<TransferRequest, NodeId> {
   protected toPeer({ account, to }: TransferRequest, leader: NodeId): PeerRequest {
     return { type: "transfer", to, account: this.#options.operators.accountFor(leader, account) };
   }
-  protected fromPeer(answer: PeerAnswer): NodeId | undefined {
+  protected fromPeer(answer: PeerResponse): NodeId | undefined {
     return answer.type === "transferred" ? answer.leaderId : undefined;
   }
   /** A retry is safe, because the current leader handles it. */
@@ -64,7 +64,7 @@ export class Transfers extends LeaderRequests<TransferRequest, NodeId> {
 
   protected runHere(): void {
     for (const pending of this.takeAll()) {
-      const permission = this.#options.operators.judge(pending.request.account);
+      const permission = this.#options.operators.authorize(pending.request.account);
       if (permission === "allowed") this.#begin(pending);
       else if (permission === "not yet") this.tryAgain(pending);
       else this.settle(pending, permission);

@@ -1,6 +1,6 @@
 /** Base class for queues that forward each request to the leader individually. */
 import { outcomeUnknown, RequestError } from "../../model/errors";
-import type { PeerAnswer, PeerRequest } from "../../model/messages";
+import type { PeerRequest, PeerResponse } from "../../model/messages";
 import type { NodeId } from "../../model/types";
 import { type Pending, type QueuedRequest, RequestQueue } from "./request-queue";
 
@@ -11,7 +11,7 @@ export abstract class LeaderRequests<
   /** Builds the peer request to send to the leader. */
   protected abstract toPeer(request: Request, leader: NodeId): PeerRequest;
   /** Extracts the result from the leader's response. */
-  protected abstract fromPeer(response: PeerAnswer): Result | undefined;
+  protected abstract fromPeer(response: PeerResponse): Result | undefined;
   /** Whether the request is idempotent, and therefore safe to retry on another leader. */
   protected abstract isRepeatable(request: Request): boolean;
 
@@ -19,7 +19,7 @@ export abstract class LeaderRequests<
     const { clock, requests } = this.parts;
     for (const pending of this.waiting) {
       const timeoutMs = Math.max(1, pending.dueMs - clock.nowMs());
-      const end = (response: PeerAnswer | null) => this.#onResponse(pending, response);
+      const end = (response: PeerResponse | null) => this.#onResponse(pending, response);
       const request = this.toPeer(pending.request, leader);
       if (!requests.send(leader, request, { timeoutMs, end })) break;
       this.waiting.delete(pending);
@@ -32,7 +32,7 @@ export abstract class LeaderRequests<
     this.retryLater();
   }
 
-  #onResponse(pending: Pending<Request>, response: PeerAnswer | null): void {
+  #onResponse(pending: Pending<Request>, response: PeerResponse | null): void {
     if (response === null) this.#onNoResponse(pending);
     else if (response.type === "failed") this.#onFailed(pending, response);
     else {
@@ -48,7 +48,7 @@ export abstract class LeaderRequests<
     else this.settle(pending, outcomeUnknown("the leader was lost before it responded"));
   }
 
-  #onFailed(pending: Pending<Request>, failure: Extract<PeerAnswer, { type: "failed" }>): void {
+  #onFailed(pending: Pending<Request>, failure: Extract<PeerResponse, { type: "failed" }>): void {
     const { code, facts } = failure;
     const isForAnotherLeader = code === "no_leader" || code === "shutting_down";
     // A retry can be refused because the first attempt is still in progress.

@@ -1,6 +1,6 @@
 /** Sends requests to other nodes and matches their responses. */
 import { encodePeerMessage } from "../../codec/messages";
-import type { PeerAnswer, PeerRequest } from "../../model/messages";
+import type { PeerRequest, PeerResponse } from "../../model/messages";
 import type { NodeId, StartId } from "../../model/types";
 import type { Clock } from "../clock";
 import type { Transport } from "../links/transport";
@@ -17,14 +17,14 @@ export const defaultPeerRequestLimits = {
 export type PeerRequestLimits = Readonly<typeof defaultPeerRequestLimits>;
 
 /** Called once with the response, or with null if the request was sent but got no response. */
-export type OnAnswer = (answer: PeerAnswer | null) => void;
+export type OnPeerResponse = (answer: PeerResponse | null) => void;
 
 interface Pending {
   readonly to: NodeId;
   /** Whether only the leader can handle the request. */
   readonly isForLeader: boolean;
   readonly deadline: Deadline;
-  readonly end: OnAnswer;
+  readonly end: OnPeerResponse;
 }
 
 export interface PeerRequestsParts {
@@ -62,7 +62,7 @@ export class PeerRequests implements Module {
   send(
     to: NodeId,
     request: PeerRequest,
-    options: { readonly timeoutMs: number; readonly end: OnAnswer },
+    options: { readonly timeoutMs: number; readonly end: OnPeerResponse },
   ): boolean {
     if (this.#isStopped) return false;
     const { timeoutMs, end } = options;
@@ -77,7 +77,7 @@ export class PeerRequests implements Module {
     return true;
   }
 
-  onAnswer(from: NodeId, id: number, answer: PeerAnswer): void {
+  onResponse(from: NodeId, id: number, answer: PeerResponse): void {
     if (this.#pending.get(id)?.to === from) this.#finish(id, answer);
   }
 
@@ -109,7 +109,7 @@ export class PeerRequests implements Module {
     for (const id of this.#pending.keys()) this.#finish(id, null);
   }
 
-  #finish(id: number, answer: PeerAnswer | null): void {
+  #finish(id: number, answer: PeerResponse | null): void {
     const pending = this.#pending.get(id);
     if (!pending) return;
     this.#pending.delete(id);

@@ -1,17 +1,17 @@
 /** The write queue. It holds each command until it is committed and its result is available. */
-import { decodeCommand, encodeCommand, encodeCommandOf } from "../../codec/commands";
+import { decodeCommand, encodeCommand, encodeCommandWithAccount } from "../../codec/commands";
 import { ANONYMOUS } from "../../model/access";
 import type { Command, CommandResult } from "../../model/command";
 import { noLeader, outcomeUnknown, RequestError, timedOut } from "../../model/errors";
 import { HISTORY_LEVEL } from "../../model/levels";
 import { WRITES_IN_FLIGHT_MAX } from "../../model/limits";
-import type { PeerAnswer, PeerRequest } from "../../model/messages";
+import type { PeerRequest, PeerResponse } from "../../model/messages";
 import type { RequestContext } from "../../model/request";
 import { commandRulesOf } from "../../model/request-kinds";
 import type { LogIndex, Term } from "../../model/types";
-import { indexPlus, NOBODY } from "../../model/types";
+import { indexPlus, NO_ACCOUNT } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
-import type { DiskKeeper } from "../health/disk-keeper";
+import type { DiskMonitor } from "../health/disk-monitor";
 import type { Levels } from "../levels";
 import type { RaftHost } from "../raft-host";
 import { Admission } from "./admission";
@@ -38,7 +38,7 @@ export interface ProposalsOptions extends QueueParts {
   readonly host: Pick<RaftHost, "context" | "step">;
   readonly projection: Pick<KvProjection, "level">;
   readonly levels: Pick<Levels, "prepareForWrites">;
-  readonly diskKeeper: Pick<DiskKeeper, "refuse">;
+  readonly diskKeeper: Pick<DiskMonitor, "refuse">;
 }
 
 /** An earlier attempt may have been applied before the permission was revoked. */
@@ -96,7 +96,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
     const isRepeatable = commandRulesOf(command).isRetryable(command);
     // At level 0 there are no accounts, and members may not read an account's number.
     const isUnsigned = account === ANONYMOUS && this.#options.projection.level < HISTORY_LEVEL;
-    const bytes = encodeCommandOf(isUnsigned ? NOBODY : account, command);
+    const bytes = encodeCommandWithAccount(isUnsigned ? NO_ACCOUNT : account, command);
     this.submit({ command: bytes, isRepeatable, origin: "client", timeoutMs, settle });
   }
 
@@ -164,7 +164,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   protected toPeer({ command }: Proposal): PeerRequest {
     return { type: "propose", command };
   }
-  protected fromPeer(answer: PeerAnswer): CommandResult | undefined {
+  protected fromPeer(answer: PeerResponse): CommandResult | undefined {
     return answer.type === "proposed" ? answer.result : undefined;
   }
   protected isRepeatable({ isRepeatable }: Proposal): boolean {

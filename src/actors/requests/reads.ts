@@ -4,7 +4,7 @@
  * are served locally once this node has applied that index.
  */
 import { type RequestError, timedOut } from "../../model/errors";
-import type { PeerAnswer } from "../../model/messages";
+import type { PeerResponse } from "../../model/messages";
 import type { LogIndex, NodeId } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
 import type { RaftHost } from "../raft-host";
@@ -143,7 +143,7 @@ export class Reads extends RequestQueue<ReadRequest, LogIndex> {
     const read = this.#lastRead + 1;
     const { clock } = this.parts;
     const sentMs = clock.nowMs();
-    const end = (response: PeerAnswer | null) => {
+    const end = (response: PeerResponse | null) => {
       this.#lastWait = { leader, ms: clock.nowMs() - sentMs };
       if (response?.type === "readIndex") this.onConfirmed(read, response.index);
       else this.onDeclined(read);

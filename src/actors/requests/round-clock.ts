@@ -56,7 +56,7 @@ export class RoundClock {
   }
 
   /** Records the age of the leader's last confirmed round, which is null before its first one. */
-  onTold(ageMs: number | null, commitIndex: LogIndex, appliedIndex: LogIndex): void {
+  onLeaderConfirmation(ageMs: number | null, commitIndex: LogIndex, appliedIndex: LogIndex): void {
     if (ageMs === null) return;
     this.#record({ atMs: this.#clock.nowMs() - ageMs, commitIndex }, appliedIndex);
   }

@@ -26,7 +26,7 @@ import type { Logger } from "../logger";
 import { hostMachine, type MachineHost } from "../machine-host";
 import type { MachineWatch } from "../machine-watch";
 import type { Module } from "../module";
-import { BREATH_MS, SLICES_PER_TURN_MAX, TURN_MS_MAX, WritingPace } from "./writing-pace";
+import { SLICE_PAUSE_MS, SLICES_PER_TURN_MAX, TURN_MS_MAX, WritingPace } from "./writing-pace";
 
 export const defaultSnapshotLimits = {
   /**
@@ -75,7 +75,7 @@ export interface SnapshotterOptions {
 }
 
 /** The newest snapshot, or an error. */
-export type SnapshotEnd = SnapshotInfo | RequestError;
+export type SnapshotRequestResult = SnapshotInfo | RequestError;
 
 /** Assumed size of a log entry. */
 const USUAL_ENTRY_BYTES = 1024;
@@ -111,9 +111,9 @@ export class Snapshotter implements Module {
   #isStopped = false;
   /** Whether a report of applied entries is already scheduled. */
   #isReportDue = false;
-  #waiters: ((result: SnapshotEnd) => void)[] = [];
+  #waiters: ((result: SnapshotRequestResult) => void)[] = [];
   /** Requests that arrived during a write. They need a later snapshot that includes their data. */
-  #nextWaiters: ((result: SnapshotEnd) => void)[] = [];
+  #nextWaiters: ((result: SnapshotRequestResult) => void)[] = [];
 
   constructor(options: SnapshotterOptions) {
     this.#options = options;
@@ -194,7 +194,7 @@ export class Snapshotter implements Module {
   }
 
   /** Requests a snapshot and calls `settle` once with the result. */
-  request(settle: (result: SnapshotEnd) => void): void {
+  request(settle: (result: SnapshotRequestResult) => void): void {
     if (this.#writing) {
       this.#nextWaiters.push(settle);
       return;
@@ -253,7 +253,7 @@ export class Snapshotter implements Module {
     const writing = this.#writing;
     const write = () => writing === this.#writing && this.#writeSlices();
     if (writing?.pace.isBehind) clock.defer(write);
-    else clock.setTimeout(write, BREATH_MS);
+    else clock.setTimeout(write, SLICE_PAUSE_MS);
   }
 
   #writeSlices(): void {
@@ -290,7 +290,7 @@ export class Snapshotter implements Module {
     if (writing !== this.#writing) return;
     const { clock, log } = this.#options;
     if (writing.lastIndex <= log.durableIndex) this.#machine?.send({ type: "snapshot.synced" });
-    else clock.setTimeout(() => this.#awaitLog(writing), BREATH_MS);
+    else clock.setTimeout(() => this.#awaitLog(writing), SLICE_PAUSE_MS);
   }
 
   #publish(): void {
@@ -321,7 +321,7 @@ export class Snapshotter implements Module {
     if (this.#waiters.length > 0) this.#requestNow();
   }
 
-  #toResult(outcome: CompactionOutcome): SnapshotEnd {
+  #toResult(outcome: CompactionOutcome): SnapshotRequestResult {
     if (outcome === "noRoom") return outOfSpace("this node lacks the disk space for a snapshot");
     const [newest] = this.#options.snapshots.published;
     return newest ?? noLeader("there are no committed entries to snapshot yet");

@@ -13,7 +13,7 @@ export const SLICES_PER_TURN_MAX = 64;
  */
 export const TURN_MS_MAX = 50;
 /** Minimum pause between slices, in which other work can run. */
-export const BREATH_MS = 1;
+export const SLICE_PAUSE_MS = 1;
 
 export interface WritingPaceOptions {
   readonly log: Pick<LogStore, "bytesWritten">;

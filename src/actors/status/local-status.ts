@@ -1,9 +1,9 @@
 /** The node's local status. Every call is synchronous, and none reveals keys or values. */
-import type { Holdings, NodeVitals } from "../../model/cluster-status";
+import type { NodeSummary, StorageUsage } from "../../model/cluster-status";
 import { HISTORY_LEVEL } from "../../model/levels";
 import type { Metric } from "../../model/metric";
 import { type Address, membersOf } from "../../model/types";
-import { quorumAmong, reachOf } from "../members/peer-reach";
+import { getReachability, quorumAmong } from "../members/peer-reach";
 import type { NodeSettings } from "../node-options";
 import type { NodeParts } from "../node-parts";
 import { describeNoLeader } from "./no-leader";
@@ -45,9 +45,9 @@ export class LocalStatus {
   }
 
   /** Whether a leader is known that checks the rights of operators. Earlier versions do not. */
-  get leaderJudgesOperators(): boolean {
+  get leaderAuthorizesOperators(): boolean {
     const { id, leaderId } = this.vitals();
-    return leaderId === id || (leaderId !== null && this.#parts.view.judgesOperators(leaderId));
+    return leaderId === id || (leaderId !== null && this.#parts.view.authorizesOperators(leaderId));
   }
 
   /** A timeout for an internal read, which can take three round trips: `msMin` or more. */
@@ -55,26 +55,26 @@ export class LocalStatus {
     return Math.max(msMin, 3 * this.electionTimeoutMs);
   }
 
-  vitals(): NodeVitals {
+  vitals(): NodeSummary {
     const { identity, projection } = this.#options;
     const { host, view } = this.#parts;
-    const { leaderId, term } = host.standing;
+    const { leaderId, term } = host.roleStatus;
     const { revision } = projection;
     return { id: identity.nodeId, clusterId: view.clusterId, leaderId, term, revision };
   }
 
-  holdings(): Holdings {
+  holdings(): StorageUsage {
     const { log, projection } = this.#options;
     const { byteLength: liveBytes, historyBytes } = projection;
     return { liveBytes, historyBytes, hasDiskRoom: log.hasRoom };
   }
 
   /** Returns why the node is not ready, or null if it is. A short election does not count. */
-  unreadiness(): string | null {
+  notReadyReason(): string | null {
     const { host, lag, view } = this.#parts;
     const { appliedIndex, isRestoring } = this.#options.projection;
     if (this.stopping) return "this node is shutting down";
-    if (host.standing.leaderId === null && !(lag.isCaughtUp && lag.hasRecentLeader)) {
+    if (host.roleStatus.leaderId === null && !(lag.isCaughtUp && lag.hasRecentLeader)) {
       return noLeaderSentence(describeNoLeader(host, view));
     }
     if (isRestoring) return "this node has not finished its restore yet";
@@ -97,7 +97,7 @@ export class LocalStatus {
       comparison: comparison.latest,
       writesUnderWay: proposals.underWay,
       writesWaiting: proposals.admission.waiting,
-      quorum: quorumAmong(reachOf(host, view), host.context),
+      quorum: quorumAmong(getReachability(host, view), host.context),
       leaderChanges: view.leaderChanges,
     });
   }

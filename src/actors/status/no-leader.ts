@@ -3,10 +3,10 @@ import { mayVote, takesPart } from "../../machines/raft/context";
 import type { RaftContext } from "../../machines/raft/types";
 import type { ClusterView } from "../members/cluster-view";
 import {
+  getReachability,
   missingQuorumSentence,
+  type PeerReachability,
   quorumAmong,
-  type Reach,
-  reachOf,
   unreachableSentence,
 } from "../members/peer-reach";
 import type { RaftHost } from "../raft-host";
@@ -15,7 +15,7 @@ export interface LeaderlessNode {
   readonly context: RaftContext;
   /** The outermost state of the Raft chart. */
   readonly state: string;
-  readonly peers: readonly Reach[];
+  readonly peers: readonly PeerReachability[];
   readonly uptimeMs: number;
 }
 
@@ -48,7 +48,7 @@ export function explainNoLeader(node: LeaderlessNode): string {
 
 /** Explains why the running node knows no leader. */
 export function describeNoLeader(host: RaftHost, view: ClusterView): string {
-  const { context, standing } = host;
-  const peers = reachOf(host, view);
-  return explainNoLeader({ context, state: standing.state, peers, uptimeMs: view.uptimeMs });
+  const { context, roleStatus } = host;
+  const peers = getReachability(host, view);
+  return explainNoLeader({ context, state: roleStatus.state, peers, uptimeMs: view.uptimeMs });
 }

@@ -15,7 +15,7 @@ export const transferSentence = (to: NodeId | null | undefined): string =>
 
 export const DISK_FULL = "the disk of this node is completely full";
 /** In this state, writes that add data are rejected and deletes still work. */
-export const FEW_HAVE_ROOM = "a majority of nodes is short of disk space";
+export const QUORUM_LOW_ON_SPACE = "a majority of nodes is short of disk space";
 export const DISK_ON_RESERVE = "the disk of this node is full: it uses its reserve";
 
 export const slowDiskSentence = (syncMs: number): string =>

@@ -35,7 +35,7 @@ export interface WatchesOptions {
   readonly limits: WatchLimits;
   readonly projection: Pick<KvProjection, "changes" | "revision">;
   /** Progress is sent only while there is a leader, so that clients leave a partitioned node. */
-  readonly host: Pick<RaftHost, "isLed">;
+  readonly host: Pick<RaftHost, "hasLeader">;
   /** A node that lags behind the leader sends no progress and closes its watches. */
   readonly lag: Pick<ReplicationLag, "isLagging">;
 }
@@ -114,7 +114,7 @@ export class Watches implements Module {
       resume: () => {
         if (watcher.state === "full") this.#fallBehind(watcher, watcher.next);
       },
-      tellProgress: () => this.#requestProgress(watcher),
+      requestProgress: () => this.#requestProgress(watcher),
       cancel: () => this.#remove(watcher),
     };
   }
@@ -283,7 +283,7 @@ export class Watches implements Module {
       this.#close(watcher, { kind: "end", reason: "too_slow" });
     } else if (lag.isLagging) {
       this.#close(watcher, { kind: "end", reason: "lagging" });
-    } else if (watcher.state === "current" && host.isLed) {
+    } else if (watcher.state === "current" && host.hasLeader) {
       this.#requestProgress(watcher);
     }
   }

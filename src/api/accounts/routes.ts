@@ -1,15 +1,15 @@
 /** Routes for authentication, accounts and their rights. */
 import { Elysia } from "elysia";
 import { invalidRequest } from "../../model/errors";
-import type { AccountInfo, NewAccount, NewProof } from "../../model/service-request";
+import type { AccountInfo, NewAccount, NewAuthMethod } from "../../model/service-request";
 import type { Service } from "../../service/service";
 import { prefixFromText } from "../../service/validation";
 import { readJsonBody, readOptionalJsonBody } from "../http/bodies";
 import type { Replies } from "../http/replies";
 import { callOptions, requestState } from "../http/requests";
-import { shownKey } from "../keys/json";
+import { displayKey } from "../keys/json";
 import { NoQuery, TimeoutQuery } from "../request-schemas";
-import { answerJson, anyProblems, changeProblems, Problem } from "../schemas";
+import { anyProblems, changeProblems, Problem, responseJson } from "../schemas";
 import {
   AccountAnswer,
   AccountBody,
@@ -17,7 +17,7 @@ import {
   AccountsAnswer,
   EnableBody,
   EnabledAnswer,
-  MadeAccountAnswer,
+  NewAccountAnswer,
   OwnAccessAnswer,
   PasswordBody,
   RemovedAccountAnswer,
@@ -37,7 +37,7 @@ export const accessRoutes = (service: Service, replies: Replies) =>
           enabled: service.node.access.isEnabled,
           account: own && accountFields(own),
         };
-        return replies.json(answerJson(OwnAccessAnswer, fields));
+        return replies.json(responseJson(OwnAccessAnswer, fields));
       },
       {
         query: NoQuery,
@@ -55,7 +55,7 @@ export const accessRoutes = (service: Service, replies: Replies) =>
           callOptions(query),
         );
         const fields = { enabled: true, administrator: created && newAccountFields(created) };
-        return replies.json(answerJson(EnabledAnswer, fields));
+        return replies.json(responseJson(EnabledAnswer, fields));
       },
       {
         parse: ({ request }) => readOptionalJsonBody(request, service.clock),
@@ -73,7 +73,7 @@ export const accessRoutes = (service: Service, replies: Replies) =>
       "/v1/auth/disable",
       async ({ credentials, query }) => {
         await service.call(credentials, { kind: "disableAuth" }, callOptions(query));
-        return replies.json(answerJson(OwnAccessAnswer, { enabled: false, account: null }));
+        return replies.json(responseJson(OwnAccessAnswer, { enabled: false, account: null }));
       },
       {
         parse: "none",
@@ -93,7 +93,7 @@ const accountRoutes = (service: Service, replies: Replies) =>
       async ({ credentials, query }) => {
         const all = await service.call(credentials, { kind: "accounts" }, callOptions(query));
         const fields = { enabled: all.isEnabled, items: all.accounts.map(accountFields) };
-        return replies.json(answerJson(AccountsAnswer, fields));
+        return replies.json(responseJson(AccountsAnswer, fields));
       },
       {
         query: TimeoutQuery,
@@ -108,13 +108,13 @@ const accountRoutes = (service: Service, replies: Replies) =>
         const rights = readRights({ cluster, read, write });
         const request = { kind: "addAccount", name, rights, proof: readAuthMethod(body) } as const;
         const created = await service.call(credentials, request, callOptions(query));
-        return replies.json(answerJson(MadeAccountAnswer, newAccountFields(created)));
+        return replies.json(responseJson(NewAccountAnswer, newAccountFields(created)));
       },
       {
         parse: ({ request }) => readJsonBody(request, service.clock),
         body: AccountBody,
         query: TimeoutQuery,
-        response: { 200: MadeAccountAnswer, ...changeProblems, 413: Problem },
+        response: { 200: NewAccountAnswer, ...changeProblems, 413: Problem },
         detail: { summary: "Add an account", tags },
       },
     )
@@ -127,7 +127,7 @@ const accountRoutes = (service: Service, replies: Replies) =>
           rights: readRights(body),
         } as const;
         const { account } = await service.call(credentials, request, callOptions(query));
-        return replies.json(answerJson(AccountAnswer, accountFields(account)));
+        return replies.json(responseJson(AccountAnswer, accountFields(account)));
       },
       {
         parse: ({ request }) => readJsonBody(request, service.clock),
@@ -142,7 +142,7 @@ const accountRoutes = (service: Service, replies: Replies) =>
       "/v1/auth/accounts/:account",
       async ({ credentials, params: { account: name }, query }) => {
         await service.call(credentials, { kind: "removeAccount", name }, callOptions(query));
-        return replies.json(answerJson(RemovedAccountAnswer, { name, removed: true }));
+        return replies.json(responseJson(RemovedAccountAnswer, { name, removed: true }));
       },
       {
         params: AccountParams,
@@ -162,7 +162,7 @@ const passwordRoutes = (service: Service, replies: Replies) =>
         password: body.password,
       } as const;
       const { account } = await service.call(credentials, request, callOptions(query));
-      return replies.json(answerJson(AccountAnswer, accountFields(account)));
+      return replies.json(responseJson(AccountAnswer, accountFields(account)));
     },
     {
       parse: ({ request }) => readJsonBody(request, service.clock),
@@ -181,7 +181,7 @@ const readRights = ({ cluster, read, write }: typeof RightsBody.static) => ({
 });
 
 /** Reads the authentication method of a new account. Throws `invalid_request`. */
-function readAuthMethod(body: typeof AccountBody.static): NewProof {
+function readAuthMethod(body: typeof AccountBody.static): NewAuthMethod {
   const { certificate, expires_at: expiresAt, password } = body;
   const given = [certificate, expiresAt, password].filter((one) => one !== undefined);
   if (given.length > 1) {
@@ -197,8 +197,8 @@ function readAuthMethod(body: typeof AccountBody.static): NewProof {
 const accountFields = ({ cluster, expiresMs, kind, name, read, write }: AccountInfo) => ({
   name,
   proof: kind,
-  read: read.map(shownKey),
-  write: write.map(shownKey),
+  read: read.map(displayKey),
+  write: write.map(displayKey),
   cluster,
   expiresAt: expiresMs === null ? null : new Date(expiresMs).toISOString(),
 });

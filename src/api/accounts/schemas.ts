@@ -75,7 +75,7 @@ const accountFields = {
   expires_at: OrNull(ExpiresAt),
 };
 export const AccountAnswer = named("Account", "An account and its rights.", accountFields);
-export const MadeAccountAnswer = named("MadeAccount", "An account that was just created.", {
+export const NewAccountAnswer = named("MadeAccount", "An account that was just created.", {
   ...accountFields,
   token: OrNull(
     Type.String({ description: "Returned only once; null if the account has no token." }),
@@ -96,7 +96,7 @@ export const AccountsAnswer = named("AccountList", "All accounts.", {
 });
 export const EnabledAnswer = named("EnabledAnswer", "The result of turning authentication on.", {
   enabled,
-  administrator: OrNull(MadeAccountAnswer),
+  administrator: OrNull(NewAccountAnswer),
 });
 export const RemovedAccountAnswer = named("RemovedAccount", "The result of removing an account.", {
   name: Name,

@@ -16,13 +16,13 @@ import {
   TransferBody,
 } from "../request-schemas";
 import {
-  answerJson,
   anyProblems,
   changeProblems,
   MemberAnswer,
   MembersAnswer,
   Problem,
   RemovedAnswer,
+  responseJson,
   TransferAnswer,
 } from "../schemas";
 
@@ -66,7 +66,7 @@ export const clusterRoutes = (service: Service, replies: Replies) =>
           to: to === undefined ? null : nodeId(to),
         } as const;
         const leaderId = await service.call(credentials, request, callOptions(query));
-        return replies.json(answerJson(TransferAnswer, { leaderId }));
+        return replies.json(responseJson(TransferAnswer, { leaderId }));
       },
       {
         parse: ({ request }) => readOptionalJsonBody(request, service.clock),
@@ -143,7 +143,7 @@ const changeRoutes = (service: Service, replies: Replies) =>
         const request = { kind: "changeMembers", change } as const;
         const { index, isPending } = await service.call(credentials, request, callOptions(query));
         return replies.body(
-          answerJson(RemovedAnswer, {
+          responseJson(RemovedAnswer, {
             id,
             removed: true,
             index,
@@ -173,10 +173,10 @@ const memberFields = ({ stays, ...member }: MemberStatus) => ({
   staysLearner: stays,
 });
 
-const memberJson = (member: MemberStatus) => answerJson(MemberAnswer, memberFields(member));
+const memberJson = (member: MemberStatus) => responseJson(MemberAnswer, memberFields(member));
 
 const membersJson = ({ isCommitted, members, ...view }: Members) =>
-  answerJson(MembersAnswer, {
+  responseJson(MembersAnswer, {
     ...view,
     committed: isCommitted,
     members: members.map(memberFields),

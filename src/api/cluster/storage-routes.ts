@@ -1,7 +1,7 @@
 /** Routes for a node's committed log, snapshots and backups. */
 
 import { Elysia } from "elysia";
-import { decodeCommandIn } from "../../codec/entries";
+import { decodeEntryCommand } from "../../codec/entries";
 import type { Command } from "../../model/command";
 import { LOG_BYTES_MAX, LOG_ITEMS_DEFAULT } from "../../model/limits";
 import type { EntryOutcome, LogPage } from "../../model/request";
@@ -10,15 +10,15 @@ import { type LogEntry, logIndex } from "../../model/types";
 import type { Service } from "../../service/service";
 import type { Replies } from "../http/replies";
 import { callOptions, requestState } from "../http/requests";
-import { nextTurn, pieceStream } from "../http/streams";
-import { keyMember, shownKey, valueMembers } from "../keys/json";
+import { chunkStream, nextTurn } from "../http/streams";
+import { displayKey, keyMember, valueMembers } from "../keys/json";
 import { LogQuery, TimeoutQuery } from "../request-schemas";
 import {
-  answerJson,
   anyProblems,
   LogAnswer,
   Problem,
   readProblems,
+  responseJson,
   SnapshotAnswer,
 } from "../schemas";
 
@@ -47,7 +47,7 @@ export const storageRoutes = (service: Service, replies: Replies) =>
         const snapshot = await service.call(credentials, { kind: "snapshot" }, callOptions(query));
         const { byteLength: bytes, lastIndex: index, lastTerm: term } = snapshot;
         const node = service.node.status.vitals().id;
-        return replies.json(answerJson(SnapshotAnswer, { node, index, term, bytes }));
+        return replies.json(responseJson(SnapshotAnswer, { node, index, term, bytes }));
       },
       {
         query: TimeoutQuery,
@@ -66,7 +66,7 @@ export const storageRoutes = (service: Service, replies: Replies) =>
       async ({ credentials, query }) => {
         const backup = await service.call(credentials, { kind: "backup" }, callOptions(query));
         const name = `balsa-${backup.revision}.backup`;
-        return replies.body(pieceStream(backup, service.clock), {
+        return replies.body(chunkStream(backup, service.clock), {
           type: "application/octet-stream",
           revision: backup.revision,
           headers: { "Content-Disposition": `attachment; filename="${name}"` },
@@ -122,7 +122,7 @@ function contentMembers(entry: LogEntry): string {
     case "configuration":
       return '"command":"CONFIG","key":null,"value":null';
     case "command":
-      return commandMembers(decodeCommandIn(entry));
+      return commandMembers(decodeEntryCommand(entry));
   }
 }
 
@@ -136,7 +136,7 @@ function commandMembers(command: Command): string {
   const write = command.op === "txn" ? singleWriteOf(command) : null;
   if (write === null) return `"command":"${COMMAND_NAMES[command.op]}","key":null,"value":null`;
   const value = write.op === "put" ? write.value : null;
-  const name = JSON.stringify(`${value === null ? "DELETE" : "SET"} ${shownKey(write.key)}`);
+  const name = JSON.stringify(`${value === null ? "DELETE" : "SET"} ${displayKey(write.key)}`);
   const members = value === null ? '"value":null' : valueMembers(value);
   return `"command":${name},${keyMember(write.key)},${members}`;
 }

@@ -10,9 +10,9 @@ import type { Service } from "../../service/service";
 import { readJsonBody } from "../http/bodies";
 import type { Replies } from "../http/replies";
 import { callOptions, readLease, requestState } from "../http/requests";
-import { keyFieldsOf } from "../keys/json";
+import { toKeyFields } from "../keys/json";
 import { LeaseParams, LeasesQuery, TimeoutQuery } from "../request-schemas";
-import { answerJson, keyReadProblems, Problem, writeProblems } from "../schemas";
+import { keyReadProblems, Problem, responseJson, writeProblems } from "../schemas";
 import {
   GrantBody,
   LeaseAnswer,
@@ -41,7 +41,7 @@ export const leaseRoutes = (service: Service, replies: Replies) =>
           { kind: "grant", command },
           callOptions(query),
         );
-        return replies.json(answerJson(LeaseAnswer, grantedFacts(lease)));
+        return replies.json(responseJson(LeaseAnswer, grantedLeaseFields(lease)));
       },
       {
         parse: ({ request }) => readJsonBody(request, service.clock),
@@ -62,7 +62,7 @@ export const leaseRoutes = (service: Service, replies: Replies) =>
         const nextAfter = last === undefined ? null : `${last.id}`;
         const { revision } = page;
         const fields = { items: page.leases.map(leaseStatusFields), nextAfter, revision };
-        return replies.json(answerJson(LeasesAnswer, fields), { revision });
+        return replies.json(responseJson(LeasesAnswer, fields), { revision });
       },
       {
         query: LeasesQuery,
@@ -75,7 +75,7 @@ export const leaseRoutes = (service: Service, replies: Replies) =>
       async ({ credentials, params, query }) => {
         const read = readRequest(readLease(params.lease));
         const lease = await service.call(credentials, read, callOptions(query));
-        return replies.json(answerJson(LeaseStatusAnswer, leaseStatusFields(lease)));
+        return replies.json(responseJson(LeaseStatusAnswer, leaseStatusFields(lease)));
       },
       {
         params: LeaseParams,
@@ -92,7 +92,7 @@ export const leaseRoutes = (service: Service, replies: Replies) =>
           revokeRequest(readLease(params.lease)),
           callOptions(query),
         );
-        return replies.json(answerJson(RevokeAnswer, { lease: params.lease, deleted: changes }));
+        return replies.json(responseJson(RevokeAnswer, { lease: params.lease, deleted: changes }));
       },
       {
         params: LeaseParams,
@@ -111,7 +111,7 @@ const renewalRoutes = (service: Service, replies: Replies) =>
         const id = readLease(params.lease);
         const [lease] = await service.call(credentials, renewRequest([id]), callOptions(query));
         if (lease === undefined) throw leaseNotFound(id);
-        return replies.json(answerJson(LeaseAnswer, grantedFacts(lease)));
+        return replies.json(responseJson(LeaseAnswer, grantedLeaseFields(lease)));
       },
       {
         parse: "none",
@@ -126,7 +126,9 @@ const renewalRoutes = (service: Service, replies: Replies) =>
       async ({ body, credentials, query }) => {
         const ids = body.leases.map(readLease);
         const renewed = await service.call(credentials, renewRequest(ids), callOptions(query));
-        return replies.json(answerJson(RenewedAnswer, { renewed: renewed.map(grantedFacts) }));
+        return replies.json(
+          responseJson(RenewedAnswer, { renewed: renewed.map(grantedLeaseFields) }),
+        );
       },
       {
         parse: ({ request }) => readJsonBody(request, service.clock),
@@ -154,11 +156,11 @@ const renewRequest = (leases: readonly LeaseId[]) =>
   }) as const;
 
 /** Lease IDs are sent as strings, because etcd clients may choose IDs above 2^53. */
-export const grantedFacts = ({ id, ttlMs }: GrantedLease) => ({ lease: `${id}`, ttlMs });
+export const grantedLeaseFields = ({ id, ttlMs }: GrantedLease) => ({ lease: `${id}`, ttlMs });
 
 const leaseStatusFields = (lease: LeaseStatus) => ({
-  ...grantedFacts(lease),
+  ...grantedLeaseFields(lease),
   expiresInMs: Math.ceil(lease.expiresInMs),
   keyCount: lease.keyCount,
-  keys: lease.keys.map(keyFieldsOf),
+  keys: lease.keys.map(toKeyFields),
 });

@@ -10,11 +10,11 @@ import { readLockBody, readProclaimBody } from "../http/bodies";
 import type { Replies } from "../http/replies";
 import { callOptions, readWaitMs, requestState, wantsType } from "../http/requests";
 import { EVENT_STREAM, EVENTS, eventText } from "../http/server-events";
-import { keyFieldsOf, keyMember, valueMembers } from "../keys/json";
+import { keyMember, toKeyFields, valueMembers } from "../keys/json";
 import { LockParams, LockQuery, ReleaseQuery, TimeoutQuery } from "../request-schemas";
-import { answerJson, Problem, readProblems, writeProblems } from "../schemas";
+import { Problem, readProblems, responseJson, writeProblems } from "../schemas";
 import { encodedMessage, type WatchStreams } from "../watches/streams";
-import { grantedFacts } from "./lease-routes";
+import { grantedLeaseFields } from "./lease-routes";
 import {
   LeaderAnswer,
   LockAnswer,
@@ -59,8 +59,8 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
     const body = await readLockBody(request, service.clock);
     keepOpen(request);
     const { key, lease, token } = await service.call(credentials, { ...lock, ...body }, options);
-    const fields = { name, ...keyFieldsOf(key), token, ...grantedFacts(lease) };
-    return replies.json(answerJson(LockAnswer, fields));
+    const fields = { name, ...toKeyFields(key), token, ...grantedLeaseFields(lease) };
+    return replies.json(responseJson(LockAnswer, fields));
   };
   const release = async ({ credentials, params: { name }, query }: ReleaseContext) => {
     const unlock = {
@@ -103,7 +103,7 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
         const { token, value } = await readProclaimBody(request, service.clock);
         const entry = { name: keyFromText(name), token: revision(token), value };
         await service.call(credentials, { kind: "proclaim", ...entry }, callOptions(query));
-        return replies.json(answerJson(ReleaseAnswer, { name, token }));
+        return replies.json(responseJson(ReleaseAnswer, { name, token }));
       },
       {
         parse: "none",

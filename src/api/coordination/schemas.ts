@@ -3,16 +3,16 @@ import { Type } from "@sinclair/typebox";
 import { DURATION_PATTERN } from "../../base/durations";
 import { LEASES_RENEWED_MAX } from "../../model/limits";
 import {
-  answer,
   Count,
   closed,
-  countOf,
+  describedCount,
   Encoding,
   JsonValue,
   keyFields,
   Lease,
   named,
   OrNull,
+  responseObject,
 } from "../schemas";
 
 const Ttl = Type.String({
@@ -50,7 +50,7 @@ const Token = Type.Integer({
 
 const granted = {
   lease: Lease,
-  ttl_ms: countOf("The TTL, counted from when the request was sent."),
+  ttl_ms: describedCount("The TTL, counted from when the request was sent."),
 };
 export const LeaseAnswer = named(
   "LeaseAnswer",
@@ -70,7 +70,7 @@ export const LeaseStatusAnswer = named(
     ...granted,
     expires_in_ms: Count,
     key_count: Count,
-    keys: Type.Array(answer(keyFields), {
+    keys: Type.Array(responseObject(keyFields), {
       description: "The first 100 keys attached to the lease.",
     }),
   },
@@ -123,4 +123,4 @@ export const LeaderAnswer = named(
   "The leader of an election; null while there is none.",
   { name: Type.String(), leader: OrNull(Contender) },
 );
-export const ReleaseAnswer = answer({ name: Type.String(), token: Token });
+export const ReleaseAnswer = responseObject({ name: Type.String(), token: Token });

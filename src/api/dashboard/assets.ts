@@ -37,7 +37,7 @@ export const ASSET_PATH = "/dashboard/";
 const HOST_SOURCE = /^[A-Za-z0-9.-]+:\d{1,5}$/;
 
 /** The members' addresses that the page may connect to. */
-export const reachableFrom = (announced: readonly Address[]): readonly Address[] =>
+export const connectableAddresses = (announced: readonly Address[]): readonly Address[] =>
   [...new Set(announced)].filter((address) => HOST_SOURCE.test(address)).sort();
 
 /** Returns a policy that allows only the dashboard's own code, and connections to members. */

@@ -2,16 +2,16 @@
 import { Elysia, t } from "elysia";
 import { sha256 } from "../../base/sha256";
 import type { KnownAddresses } from "../http/origins";
-import { nothingAt } from "../http/problem";
+import { pathNotFound } from "../http/problem";
 import type { Replies } from "../http/replies";
-import { hasTag, weightOf } from "../http/requests";
+import { hasTag, qualityValue } from "../http/requests";
 import { NoQuery } from "../request-schemas";
 import {
   ASSET_PATH,
   type Asset,
+  connectableAddresses,
   pageDocument,
   pagePolicy,
-  reachableFrom,
   type StaticFiles,
 } from "./assets";
 
@@ -26,8 +26,8 @@ export const dashboardRoutes = (
   files: StaticFiles | undefined,
 ) => {
   const page = async (request: Request) => {
-    if (files === undefined) throw nothingAt("/");
-    const members = reachableFrom(addresses());
+    if (files === undefined) throw pathNotFound("/");
+    const members = connectableAddresses(addresses());
     const document = pageDocument(await files.dashboard(), members);
     const tag = `"${sha256(document)}"`;
     const headers = {
@@ -52,7 +52,7 @@ export const dashboardRoutes = (
       async ({ params, request }) => {
         const assets: readonly Asset[] = Object.values((await files?.dashboard()) ?? {});
         const asset = assets.find(({ name }) => name === params.file);
-        if (asset === undefined) throw nothingAt(`${ASSET_PATH}${params.file}`);
+        if (asset === undefined) throw pathNotFound(`${ASSET_PATH}${params.file}`);
         return fileReply(replies, asset, request);
       },
       { params: t.Object({ file: t.String() }), query: NoQuery, detail: { hide: true } },
@@ -62,7 +62,7 @@ export const dashboardRoutes = (
 const SECURITY_HEADERS = { "X-Content-Type-Options": "nosniff", "Referrer-Policy": "no-referrer" };
 
 function fileReply(replies: Replies, { gzipped, hash, plain, type }: Asset, request: Request) {
-  const isGzipped = (weightOf(request.headers.get("accept-encoding") ?? "", "gzip") ?? 0) > 0;
+  const isGzipped = (qualityValue(request.headers.get("accept-encoding") ?? "", "gzip") ?? 0) > 0;
   const tag = isGzipped ? `"${hash}-gzip"` : `"${hash}"`;
   const headers = {
     ...SECURITY_HEADERS,

@@ -14,7 +14,7 @@ import { LockBody, ProclaimBody } from "../coordination/schemas";
 import { bytesOfBase64 } from "../keys/json";
 import { readTxn } from "../keys/txn-body";
 import { SetBody } from "../request-schemas";
-import { invalidPart } from "./problem";
+import { schemaError } from "./problem";
 import { readLease } from "./requests";
 import { nextTurn } from "./streams";
 import { parseStrictJson } from "./strict-json";
@@ -90,7 +90,7 @@ function parseWithValue<Schema extends TSchema>(
   const { memberEdges, parsed, text } = parseStrictJson(json);
   const body: unknown = parsed;
   if (!check.Check(body)) {
-    throw invalidPart({ type: "body", valueError: check.Errors(body).First() });
+    throw schemaError({ type: "body", valueError: check.Errors(body).First() });
   }
   // No field name is numeric, so `Object.keys` returns the names in source order.
   const valueIndex = Object.keys(parsed ?? {}).indexOf("value");

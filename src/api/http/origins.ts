@@ -22,7 +22,7 @@ export interface AllowedOrigins {
 const OPEN_PATHS = ["/livez", "/readyz", "/metrics"];
 
 /** Allows non-browser clients, the cluster's own pages, and the configured origins. */
-export class OriginRule {
+export class OriginPolicy {
   /** Caches the last `Host` that was an IP address or localhost, to skip parsing it again. */
   private lastLiteralHost = "";
 
@@ -56,7 +56,7 @@ export class OriginRule {
       this.lastLiteralHost = text;
       return;
     }
-    if (OPEN_PATHS.includes(pathOf(url))) return;
+    if (OPEN_PATHS.includes(urlPath(url))) return;
     const names = this.known().map((address) => parseHostAndPort(address)?.host);
     const isKnown =
       host !== undefined &&
@@ -79,7 +79,7 @@ function matchesHost(host: string, allowed: string): boolean {
 }
 
 /** Returns the path of a URL, still percent-encoded and without the query. */
-export function pathOf(url: string): string {
+export function urlPath(url: string): string {
   const start = url.startsWith("/") ? 0 : url.indexOf("/", url.indexOf("//") + 2);
   const end = url.indexOf("?", start);
   return end < 0 ? url.slice(start) : url.slice(start, end);

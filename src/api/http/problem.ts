@@ -3,7 +3,7 @@
 import { invalidRequest, RequestError, type RequestErrorCode, refused } from "../../model/errors";
 import { DETAIL_LENGTH_MAX } from "../../model/limits";
 import { BEARER_CHALLENGE } from "../../service/auth/challenge";
-import { shownKey } from "../keys/json";
+import { displayKey } from "../keys/json";
 
 interface ProblemKind {
   readonly status: number;
@@ -40,7 +40,7 @@ const KINDS: Readonly<Record<RequestErrorCode, ProblemKind>> = {
 const isRead = (method: string): boolean => ["GET", "HEAD", "OPTIONS"].includes(method);
 
 /** Returns the status, body and headers for a request that failed with `error`. */
-export function problemOf(error: RequestError, method: string, challenge = BEARER_CHALLENGE) {
+export function toProblem(error: RequestError, method: string, challenge = BEARER_CHALLENGE) {
   const { code, facts } = error;
   const { status, title } = KINDS[code];
   const body = {
@@ -53,7 +53,7 @@ export function problemOf(error: RequestError, method: string, challenge = BEARE
     outcome: isRead(method) ? null : facts.outcome,
     current_revision: facts.currentRevision,
     compacted_revision: facts.compactedRevision,
-    holder: facts.holder && shownKey(facts.holder),
+    holder: facts.holder && displayKey(facts.holder),
     token: facts.token,
     limit: facts.limit,
     actual: facts.actual,
@@ -90,7 +90,7 @@ interface ValidationFailure {
 }
 
 /** Returns an `invalid_request` error that names the field that failed validation. */
-export function invalidPart(failure: ValidationFailure): RequestError {
+export function schemaError(failure: ValidationFailure): RequestError {
   const customMessage = failure.customError ?? failure.valueError?.schema?.error;
   if (typeof customMessage === "string") return invalidRequest(customMessage);
   const { path = "", message = "invalid value" } = failure.valueError ?? {};
@@ -99,7 +99,7 @@ export function invalidPart(failure: ValidationFailure): RequestError {
 }
 
 /** Returns the `RequestError` that `error` is or that Elysia has wrapped in it, or null. */
-export function requestErrorIn(error: unknown): RequestError | null {
+export function unwrapRequestError(error: unknown): RequestError | null {
   if (error instanceof RequestError) return error;
   return error instanceof Error && error.cause instanceof RequestError ? error.cause : null;
 }
@@ -107,7 +107,7 @@ export function requestErrorIn(error: unknown): RequestError | null {
 export const keyNotFound = (key: string): RequestError =>
   refused("key_not_found", `there is no key ${JSON.stringify(key)}`);
 
-export const nothingAt = (path: string): RequestError =>
+export const pathNotFound = (path: string): RequestError =>
   refused("not_found", `there is nothing at ${path}; GET /openapi lists all routes`, {
     outcome: null,
   });

@@ -1,14 +1,14 @@
 /** Builds all responses, so that they carry the same headers. */
 
 import { isProvisional } from "../../model/cluster-id";
-import type { NodeVitals } from "../../model/cluster-status";
+import type { NodeSummary } from "../../model/cluster-status";
 import type { RequestError } from "../../model/errors";
 import type { Revision } from "../../model/types";
 import { challengeFor } from "../../service/auth/challenge";
-import type { NodeFacts } from "../../service/service";
-import { problemOf } from "./problem";
+import type { PublicNodeState } from "../../service/service";
+import { toProblem } from "./problem";
 
-export interface ReplyFacts {
+export interface ReplyMetadata {
   /** The revision of the response. The default is the node's current revision. */
   readonly revision?: Revision;
   readonly headers?: Readonly<Record<string, string>>;
@@ -16,12 +16,12 @@ export interface ReplyFacts {
 
 type Body = string | Uint8Array<ArrayBuffer> | Blob | ReadableStream<Uint8Array> | null;
 
-export interface ReplyParts extends ReplyFacts {
+export interface ReplyInit extends ReplyMetadata {
   readonly type: string;
   readonly status?: number;
 }
 
-const JSON_PARTS: ReplyParts = { type: "application/json" };
+const JSON_PARTS: ReplyInit = { type: "application/json" };
 
 /**
  * Builds a node's responses. Callers pass serialized JSON, because stored values are sent verbatim.
@@ -33,31 +33,31 @@ export class Replies {
     "Cache-Control": "no-store",
   });
   /** The cluster ID, term and leader that `common` currently contains. */
-  private inHeaders: NodeVitals | null = null;
+  private inHeaders: NodeSummary | null = null;
 
-  constructor(private readonly node: NodeFacts) {}
+  constructor(private readonly node: PublicNodeState) {}
 
   /** Appends a newline, so that the output of `curl` is readable in a terminal. */
-  json(text: string, facts: ReplyFacts = JSON_PARTS): Response {
+  json(text: string, facts: ReplyMetadata = JSON_PARTS): Response {
     return this.write(`${text}\n`, JSON_PARTS, facts);
   }
 
-  body(body: Body, parts: ReplyParts): Response {
+  body(body: Body, parts: ReplyInit): Response {
     return this.write(body, parts, parts);
   }
 
   /** Appends no newline, because clients of version 0.1 would not recognize the error. */
-  problem(error: RequestError, request: Request, facts?: ReplyFacts): Response {
+  problem(error: RequestError, request: Request, facts?: ReplyMetadata): Response {
     const challenge = challengeFor(request.headers);
-    const { body, headers, status } = problemOf(error, request.method, challenge);
+    const { body, headers, status } = toProblem(error, request.method, challenge);
     const parts = { type: "application/problem+json", status };
     return this.write(body, parts, { ...facts, headers: { ...headers, ...facts?.headers } });
   }
 
   private write(
     body: Body,
-    { type, status }: ReplyParts,
-    { revision, headers }: ReplyFacts,
+    { type, status }: ReplyInit,
+    { revision, headers }: ReplyMetadata,
   ): Response {
     const vitals = this.node.status.vitals();
     const { inHeaders } = this;
@@ -73,7 +73,7 @@ export class Replies {
     return response;
   }
 
-  private updateLeadershipHeaders(vitals: NodeVitals): void {
+  private updateLeadershipHeaders(vitals: NodeSummary): void {
     const { clusterId, id, term, leaderId } = vitals;
     this.inHeaders = vitals;
     // Clients pin the first cluster ID that they see, so a provisional ID must not be sent.

@@ -23,7 +23,7 @@ import {
   unlessRevision,
 } from "../../model/single-key";
 import { type LeaseId, leaseId, type Revision, revision } from "../../model/types";
-import type { CallOptions, Credentials, NodeFacts } from "../../service/service";
+import type { CallOptions, Credentials, PublicNodeState } from "../../service/service";
 import {
   LEASE_RULE,
   REVISION_RULE,
@@ -31,7 +31,7 @@ import {
   TIMEOUT_RULE,
   WAIT_RULE,
 } from "../request-schemas";
-import { pathOf } from "./origins";
+import { urlPath } from "./origins";
 
 /** Per-request state that the hooks fill in. Elysia copies it for each request. */
 export const requestState: {
@@ -76,13 +76,13 @@ export function withFullUrl(request: Request): Request | null {
 const REPEATED: Readonly<Record<string, readonly string[]>> = { "/v1/watch": ["key", "prefix"] };
 
 /** Parses the query of a URL, and keeps all values of repeated parameters. */
-export const queryOf = (url: string): URLSearchParams => {
+export const parseQuery = (url: string): URLSearchParams => {
   const start = url.indexOf("?");
   return new URLSearchParams(start < 0 ? "" : url.slice(start));
 };
 
 /** Rejects queries that parsers interpret differently: repeated names and non-UTF-8 escapes. */
-export function assertPlainQuery(url: string): void {
+export function assertUnambiguousQuery(url: string): void {
   const start = url.indexOf("?");
   if (start < 0 || isOnePlainPair(url, start + 1)) return;
   const seen = new Set<string>();
@@ -92,7 +92,7 @@ export function assertPlainQuery(url: string): void {
     const decoded = decode(name);
     decode(value.join("="));
     if (decoded === "") throw invalidRequest("a query parameter has no name");
-    if (seen.has(decoded) && !REPEATED[pathOf(url)]?.includes(decoded)) {
+    if (seen.has(decoded) && !REPEATED[urlPath(url)]?.includes(decoded)) {
       throw invalidRequest(`the query has ${decoded} twice`);
     }
     seen.add(decoded);
@@ -160,7 +160,7 @@ export const readRevision = (query: ReadQueryValues): Revision | null =>
  * endpoints of two clusters would write to both. Throws `no_leader` while a restored node still has
  * a provisional cluster ID.
  */
-export function assertCluster(headers: Headers, node: NodeFacts): void {
+export function assertCluster(headers: Headers, node: PublicNodeState): void {
   const expectedId = headers.get("x-balsa-cluster");
   if (expectedId === null) return;
   const { clusterId } = node.status.vitals();
@@ -176,7 +176,7 @@ export function assertCluster(headers: Headers, node: NodeFacts): void {
  * Returns the quality value of `name` in a header such as `Accept`, or null if it is not listed.
  * See RFC 9110, section 12.4.2.
  */
-export function weightOf(list: string, name: string): number | null {
+export function qualityValue(list: string, name: string): number | null {
   for (const item of list.toLowerCase().split(",")) {
     const [range, ...parameters] = item.split(";").map((part) => part.trim());
     if (range !== name) continue;
@@ -191,8 +191,8 @@ export function wantsType({ headers }: Request, type: string): boolean {
   const accept = headers.get("accept");
   if (accept === null) return false;
   const ranges = ["application/json", "application/*", "*/*"];
-  const weight = weightOf(accept, type) ?? 0;
-  const json = ranges.map((range) => weightOf(accept, range)).find((found) => found !== null);
+  const weight = qualityValue(accept, type) ?? 0;
+  const json = ranges.map((range) => qualityValue(accept, range)).find((found) => found !== null);
   return weight > 0 && weight >= (json ?? 0);
 }
 

@@ -2,7 +2,7 @@
 import type { Clock } from "../../actors/clock";
 import { utf8Bytes } from "../../base/bytes";
 import { BodyWriter } from "../../base/streams";
-import type { Said, Subscription } from "../../observe/watchers";
+import type { Subscription, WatcherMessage } from "../../observe/watchers";
 import { endEventText, eventText, HEARTBEAT } from "./server-events";
 
 const lastTurns = new WeakMap<Clock, Promise<void>>();
@@ -18,14 +18,17 @@ export function nextTurn(clock: Clock): Promise<void> {
   return turn;
 }
 
-export interface Pieces {
+export interface ChunkSource {
   readonly pieces: Iterator<Uint8Array>;
   /** Called once, after the last chunk or when the client disconnects. */
   readonly release: () => void;
 }
 
 /** Streams chunks with backpressure, and produces each in its own turn of the event loop. */
-export function pieceStream({ pieces, release }: Pieces, clock: Clock): ReadableStream<Uint8Array> {
+export function chunkStream(
+  { pieces, release }: ChunkSource,
+  clock: Clock,
+): ReadableStream<Uint8Array> {
   const writer: BodyWriter = new BodyWriter({
     bufferBytes: 1,
     async pull() {
@@ -79,7 +82,7 @@ export function eventStream(
   return writer.body;
 }
 
-function formatEvent(message: Said): string {
+function formatEvent(message: WatcherMessage): string {
   switch (message.kind) {
     case "beat":
       return HEARTBEAT;

@@ -4,7 +4,7 @@
  */
 
 import { describeJsonError, describePosition, findRepeatedName } from "../../base/json-errors";
-import { type JsonLayout, layoutOf } from "../../base/json-parts";
+import { type JsonLayout, scanJsonLayout } from "../../base/json-parts";
 import { invalidRequest, refused } from "../../model/errors";
 import { JSON_DEPTH_MAX, TXN_BYTES_MAX } from "../../model/limits";
 
@@ -29,7 +29,7 @@ const STRING_WEIGHT_MAX = 16;
 export function parseStrictJson(source: string): StrictJson {
   if (source.length > JSON_STRUCTURE_MAX) assertSmallStructure(source);
   const parsed = parse(source);
-  const { depth, memberEdges, members, text } = layoutOf(source, scanLiteral);
+  const { depth, memberEdges, members, text } = scanJsonLayout(source, scanLiteral);
   assertDepth(depth);
   if (countMembers(parsed) !== members) {
     const position = describePosition(source, findRepeatedName(source) ?? 0);

@@ -7,11 +7,11 @@ import type { Replies } from "../http/replies";
 import { callOptions, requestState } from "../http/requests";
 import { KeyParams, ReadQuery, SetBody, TimeoutQuery } from "../request-schemas";
 import {
-  answerJson,
   anyProblems,
   KeyValueAnswer,
   keyReadProblems,
   Problem,
+  responseJson,
   SetAnswer,
   StatusAnswer,
   writeProblems,
@@ -21,7 +21,7 @@ import type { KeyController } from "./controller";
 export const basicRoutes = (service: Service, keys: KeyController, replies: Replies) => {
   const status = async (credentials: Credentials, options: CallOptions) =>
     replies.json(
-      answerJson(
+      responseJson(
         StatusAnswer,
         statusFields(await service.call(credentials, { kind: "clusterStatus" }, options)),
       ),

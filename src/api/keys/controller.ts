@@ -13,12 +13,12 @@ import type { Consistency, RangeResponse, ReadContext, TxnRequest } from "../../
 import { ALWAYS, deleteTxn, setTxn } from "../../model/single-key";
 import { spanAfter, type Txn } from "../../model/txn";
 import { type Key, type Revision, revision } from "../../model/types";
-import { preconditionFailed } from "../../service/decisions";
+import { preconditionFailed } from "../../service/rejections";
 import type { CallOptions, Credentials, Service } from "../../service/service";
 import { keyFromText, prefixFromText } from "../../service/validation";
 import type { KeyAndValue } from "../http/bodies";
 import { keyNotFound } from "../http/problem";
-import type { Replies, ReplyFacts } from "../http/replies";
+import type { Replies, ReplyMetadata } from "../http/replies";
 import {
   callOptions,
   hasTag,
@@ -29,9 +29,9 @@ import {
   wantsType,
   writeOptions,
 } from "../http/requests";
-import { pieceStream } from "../http/streams";
+import { chunkStream } from "../http/streams";
 import type { HistoryQuery, ListQuery, ReadQuery } from "../request-schemas";
-import { answerJson, CompactAnswer } from "../schemas";
+import { CompactAnswer, responseJson } from "../schemas";
 import { historyJson, keyMember, keyValueJson, rawValue, readKey, resultsJson } from "./json";
 
 interface GetRequest {
@@ -139,7 +139,7 @@ export class KeyController {
   async compact(credentials: Credentials, at: Revision, options: CallOptions): Promise<Response> {
     const command = { op: "compact", idempotencyKey: null, revision: at } as const;
     const result = await this.service.call(credentials, { kind: "compact", command }, options);
-    return this.replies.json(answerJson(CompactAnswer, result), result);
+    return this.replies.json(responseJson(CompactAnswer, result), result);
   }
 
   /** `readBody` is called only after the write has been admitted. */
@@ -192,11 +192,11 @@ export class KeyController {
   /** Streams a large response, which has a `release` function, and sends any other in one piece. */
   private json(
     texts: Iterable<string>,
-    facts: ReplyFacts,
+    facts: ReplyMetadata,
     release: ReadContext["release"],
   ): Response {
     if (release === undefined) return this.replies.json([...texts].join(""), facts);
-    const body = pieceStream({ pieces: encodeChunks(texts), release }, this.clock);
+    const body = chunkStream({ pieces: encodeChunks(texts), release }, this.clock);
     return this.replies.body(body, { ...facts, type: JSON_TYPE });
   }
 }
@@ -218,7 +218,7 @@ const isUnreadableRevision = (error: unknown): boolean =>
 function replyOptions(
   { revision, stalenessMs }: ReadContext,
   consistency: Consistency,
-): ReplyFacts {
+): ReplyMetadata {
   if (consistency === "linearizable") return { revision };
   return { revision, headers: { "X-Balsa-Staleness-Ms": `${stalenessMs ?? "unknown"}` } };
 }

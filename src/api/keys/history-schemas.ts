@@ -1,15 +1,15 @@
 /** Response schemas for key history and watch events. */
 import { Type } from "@sinclair/typebox";
 import {
-  answer,
   Count,
   Encoding,
   JsonValue,
   KeyValueAnswer,
-  keyFacts,
   keyFields,
+  keyMetadata,
   named,
   OrNull,
+  responseObject,
   TYPE_NAME,
 } from "../schemas";
 
@@ -18,10 +18,10 @@ const setChange = {
   ...keyFields,
   value: JsonValue,
   encoding: Encoding,
-  ...keyFacts,
+  ...keyMetadata,
 };
 const deleteChange = { type: Type.Literal("delete"), ...keyFields, mod_revision: Count };
-const KeyChange = Type.Union([answer(setChange), answer(deleteChange)], {
+const KeyChange = Type.Union([responseObject(setChange), responseObject(deleteChange)], {
   [TYPE_NAME]: "KeyChange",
   description: "A change of a key: a new version, or its deletion.",
 });
@@ -57,7 +57,7 @@ const previous = Type.Optional(
   OrNull(KeyValueAnswer, { description: "Present with `previous`; null if the key was absent." }),
 );
 const WatchedChange = Type.Union(
-  [answer({ ...setChange, previous }), answer({ ...deleteChange, previous })],
+  [responseObject({ ...setChange, previous }), responseObject({ ...deleteChange, previous })],
   { [TYPE_NAME]: "WatchedChange", description: "A change of a watched key." },
 );
 export const WatchProgress = named("WatchProgress", "The data of a `progress` event of a watch.", {

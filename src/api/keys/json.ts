@@ -25,8 +25,8 @@ export function keyMember(key: Key): string {
   return `"key":"${base64(key)}","key_encoding":"base64"`;
 }
 
-/** Returns the fields that `keyMember` writes, as an object for `answerJson`. */
-export function keyFieldsOf(key: Key): { readonly key: string; readonly keyEncoding?: "base64" } {
+/** Returns the fields that `keyMember` writes, as an object for `responseJson`. */
+export function toKeyFields(key: Key): { readonly key: string; readonly keyEncoding?: "base64" } {
   const text = textOfKey(key);
   return text === null ? { key: base64(key), keyEncoding: "base64" } : { key: text };
 }
@@ -43,7 +43,7 @@ export function bytesOfBase64(text: string, what: string): Uint8Array {
 }
 
 /** Formats a key for a human-readable message. */
-export const shownKey = (key: Key): string => textOfKey(key) ?? `base64:${base64(key)}`;
+export const displayKey = (key: Key): string => textOfKey(key) ?? `base64:${base64(key)}`;
 
 const base64 = (key: Key): string => toBase64(latin1Bytes(key));
 

@@ -3,7 +3,7 @@
 import type { Static, TSchema } from "@sinclair/typebox";
 import { type TypeCheck, TypeCompiler } from "@sinclair/typebox/compiler";
 import { utf8Bytes } from "../../base/bytes";
-import { partsOf } from "../../base/json-parts";
+import { splitJson } from "../../base/json-parts";
 import { invalidRequest, RequestError } from "../../model/errors";
 import { LIST_ITEMS_MAX, TXN_DEPTH_MAX, TXN_OPERATIONS_MAX } from "../../model/limits";
 import {
@@ -16,7 +16,7 @@ import {
 } from "../../model/txn";
 import { type LeaseId, NO_LEASE, type Value } from "../../model/types";
 import { prefixFromText } from "../../service/validation";
-import { invalidPart } from "../http/problem";
+import { schemaError } from "../http/problem";
 import { readLease } from "../http/requests";
 import type { JsonTree, StrictJson } from "../http/strict-json";
 import { bytesOfBase64, readKey } from "./json";
@@ -55,7 +55,7 @@ class TxnReader {
     }
     const texts = fieldSources(part);
     const items = (name: "if" | "then" | "else"): readonly BodyNode[] => {
-      const parts = partsOf(texts.get(name) ?? "[]");
+      const parts = splitJson(texts.get(name) ?? "[]");
       const path = part.path === "body" ? name : `${part.path} ${name}`;
       return (body[name] ?? []).map((item, at) => ({
         parsed: item as JsonTree,
@@ -218,11 +218,11 @@ function validated<Schema extends TSchema>(
   const { path }: BodyNode = part;
   const parsed: unknown = part.parsed;
   if (check.Check(parsed)) return parsed;
-  throw invalidPart({ type: path, valueError: check.Errors(parsed).First() });
+  throw schemaError({ type: path, valueError: check.Errors(parsed).First() });
 }
 
 /** Maps each field name of an object to the source text of its value. */
 function fieldSources({ parsed, text }: BodyNode): FieldSources {
-  const parts = partsOf(text);
+  const parts = splitJson(text);
   return new Map(Object.keys(parsed ?? {}).map((name, at) => [name, parts[at] ?? ""]));
 }

@@ -2,7 +2,6 @@
 import { type SchemaOptions, type TSchema, Type } from "@sinclair/typebox";
 import { LIST_ITEMS_MAX, TXN_CONDITIONS_MAX, TXN_OPERATIONS_MAX } from "../../model/limits";
 import {
-  answer,
   Count,
   closed,
   JsonValue,
@@ -13,6 +12,7 @@ import {
   ListedKey,
   named,
   OrNull,
+  responseObject,
   TYPE_NAME,
 } from "../schemas";
 
@@ -111,23 +111,23 @@ export const TxnDescription = txnSchema(ConditionBody, OperationDescription, {
   ],
 });
 
-const SetResult = answer(
+const SetResult = responseObject(
   { key: Key, key_encoding: KeyEncoding, version: Count },
   "The result of `set`.",
 );
-const DeleteResult = answer(
+const DeleteResult = responseObject(
   { deleted: Count },
   "The result of `delete` or `delete_prefix`: how many keys were deleted.",
 );
-const GetResult = answer(
+const GetResult = responseObject(
   { item: OrNull(KeyValueAnswer) },
   "The result of `get`; null if the key is absent.",
 );
-const ListResult = answer(
+const ListResult = responseObject(
   { items: Type.Array(ListedKey), more: Type.Boolean() },
   "The result of `list`. `more` is true if the limit left keys out.",
 );
-const NestedTxnResult = answer(
+const NestedTxnResult = responseObject(
   {
     succeeded: Type.Boolean(),
     results: Type.Array(Type.Unknown({ [TYPE_NAME]: "OperationAnswer" })),

@@ -6,13 +6,13 @@ import type { Service } from "../../service/service";
 import type { Replies } from "../http/replies";
 import { callOptions, requestState } from "../http/requests";
 import { NoQuery } from "../request-schemas";
-import { AliveAnswer, answerJson, anyProblems, ReadyAnswer } from "../schemas";
+import { AliveAnswer, anyProblems, ReadyAnswer, responseJson } from "../schemas";
 import type { HttpMetrics } from "./http-metrics";
 
 export const healthRoutes = (service: Service, metrics: HttpMetrics, replies: Replies) =>
   new Elysia({ normalize: false })
     .decorate(requestState)
-    .get("/livez", () => replies.json(answerJson(AliveAnswer, { alive: true })), {
+    .get("/livez", () => replies.json(responseJson(AliveAnswer, { alive: true })), {
       query: NoQuery,
       response: { 200: AliveAnswer, ...anyProblems },
       detail: { summary: "Liveness probe", tags: ["Health"] },
@@ -20,9 +20,9 @@ export const healthRoutes = (service: Service, metrics: HttpMetrics, replies: Re
     .get(
       "/readyz",
       () => {
-        const reason = service.node.status.unreadiness();
+        const reason = service.node.status.notReadyReason();
         if (reason !== null) throw noLeader(reason, null);
-        return replies.json(answerJson(ReadyAnswer, { ready: true }));
+        return replies.json(responseJson(ReadyAnswer, { ready: true }));
       },
       {
         query: NoQuery,

@@ -1,6 +1,6 @@
 /** The metrics of the REST API itself: responses by route and status, and its certificates. */
 
-import type { CertificateTerm } from "../../base/certificates";
+import type { CertificateStatus } from "../../base/certificates";
 import type { Metric } from "../../model/metric";
 import { renderMetric } from "../../observe/metric-text";
 import { RequestSeries, renderSeries } from "../../observe/request-series";
@@ -13,7 +13,7 @@ export class HttpMetrics {
   private readonly byRoute = new Map<string, Map<string, RequestSeries>>();
   private readonly series: RequestSeries[] = [];
 
-  constructor(private readonly certificates: readonly CertificateTerm[] = []) {}
+  constructor(private readonly certificates: readonly CertificateStatus[] = []) {}
 
   /** `route` is the pattern, not the path, so that the number of series stays bounded. */
   observe(method: string, route: string, status: number, seconds: number): void {
@@ -44,7 +44,7 @@ export class HttpMetrics {
   }
 }
 
-const certificateExpiry = (certificates: readonly CertificateTerm[]): Metric => ({
+const certificateExpiry = (certificates: readonly CertificateStatus[]): Metric => ({
   name: "balsa_certificate_expiry_timestamp_seconds",
   help: "Earliest expiry of a port's certificate and its CAs, in seconds since the epoch",
   type: "gauge",

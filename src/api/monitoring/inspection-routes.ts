@@ -10,7 +10,7 @@ import { callOptions, requestState, wantsType } from "../http/requests";
 import { EVENT_STREAM, EVENTS } from "../http/server-events";
 import { eventStream } from "../http/streams";
 import { NoQuery } from "../request-schemas";
-import { answerJson, anyProblems, Problem } from "../schemas";
+import { anyProblems, Problem, responseJson } from "../schemas";
 import {
   ChartAnswer,
   ChartQuery,
@@ -51,7 +51,7 @@ export const inspectionRoutes = (observatory: Observatory, service: Service, rep
         observatory.followTransitions(filter, lastSeq, onEvents),
       );
     }
-    return replies.json(answerJson(TransitionsAnswer, observatory.transitions(filter, limit)));
+    return replies.json(responseJson(TransitionsAnswer, observatory.transitions(filter, limit)));
   };
 
   return new Elysia({ normalize: false })
@@ -111,7 +111,7 @@ export const inspectionRoutes = (observatory: Observatory, service: Service, rep
 };
 
 function chartJson(observatory: Observatory, machine = "raft"): string {
-  return answerJson(ChartAnswer, { ...observatory.chart(machine), charts: chartNames });
+  return responseJson(ChartAnswer, { ...observatory.chart(machine), charts: chartNames });
 }
 
 /** Returns the sequence number of the last transition that a reconnecting client received. */
@@ -126,7 +126,7 @@ function readLastEventId(request: Request): number | null {
 function whyJson(observatory: Observatory): string {
   const { id, nowMs, wallMs, why } = observatory.why();
   const leader = { ...why.leader, ...why.leader.quorum };
-  return answerJson(WhyAnswer, {
+  return responseJson(WhyAnswer, {
     ...why,
     leader,
     node: id,

@@ -4,7 +4,7 @@ import { t } from "elysia";
 import { TRANSITIONS_ITEMS_DEFAULT, TRANSITIONS_ITEMS_MAX } from "../../model/limits";
 import { ROLES } from "../../model/types";
 import { from, limit } from "../request-schemas";
-import { answer, Count, closed, named, OneOf, OrNull } from "../schemas";
+import { Count, closed, named, OneOf, OrNull, responseObject } from "../schemas";
 
 const Millis = Type.Number({ description: "In ms." });
 const times = {
@@ -22,7 +22,7 @@ export const InspectAnswer = named("InspectAnswer", "The state machines of a nod
   first_seq: Count,
   last_seq: Count,
   machines: Type.Array(
-    answer({
+    responseObject({
       machine: Type.String({ examples: ["raft", "replicator/2"] }),
       chart: OrNull(Type.String()),
       state: Path,
@@ -60,7 +60,7 @@ export const ChartAnswer = named("ChartAnswer", "The definition of a machine.", 
   chart: Type.String(),
   charts: Type.Array(Type.String()),
   states: Type.Array(
-    answer({
+    responseObject({
       id: Path,
       key: Type.String(),
       parent: OrNull(Path),
@@ -68,11 +68,11 @@ export const ChartAnswer = named("ChartAnswer", "The definition of a machine.", 
       initial: OrNull(Path),
       entry: Type.Array(Type.String()),
       exit: Type.Array(Type.String()),
-      runs: Type.Array(answer({ id: Type.String(), machine: Type.String() })),
+      runs: Type.Array(responseObject({ id: Type.String(), machine: Type.String() })),
     }),
   ),
   transitions: Type.Array(
-    answer({
+    responseObject({
       from: Path,
       event: Type.String({ description: "Empty for an eventless transition." }),
       guard: OrNull(Type.String()),
@@ -95,7 +95,7 @@ const RequestsAnswer = named("RequestRates", "Counts, rates and latencies of req
   p99_ms: Percentile,
 });
 const Counts = Type.Record(Type.String(), Type.Number());
-const Transfer = answer({
+const Transfer = responseObject({
   snapshot_index: Count,
   acknowledged_bytes: Count,
   sent_bytes: Count,
@@ -114,7 +114,7 @@ export const LiveAnswer = named(
     leader_id: OrNull(Count),
     ready: Type.Boolean(),
     trouble: OrNull(Type.String({ description: "What is wrong, in one sentence." })),
-    log: answer({
+    log: responseObject({
       base_index: Count,
       snapshot_index: OrNull(Count),
       applied_index: Count,
@@ -124,15 +124,15 @@ export const LiveAnswer = named(
       bytes_written: Count,
       syncs: Count,
     }),
-    store: answer({ keys: Count, revision: Count }),
-    disk: answer({ has_room: Type.Boolean(), full: Type.Boolean() }),
+    store: responseObject({ keys: Count, revision: Count }),
+    disk: responseObject({ has_room: Type.Boolean(), full: Type.Boolean() }),
     interval_ms: OrNull(Count),
     entries_per_second: Rate,
     syncs_per_second: Rate,
     writes: RequestsAnswer,
     reads: RequestsAnswer,
     peers: Type.Array(
-      answer({
+      responseObject({
         id: Count,
         voter: Type.Boolean(),
         healthy: Type.Boolean(),
@@ -158,14 +158,14 @@ export const WhyAnswer = named("WhyAnswer", "A node's diagnosis of itself and it
   ok: Type.Boolean(),
   summary: says,
   facts: Type.Array(
-    answer({
+    responseObject({
       about: Type.String({ examples: ["leader", "disk", "follower/2"] }),
       ok: Type.Boolean(),
       says,
       numbers: Type.Record(Type.String(), Type.Union([Type.Number(), Type.String(), Type.Null()])),
     }),
   ),
-  leader: answer({
+  leader: responseObject({
     id: OrNull(Count),
     ok: Type.Boolean(),
     says,
@@ -173,17 +173,17 @@ export const WhyAnswer = named("WhyAnswer", "A node's diagnosis of itself and it
     needed: Count,
     reachable: Count,
   }),
-  ready: answer({ ok: Type.Boolean(), says }),
-  writes: answer({
+  ready: responseObject({ ok: Type.Boolean(), says }),
+  writes: responseObject({
     ok: Type.Boolean(),
     code: Type.String({ examples: ["flowing", "no_quorum", "disk_full"] }),
     says,
     under_way: Count,
     limit: Count,
   }),
-  last_election: OrNull(answer({ term: Count, leader_id: Count, says, ...times })),
+  last_election: OrNull(responseObject({ term: Count, leader_id: Count, says, ...times })),
   followers: Type.Array(
-    answer({
+    responseObject({
       id: Count,
       ok: Type.Boolean(),
       code: Type.String({ examples: ["in_step", "link_down", "slow_disk"] }),

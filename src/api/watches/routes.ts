@@ -7,7 +7,7 @@ import type { WatchMessage } from "../../model/watch";
 import type { Service } from "../../service/service";
 import { prefixFromText } from "../../service/validation";
 import type { Replies } from "../http/replies";
-import { callOptions, queryOf, requestState } from "../http/requests";
+import { callOptions, parseQuery, requestState } from "../http/requests";
 import { EVENT_STREAM, EVENTS } from "../http/server-events";
 import { readKey } from "../keys/json";
 import { WatchQuery } from "../request-schemas";
@@ -40,7 +40,7 @@ export const watchRoutes = (service: Service, streams: WatchStreams, replies: Re
 
 /** Parses the query itself, because Elysia keeps only the last value of a repeated parameter. */
 function readSpans(url: string, encoding: "base64" | undefined): readonly KeySpan[] {
-  const query = queryOf(url);
+  const query = parseQuery(url);
   const readPrefix = (text: string) =>
     encoding === undefined ? prefixFromText(text) : readKey(text, encoding);
   return [

@@ -6,21 +6,21 @@ import { X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
-  certificateIn,
-  expiryMsOf,
+  certificateExpiryMs,
   isSignedBy,
-  ownFirst,
-  privateKeyIn,
+  parseFirstCertificate,
+  parsePrivateKey,
+  putLeafFirst,
   readPem,
 } from "../../base/pem";
 import { UsageError } from "../exit-codes";
 import {
   type CertificateOptions,
+  findIssuerProblem,
   isMadeByBalsa,
   issue,
   type KeyAndCertificate,
   makeAuthority,
-  whyUnfitToIssue,
 } from "./x509";
 
 /** The node or client that a certificate names. */
@@ -114,14 +114,14 @@ export class CertificateFolder {
     const pair = readPair(path);
     const certificate = new X509Certificate(pair.certificate);
     const isEarly = Date.parse(certificate.validFrom) > this.nowMs;
-    const reason = isEarly ? "it is not valid yet" : whyUnfitToIssue(certificate);
+    const reason = isEarly ? "it is not valid yet" : findIssuerProblem(certificate);
     if (reason !== null) {
       throw new UsageError(
         `cannot issue certificates with ${path}: ${reason}; use the tool that made it, or ` +
           "choose a new folder with --out",
       );
     }
-    return { ...pair, notAfter: new Date(expiryMsOf(certificate)) };
+    return { ...pair, notAfter: new Date(certificateExpiryMs(certificate)) };
   }
 
   /** Computes the validity period, which never extends beyond that of the CA. */
@@ -149,7 +149,7 @@ function readPair(path: string): KeyAndCertificate {
   if (missing !== undefined) throw new UsageError(`${missing} is missing`);
   try {
     const key = readPem(keyPath);
-    return { key, certificate: ownFirst(readPem(path), path, privateKeyIn(key, keyPath)) };
+    return { key, certificate: putLeafFirst(readPem(path), path, parsePrivateKey(key, keyPath)) };
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     throw new Error(`cannot use ${path} with ${keyPath}: ${reason}`, { cause: error });
@@ -158,7 +158,7 @@ function readPair(path: string): KeyAndCertificate {
 
 function isRenewable(path: string, issuer: X509Certificate): boolean {
   try {
-    const certificate = certificateIn(readPem(path), path);
+    const certificate = parseFirstCertificate(readPem(path), path);
     return isMadeByBalsa(certificate) && isSignedBy(certificate, issuer);
   } catch {
     // Balsa writes only PEM certificates, so this file is reported as skipped.

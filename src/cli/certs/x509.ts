@@ -81,7 +81,7 @@ export function isMadeByBalsa(certificate: X509Certificate): boolean {
 }
 
 /** Returns why this CA cannot be used to issue certificates, or null if it can. */
-export function whyUnfitToIssue(authority: X509Certificate): string | null {
+export function findIssuerProblem(authority: X509Certificate): string | null {
   if (!authority.ca) return "it is not a CA certificate";
   if (authority.subject !== authority.issuer) return "it is an intermediate CA";
   if (findExtension(authority, OID.nameConstraints) !== undefined) return "it has name constraints";

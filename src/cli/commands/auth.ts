@@ -1,13 +1,13 @@
 /** The `auth` command, which manages authentication and accounts. */
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import type { Account, MadeAccount, Rights } from "../../client/index";
-import { readTerm } from "../arguments";
-import { type Context, type Run, say } from "../context";
+import { readLifetime } from "../arguments";
+import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
+import { escapeControls } from "../format";
 import { type Column, renderTable } from "../table";
 import type { Terminal } from "../terminal";
 import { readText } from "../values";
-import { escapeControls } from "../wording";
 
 export function addAuth(program: CommandUnknownOpts, run: Run): void {
   const auth = program
@@ -30,8 +30,8 @@ export function addAuth(program: CommandUnknownOpts, run: Run): void {
         const result = await client.accounts.enable(name, { signal });
         const { administrator } = result;
         // Goes to standard error, because scripts read the token from standard output.
-        if (administrator === null && !context.isJson) context.terminal.tell(NO_NEW_TOKEN);
-        return say(context, result, () =>
+        if (administrator === null && !context.isJson) context.terminal.printError(NO_NEW_TOKEN);
+        return printResult(context, result, () =>
           administrator === null ? "" : formatToken(administrator),
         );
       }),
@@ -42,7 +42,7 @@ export function addAuth(program: CommandUnknownOpts, run: Run): void {
     .action(() =>
       run(async (context) => {
         const result = await context.client.accounts.disable({ signal: context.signal });
-        return say(context, result, () => "authentication is disabled\n");
+        return printResult(context, result, () => "authentication is disabled\n");
       }),
     );
   addChanges(auth, run);
@@ -60,7 +60,7 @@ function addPasswd(auth: CommandUnknownOpts, run: Run): void {
         const { client, signal, terminal } = context;
         const password = await readPassword(terminal, name);
         const result = await client.accounts.setPassword(name, password, { signal });
-        return say(context, result, () => `changed the password of ${name}\n`);
+        return printResult(context, result, () => `changed the password of ${name}\n`);
       }),
     );
 }
@@ -91,7 +91,7 @@ function addChanges(auth: CommandUnknownOpts, run: Run): void {
     .addOption(readRight())
     .addOption(writeRight())
     .addOption(clusterRight())
-    .option("--expires <duration>", "how long its token is valid, such as 90d", readTerm)
+    .option("--expires <duration>", "how long its token is valid, such as 90d", readLifetime)
     .option("--password", "authenticate with a password, from a prompt or standard input")
     .option("--certificate", "authenticate with a client certificate that has this name")
     .action((name, options) => run((context) => add(context, name, options)));
@@ -107,7 +107,7 @@ function addChanges(auth: CommandUnknownOpts, run: Run): void {
         const result = await context.client.accounts.grant(name, rights, {
           signal: context.signal,
         });
-        return say(context, result, () => renderTable([result], COLUMNS, context));
+        return printResult(context, result, () => renderTable([result], COLUMNS, context));
       }),
     );
   auth
@@ -117,7 +117,7 @@ function addChanges(auth: CommandUnknownOpts, run: Run): void {
     .action((name) =>
       run(async (context) => {
         const result = await context.client.accounts.remove(name, { signal: context.signal });
-        return say(context, result, () => `${name} is removed\n`);
+        return printResult(context, result, () => `${name} is removed\n`);
       }),
     );
 }
@@ -141,13 +141,13 @@ async function add(context: Context, name: string, options: AddOptions): Promise
     ...(expires !== undefined && { expires_at: new Date(wallMs() + expires).toISOString() }),
   };
   const result = await client.accounts.add(account, { signal });
-  return say(context, result, () =>
+  return printResult(context, result, () =>
     result.token === null ? `${name} is added\n` : formatToken(result),
   );
 }
 
 async function readPassword(terminal: Terminal, name: string): Promise<string> {
-  const typed = await terminal.askUnseen(`Password for ${name}: `);
+  const typed = await terminal.promptHidden(`Password for ${name}: `);
   if (typed !== null) return typed;
   const read = readText(await terminal.readInput(), "the password is not well-formed UTF-8");
   return read.replace(/^\uFEFF|\r?\n$/g, "");
@@ -175,7 +175,7 @@ async function list(context: Context): Promise<undefined> {
   const result = await context.client.accounts.list({ signal: context.signal });
   const { enabled, items } = result;
   const state = enabled ? "" : "Authentication is disabled: balsa auth enable turns it on\n";
-  return say(context, result, () =>
+  return printResult(context, result, () =>
     items.length === 0 ? state : `${state}${renderTable(items, COLUMNS, context)}`,
   );
 }

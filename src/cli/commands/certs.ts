@@ -3,10 +3,10 @@ import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { isWildcard, parseHostAndPort } from "../../base/addresses";
 import { readPositive } from "../arguments";
 import { CertificateFolder, type Holder, type Issued } from "../certs/folder";
-import { type Context, type Run, say } from "../context";
+import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
-import { escapeControls } from "../wording";
+import { escapeControls } from "../format";
 
 const DAYS_DEFAULT = 365;
 /** Every node certificate includes these names, for connections from the same machine. */
@@ -52,9 +52,9 @@ async function makeCertificates(
   const { files, notAfter, skipped } = issued;
   for (const file of skipped) {
     const reason = "balsa certs did not issue it with this folder's CA";
-    context.terminal.tell(`balsa: skipped ${escapeControls(file)}: ${reason}`);
+    context.terminal.printError(`balsa: skipped ${escapeControls(file)}: ${reason}`);
   }
-  return say(context, { files, not_after: notAfter.toISOString() }, () =>
+  return printResult(context, { files, not_after: notAfter.toISOString() }, () =>
     formatIssued(issued, out),
   );
 }

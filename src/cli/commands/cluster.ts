@@ -7,10 +7,10 @@ import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { escapeControls } from "../../base/control-characters";
 import type { Backup } from "../../client/index";
 import { readPositive } from "../arguments";
-import { type Context, type Run, say } from "../context";
+import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
-import { sized } from "../wording";
+import { formatSize } from "../format";
 
 export function addClusterCommands(program: CommandUnknownOpts, run: Run): void {
   const transfer = program
@@ -21,7 +21,7 @@ export function addClusterCommands(program: CommandUnknownOpts, run: Run): void 
       run(async (context) => {
         const { client, signal } = context;
         const result = await client.transferLeadership(node ?? null, { signal });
-        return say(context, result, () => `node ${result.leader_id} leads\n`);
+        return printResult(context, result, () => `node ${result.leader_id} leads\n`);
       }),
     );
   withExamples(transfer, ["balsa transfer", "balsa transfer 3"]);
@@ -34,11 +34,11 @@ export function addClusterCommands(program: CommandUnknownOpts, run: Run): void 
         const { client, signal } = context;
         const result = await client.snapshot({ signal });
         const { bytes, index, node, term } = result;
-        return say(
+        return printResult(
           context,
           result,
           () =>
-            `node ${node} has a snapshot of ${sized(bytes)} at entry ${index} of term ${term}\n`,
+            `node ${node} has a snapshot of ${formatSize(bytes)} at entry ${index} of term ${term}\n`,
         );
       }),
     );
@@ -97,7 +97,7 @@ function assertReplaceable(file: string, isForced: boolean): void {
  * regardless of the permissions of the file that it replaces.
  */
 async function save(context: Context, file: string): Promise<undefined> {
-  context.holdUntilStopped();
+  context.trapStopSignals();
   const backup = await open(context);
   // The name is unique, because another backup to the same file may be running.
   const partial = `${file}.${randomUUID()}.partial`;
@@ -115,10 +115,10 @@ async function save(context: Context, file: string): Promise<undefined> {
   }
   const { revision } = backup;
   const result = { file, bytes, revision };
-  return say(
+  return printResult(
     context,
     result,
-    () => `${escapeControls(file)}: ${sized(bytes)} at revision ${revision}\n`,
+    () => `${escapeControls(file)}: ${formatSize(bytes)} at revision ${revision}\n`,
   );
 }
 

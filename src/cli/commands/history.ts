@@ -4,11 +4,11 @@ import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { escapeControls } from "../../base/control-characters";
 import type { HistoryPage, KeyChange, TxnAnswer } from "../../client/index";
 import { readPositive } from "../arguments";
-import { type Context, type Run, say } from "../context";
+import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
 import { type Column, renderTable } from "../table";
-import { readJson, shownValue, toJson } from "../values";
+import { formatValueCell, readJson, toJson } from "../values";
 import { idempotencyKey } from "./keys";
 
 export function addHistoryCommands(program: CommandUnknownOpts, run: Run): void {
@@ -28,7 +28,7 @@ function addTxn(program: CommandUnknownOpts, run: Run): void {
         const { client, signal, terminal } = context;
         const bytes = file === "-" ? await terminal.readInput() : await readInputFile(file);
         const result = await client.txn(readJson(bytes, "the transaction"), { ...options, signal });
-        return say(context, result, () => formatTxnResult(result));
+        return printResult(context, result, () => formatTxnResult(result));
       }),
     );
   withExamples(txn, [
@@ -63,7 +63,7 @@ const COLUMNS: readonly Column<KeyChange>[] = [
   },
   {
     heading: "VALUE",
-    cell: (change) => (change.type === "set" ? shownValue(change.value) : "(deleted)"),
+    cell: (change) => (change.type === "set" ? formatValueCell(change.value) : "(deleted)"),
   },
 ];
 
@@ -83,7 +83,7 @@ function addHistory(program: CommandUnknownOpts, run: Run): void {
           signal,
         };
         const page = await client.history(key, options);
-        return say(context, page, () => formatHistory(context, page));
+        return printResult(context, page, () => formatHistory(context, page));
       }),
     );
   withExamples(history, ["balsa history name", "balsa get name --revision 7"]);
@@ -104,7 +104,11 @@ function addCompact(program: CommandUnknownOpts, run: Run): void {
       run(async (context) => {
         const { client, signal } = context;
         const result = await client.compact(revision, { signal });
-        return say(context, result, () => `compacted history before revision ${revision}\n`);
+        return printResult(
+          context,
+          result,
+          () => `compacted history before revision ${revision}\n`,
+        );
       }),
     );
   withExamples(compact, ["balsa compact 900"]);

@@ -9,12 +9,12 @@ import {
   type Transition,
 } from "../../client/index";
 import { readPositive } from "../arguments";
-import { type Context, type Run, say } from "../context";
+import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { EXIT, type ExitCode, UsageError } from "../exit-codes";
+import { formatAge, hangingIndent } from "../format";
 import { type Column, renderTable } from "../table";
 import type { Paint } from "../terminal";
-import { ago, hanging } from "../wording";
 
 /** The default number of past transitions to print per node. */
 const TAIL_DEFAULT = 10;
@@ -55,7 +55,9 @@ export function addInspect(program: CommandUnknownOpts, run: Run): void {
         }
         const hasResponse = histories.some(({ nextFrom }) => nextFrom !== null);
         if (machine !== undefined && hasResponse && items.length === 0) {
-          context.terminal.tell(`balsa: no transitions of ${machine}; --states lists the machines`);
+          context.terminal.printError(
+            `balsa: no transitions of ${machine}; --states lists the machines`,
+          );
         }
         if (once === true) return hasResponse ? EXIT.ok : EXIT.failed;
         await Promise.all(histories.map((history) => followNode(context, history, filter)));
@@ -118,7 +120,7 @@ async function readHistory(
     return { client, items: items.slice(-count), nextFrom, sinceMs };
   } catch (error) {
     if (!isClientError(error) || error.code === "invalid_request") throw error;
-    terminal.tell(`balsa: ${escapeControls(error.message)}`);
+    terminal.printError(`balsa: ${escapeControls(error.message)}`);
     return { client, items: [], nextFrom: null, sinceMs };
   }
 }
@@ -138,7 +140,7 @@ async function followNode(
   const { paint, signal, terminal } = context;
   const [endpoint = ""] = client.endpoints;
   const note = (what: string) =>
-    terminal.tell(paint("dim", `balsa: ${endpoint} ${escapeControls(what)}`));
+    terminal.printError(paint("dim", `balsa: ${endpoint} ${escapeControls(what)}`));
   const options = { ...filter, ...(nextFrom !== null && { from: nextFrom }), signal };
   let isLost = nextFrom === null;
   for await (const followed of client.inspection.follow(options)) {
@@ -174,7 +176,7 @@ const COLUMNS: readonly Column<MachineRow>[] = [
   { heading: "NODE", cell: ({ node }) => `${node}`, isNumber: true },
   { heading: "MACHINE", cell: ({ machine }) => machine },
   { heading: "STATE", cell: ({ state }) => state },
-  { heading: "FOR", cell: ({ in_state_ms }) => ago(in_state_ms), isNumber: true },
+  { heading: "FOR", cell: ({ in_state_ms }) => formatAge(in_state_ms), isNumber: true },
   { heading: "KNOWS", cell: ({ context }) => formatContext(context) },
 ];
 
@@ -195,10 +197,10 @@ async function printStates(context: Context, clients: readonly Client[]): Promis
   for (const result of results) {
     if (result.status === "fulfilled") responses.push(result.value);
     else if (isClientError(result.reason))
-      terminal.tell(`balsa: ${escapeControls(result.reason.message)}`);
+      terminal.printError(`balsa: ${escapeControls(result.reason.message)}`);
     else throw result.reason;
   }
-  await say(context, { nodes: responses }, () => {
+  await printResult(context, { nodes: responses }, () => {
     const rows = responses.flatMap(({ machines, node }) =>
       machines.map((machine) => ({ ...machine, node })),
     );
@@ -216,13 +218,17 @@ function transitionLine(
   { paint, terminal }: Pick<Context, "paint" | "terminal">,
 ): string {
   const head = [
-    paint("dim", timeOf(wall_ms)),
+    paint("dim", formatTimeOfDay(wall_ms)),
     paint(NODE_COLOURS[node % NODE_COLOURS.length] ?? "white", `${node}`),
     machine.padEnd(MACHINE_COLUMNS),
   ];
   const state = to === null ? paint("dim", "gone") : paintState(paint, machine, to);
   const inTerm = machine === "raft" ? ` in term ${term}` : "";
-  return hanging(`${head.join("  ")}  `, `${state}${inTerm}: ${escapeControls(reason)}`, terminal);
+  return hangingIndent(
+    `${head.join("  ")}  `,
+    `${state}${inTerm}: ${escapeControls(reason)}`,
+    terminal,
+  );
 }
 
 /** Each node gets its own colour. */
@@ -236,7 +242,7 @@ function paintState(paint: Paint, machine: string, state: string): string {
 }
 
 /** Formats the local time of day with milliseconds. */
-export function timeOf(wallMs: number): string {
+export function formatTimeOfDay(wallMs: number): string {
   const at = new Date(wallMs);
   const digits = (value: number, count: number) => `${value}`.padStart(count, "0");
   const clock = [at.getHours(), at.getMinutes(), at.getSeconds()].map((part) => digits(part, 2));

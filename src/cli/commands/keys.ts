@@ -2,10 +2,10 @@
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { isClientError, JsonText, type KeyValue, type NewValue } from "../../client/index";
 import { readExitCode, readPositive, readRevision } from "../arguments";
-import { type Context, type Run, say } from "../context";
+import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { EXIT, type ExitCode, UsageError } from "../exit-codes";
-import { tellFailure } from "../failure";
+import { reportFailure } from "../failure";
 import { keyOrPrefix, prefixOption } from "../prefix-option";
 import {
   printableValue,
@@ -43,7 +43,7 @@ function addGet(program: CommandUnknownOpts, run: Run): void {
         const readOptions = { signal, ...(revision !== undefined && { revision }) };
         if (stale !== true) return printItem(context, key, await client.get(key, readOptions));
         const { item, staleness_ms } = await client.getStale(key, readOptions);
-        terminal.tell(
+        terminal.printError(
           staleness_ms === "unknown" ? "of unknown age" : `at most ${staleness_ms} ms old`,
         );
         return printItem(context, key, item);
@@ -65,7 +65,7 @@ async function printItem(context: Context, key: string, found: KeyValue | null) 
 function reportNotFound({ isJson, terminal }: Context, key: string): ExitCode {
   const detail = `there is no key ${JSON.stringify(key)}`;
   const code = "key_not_found";
-  terminal.tell(isJson ? JSON.stringify({ code, detail }) : `balsa: ${detail}`);
+  terminal.printError(isJson ? JSON.stringify({ code, detail }) : `balsa: ${detail}`);
   return EXIT.notFound;
 }
 
@@ -96,7 +96,7 @@ async function awaitWrite<Result>(
     return await write;
   } catch (error) {
     if (conflict === undefined || !isClientError(error, "precondition_failed")) throw error;
-    tellFailure(error, isJson, terminal);
+    reportFailure(error, isJson, terminal);
     return conflict;
   }
 }
@@ -130,7 +130,7 @@ function addSet(program: CommandUnknownOpts, run: Run): void {
         const write = client.set(key, stored, { ...toWriteOptions(options), signal });
         const result = await awaitWrite(context, write, conflict);
         if (typeof result === "number") return result;
-        return say(context, result, () => `set at revision ${result.revision}\n`);
+        return printResult(context, result, () => `set at revision ${result.revision}\n`);
       }),
     );
   withExamples(set, [
@@ -169,7 +169,7 @@ function addDelete(program: CommandUnknownOpts, run: Run): void {
         if (typeof result === "number") return result;
         const { deleted, revision } = result;
         if (!deleted && !isJson) return reportNotFound(context, key);
-        await say(context, result, () => `deleted at revision ${revision}\n`);
+        await printResult(context, result, () => `deleted at revision ${revision}\n`);
         return deleted ? EXIT.ok : EXIT.notFound;
       }),
     );
@@ -188,5 +188,5 @@ async function deletePrefix(context: Context, prefix: string, idempotencyKey: st
   const result = await client.txn(txn, { idempotencyKey, signal });
   const count = result.results?.[0]?.deleted;
   const keys = count === 1 ? "1 key" : `${count ?? "the"} keys`;
-  return say(context, result, () => `deleted ${keys} at revision ${result.revision}\n`);
+  return printResult(context, result, () => `deleted ${keys} at revision ${result.revision}\n`);
 }

@@ -3,10 +3,10 @@ import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { escapeControls } from "../../base/control-characters";
 import { isClientError, type LeaseStatus } from "../../client/index";
 import { readDuration } from "../arguments";
-import { type Context, type Run, say } from "../context";
+import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
+import { formatAge, formatKey } from "../format";
 import { type Column, renderTable } from "../table";
-import { ago, shownKey } from "../wording";
 
 export function addLease(program: CommandUnknownOpts, run: Run): void {
   const lease = program
@@ -26,7 +26,7 @@ export function addLease(program: CommandUnknownOpts, run: Run): void {
       run(async (context) => {
         const { client, signal } = context;
         const result = await client.leases.grant(ttl, { signal });
-        return say(context, result, () => `${result.lease}\n`);
+        return printResult(context, result, () => `${result.lease}\n`);
       }),
     );
   lease
@@ -44,7 +44,7 @@ export function addLease(program: CommandUnknownOpts, run: Run): void {
     .action((id) =>
       run(async (context) => {
         const status = await context.client.leases.get(id, { signal: context.signal });
-        return say(context, status, () => renderTable([status], COLUMNS, context));
+        return printResult(context, status, () => renderTable([status], COLUMNS, context));
       }),
     );
   lease
@@ -55,14 +55,14 @@ export function addLease(program: CommandUnknownOpts, run: Run): void {
       run(async (context) => {
         const { client, signal } = context;
         const result = await client.leases.revoke(id, { signal });
-        return say(context, result, () => `revoked; deleted ${result.deleted} keys\n`);
+        return printResult(context, result, () => `revoked; deleted ${result.deleted} keys\n`);
       }),
     );
 }
 
 async function renewOnce(context: Context, id: string): Promise<undefined> {
   const result = await context.client.leases.renew(id, { signal: context.signal });
-  return say(context, result, () => `renewed for ${ago(result.ttl_ms)}\n`);
+  return printResult(context, result, () => `renewed for ${formatAge(result.ttl_ms)}\n`);
 }
 
 /** Timers overflow after about 24 days. */
@@ -89,9 +89,9 @@ async function keep({ client, pause, signal }: Context, id: string): Promise<und
 
 const COLUMNS: readonly Column<LeaseStatus>[] = [
   { heading: "LEASE", cell: ({ lease }) => lease, isNumber: true },
-  { heading: "TTL", cell: ({ ttl_ms }) => ago(ttl_ms), isNumber: true },
-  { heading: "LEFT", cell: ({ expires_in_ms }) => ago(expires_in_ms), isNumber: true },
-  { heading: "KEYS", cell: ({ keys }) => keys.map(shownKey).map(escapeControls).join(" ") },
+  { heading: "TTL", cell: ({ ttl_ms }) => formatAge(ttl_ms), isNumber: true },
+  { heading: "LEFT", cell: ({ expires_in_ms }) => formatAge(expires_in_ms), isNumber: true },
+  { heading: "KEYS", cell: ({ keys }) => keys.map(formatKey).map(escapeControls).join(" ") },
 ];
 
 async function list(context: Context): Promise<undefined> {
@@ -103,7 +103,7 @@ async function list(context: Context): Promise<undefined> {
     items.push(...page.items);
     after = page.next_after;
   } while (after !== null);
-  return say(context, { items }, () =>
+  return printResult(context, { items }, () =>
     items.length === 0 ? "there is no lease\n" : renderTable(items, COLUMNS, context),
   );
 }

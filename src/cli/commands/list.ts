@@ -5,10 +5,10 @@ import type { ListedKey, ListOptions } from "../../client/index";
 import { readPositive } from "../arguments";
 import type { Context, Run } from "../context";
 import { withExamples } from "../examples";
+import { formatKey } from "../format";
 import { keyOrPrefix, prefixOption } from "../prefix-option";
 import { type Column, renderTable } from "../table";
-import { shownValue, toJson } from "../values";
-import { shownKey } from "../wording";
+import { formatValueCell, toJson } from "../values";
 
 export function addList(program: CommandUnknownOpts, run: Run): void {
   const list = program
@@ -91,10 +91,10 @@ async function printJson({ terminal }: Context, pages: Pages): Promise<undefined
 }
 
 const COLUMNS: readonly Column<ListedKey>[] = [
-  { heading: "KEY", cell: (item) => shownKey(item) },
+  { heading: "KEY", cell: (item) => formatKey(item) },
   { heading: "REVISION", cell: ({ mod_revision }) => `${mod_revision}`, isNumber: true },
   { heading: "VERSION", cell: ({ version }) => `${version}`, isNumber: true },
-  { heading: "VALUE", cell: ({ value }) => (value === undefined ? "" : shownValue(value)) },
+  { heading: "VALUE", cell: ({ value }) => (value === undefined ? "" : formatValueCell(value)) },
 ];
 
 /** Prints one table per page, because the column widths of later pages are unknown. */
@@ -107,7 +107,7 @@ async function printRows(
   for await (const items of pages) {
     if (items.length === 0) continue;
     const text = keysOnly
-      ? items.map((item) => `${escapeControls(shownKey(item))}\n`).join("")
+      ? items.map((item) => `${escapeControls(formatKey(item))}\n`).join("")
       : renderTable(items, COLUMNS, context);
     await terminal.write(text);
   }

@@ -4,12 +4,12 @@ import { type Command, type CommandUnknownOpts, Option } from "@commander-js/ext
 import { escapeControls } from "../../base/control-characters";
 import { isClientError, type Leader, type Work } from "../../client/index";
 import { readDuration, readExitCode, readWait } from "../arguments";
-import { type Context, outageTeller, type Run } from "../context";
+import { type Context, createOutageReporter, type Run } from "../context";
 import { withExamples } from "../examples";
 import { EXIT } from "../exit-codes";
-import { tellFailure } from "../failure";
-import { shownValue, toJson } from "../values";
-import { shownKey } from "../wording";
+import { reportFailure } from "../failure";
+import { formatKey } from "../format";
+import { formatValueCell, toJson } from "../values";
 
 export function addLockCommands(program: CommandUnknownOpts, run: Run): void {
   const lock = withLockOptions(
@@ -73,7 +73,7 @@ async function runWithLock(context: Context, request: LockRequest): Promise<numb
     const detail =
       `terminating what the command left running (process ${pids.join(", ")}); ` +
       "start a process with setsid or nohup to keep it";
-    terminal.tell(isJson ? JSON.stringify({ warning: detail }) : `balsa: ${detail}`);
+    terminal.printError(isJson ? JSON.stringify({ warning: detail }) : `balsa: ${detail}`);
   };
   const work: Work<number> = (token, lost, key, lease) => {
     const variables = { BALSA_LOCK_KEY: key, BALSA_LOCK_TOKEN: `${token}` };
@@ -86,24 +86,24 @@ async function runWithLock(context: Context, request: LockRequest): Promise<numb
     ...(ttl !== undefined && { ttlMs: ttl }),
     ...(wait !== undefined && { waitMs: wait }),
   };
-  context.holdUntilStopped();
+  context.trapStopSignals();
   try {
     return await client[kind](name, work, options);
   } catch (error) {
     if (signal.aborted) return EXIT.failed;
     if (!isClientError(error, "lock_held") && !isClientError(error, "lease_not_found")) throw error;
-    tellFailure(error, isJson, terminal);
+    reportFailure(error, isJson, terminal);
     return error.code === "lock_held" ? (conflictCode ?? EXIT.failed) : EXIT.failed;
   }
 }
 
 async function followLeaders(context: Context, name: string) {
   const { client, isJson, signal, terminal } = context;
-  const { onConnected, onLost } = outageTeller(context, "this command");
+  const { onConnected, onLost } = createOutageReporter(context, "this command");
   const formatLeader = (leader: Leader | null) =>
     leader === null
       ? "no leader"
-      : `${leader.token}  ${escapeControls(shownKey(leader))}  ${shownValue(leader.value)}`;
+      : `${leader.token}  ${escapeControls(formatKey(leader))}  ${formatValueCell(leader.value)}`;
   for await (const leader of client.leaders(name, { onLost, signal })) {
     onConnected();
     await terminal.write(`${isJson ? toJson(leader) : formatLeader(leader)}\n`);

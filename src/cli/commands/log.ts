@@ -2,10 +2,10 @@
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import type { LogItem, LogPage } from "../../client/index";
 import { readPositive } from "../arguments";
-import { type Context, type Run, say } from "../context";
+import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { type Column, renderTable } from "../table";
-import { shownValue } from "../values";
+import { formatValueCell } from "../values";
 
 const ENTRIES_DEFAULT = 20;
 
@@ -22,7 +22,7 @@ export function addLog(program: CommandUnknownOpts, run: Run): void {
     .action(({ from, limit }) =>
       run(async (context) => {
         const page = await readLogPage(context, from ?? null, limit ?? ENTRIES_DEFAULT);
-        return say(context, page, () => renderTable(page.items, COLUMNS, context));
+        return printResult(context, page, () => renderTable(page.items, COLUMNS, context));
       }),
     );
   withExamples(log, [
@@ -65,6 +65,6 @@ const COLUMNS: readonly Column<LogItem>[] = [
   { heading: "COMMAND", cell: formatCommand },
   {
     heading: "VALUE",
-    cell: ({ command, value }) => (command.startsWith("SET ") ? shownValue(value) : ""),
+    cell: ({ command, value }) => (command.startsWith("SET ") ? formatValueCell(value) : ""),
   },
 ];

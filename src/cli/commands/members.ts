@@ -2,7 +2,7 @@
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import type { MemberAnswer, MembersAnswer } from "../../client/index";
 import { readPositive } from "../arguments";
-import { type Context, type Run, say } from "../context";
+import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { type Column, renderTable } from "../table";
 
@@ -14,7 +14,7 @@ export function addMembers(program: CommandUnknownOpts, run: Run): void {
     .action(() =>
       run(async (context) => {
         const result = await context.client.members.list({ signal: context.signal });
-        return say(context, result, () => renderMembers(result, context));
+        return printResult(context, result, () => renderMembers(result, context));
       }),
     );
   addAddCommand(members, run);
@@ -74,7 +74,7 @@ function addChanges(members: CommandUnknownOpts, run: Run): void {
         const member = await waitUntilHealthy(context, moved);
         if (!member.healthy) {
           const advice = "start it there, or move it back, before you change other members";
-          terminal.tell(
+          terminal.printError(
             `balsa: warning: node ${id} cannot be reached at ${peerAddress}: ${advice}`,
           );
         }
@@ -95,7 +95,7 @@ function addChanges(members: CommandUnknownOpts, run: Run): void {
         const rest = isPending
           ? "; it takes effect once a quorum of the remaining nodes responds"
           : "";
-        return say(context, result, () => `node ${id} is removed${rest}\n`);
+        return printResult(context, result, () => `node ${id} is removed${rest}\n`);
       }),
     );
 }
@@ -119,7 +119,7 @@ async function waitUntilHealthy(
 }
 
 const printMember = (context: Context, member: MemberAnswer): Promise<undefined> =>
-  say(
+  printResult(
     context,
     member,
     () => `node ${member.id} at ${member.peer_address}: ${describeState(member)}\n`,

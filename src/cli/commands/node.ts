@@ -2,7 +2,7 @@
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { Argument } from "@commander-js/extra-typings";
 import { readPort } from "../arguments";
-import { type Run, say } from "../context";
+import { printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
 
@@ -23,7 +23,7 @@ export interface NodeProgram {
     readonly hasTls: boolean;
   }) => Promise<number>;
   /** Sends a kill or start request to a running `balsa dev`, and returns its message. */
-  readonly askDev: (data: string, action: string, node: string) => Promise<string>;
+  readonly controlDev: (data: string, action: string, node: string) => Promise<string>;
   readonly serveFlags: readonly NodeFlag[];
   readonly recoverFlags: readonly NodeFlag[];
   /** Runs with the arguments of `bun src/main.ts`. Returns the exit code unless it exits first. */
@@ -31,7 +31,7 @@ export interface NodeProgram {
 }
 
 /** The original arguments, and the function that passes them to the node program. */
-export interface Passage {
+export interface ForwardedArguments {
   /** Excludes the program name. */
   readonly args: readonly string[];
   readonly run: (args: readonly string[]) => Promise<void>;
@@ -40,7 +40,7 @@ export interface Passage {
 export function addNodeCommands(
   program: CommandUnknownOpts,
   node: NodeProgram,
-  { args, run }: Passage,
+  { args, run }: ForwardedArguments,
 ): void {
   const founders = '"1=127.0.0.1:9081,2=127.0.0.1:9082,3=127.0.0.1:9083"';
   const serve = addForwardedCommand(program, "serve", node.serveFlags)
@@ -88,8 +88,8 @@ export function addDev(program: CommandUnknownOpts, node: NodeProgram, run: Run)
         if (id === undefined && action === "kill") {
           throw new UsageError("which node? balsa dev kill 2, or balsa dev kill leader");
         }
-        const text = await node.askDev(data, action, id ?? "all");
-        return say(context, { text }, () => `${text}\n`);
+        const text = await node.controlDev(data, action, id ?? "all");
+        return printResult(context, { text }, () => `${text}\n`);
       }),
     );
   withExamples(dev, ["balsa dev", "balsa dev kill leader", "balsa dev start"]);

@@ -3,12 +3,12 @@ import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { escapeControls } from "../../base/control-characters";
 import { isClientError, type StatusAnswer, type WhyAnswer } from "../../client/index";
 import { readDuration } from "../arguments";
-import { type Context, type Run, say } from "../context";
+import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
-import { fieldsOf } from "../failure";
+import { errorToJson } from "../failure";
+import { formatAge, hangingIndent } from "../format";
 import { type Column, renderTable } from "../table";
 import type { Paint } from "../terminal";
-import { ago, hanging } from "../wording";
 
 /** The default refresh interval of `--watch`. */
 const WATCH_MS_DEFAULT = 1_000;
@@ -37,7 +37,7 @@ export function addStatus(program: CommandUnknownOpts, run: Run): void {
 async function printStatus(context: Context): Promise<undefined> {
   const { client, signal } = context;
   const status = await client.status({ signal });
-  return say(context, status, () => renderStatus(status, context));
+  return printResult(context, status, () => renderStatus(status, context));
 }
 
 /** Moves the cursor to the top left. Overwriting the screen avoids flicker. */
@@ -69,7 +69,7 @@ async function pollStatus(context: Context): Promise<string> {
   } catch (error) {
     if (!isClientError(error)) throw error;
     return isJson
-      ? `${JSON.stringify(fieldsOf(error))}\n`
+      ? `${JSON.stringify(errorToJson(error))}\n`
       : `${paint("red", escapeControls(error.message))}\n`;
   }
 }
@@ -141,7 +141,7 @@ function formatRole({ installing, role, voter }: NodeStatus): string {
 }
 
 const formatLastContact = ({ last_contact_ms }: NodeStatus): string =>
-  last_contact_ms === null ? "never" : ago(last_contact_ms);
+  last_contact_ms === null ? "never" : formatAge(last_contact_ms);
 
 export function addWhy(program: CommandUnknownOpts, run: Run): void {
   const why = program
@@ -151,7 +151,7 @@ export function addWhy(program: CommandUnknownOpts, run: Run): void {
       run(async (context) => {
         const { client, signal } = context;
         const result = await client.inspection.why({ signal });
-        return say(context, result, () => renderWhy(result, context));
+        return printResult(context, result, () => renderWhy(result, context));
       }),
     );
   withExamples(why, ["balsa why", "balsa why --endpoints 127.0.0.1:8082", "balsa why --json"]);
@@ -161,7 +161,7 @@ export function addWhy(program: CommandUnknownOpts, run: Run): void {
 function renderWhy(result: WhyAnswer, { paint, terminal }: Context): string {
   const { facts, last_election, node, ok, summary } = result;
   const colour = ok ? "green" : "red";
-  const head = hanging(
+  const head = hangingIndent(
     `Node ${node}: `,
     paint(["bold", colour], escapeControls(summary)),
     terminal,
@@ -169,9 +169,14 @@ function renderWhy(result: WhyAnswer, { paint, terminal }: Context): string {
   const width = Math.max(0, ...facts.map(({ about }) => about.length));
   const lines = facts.map((fact) => {
     const sign = fact.ok ? paint("green", "+") : paint("red", "!");
-    return hanging(`  ${sign} ${fact.about.padEnd(width)}  `, escapeControls(fact.says), terminal);
+    return hangingIndent(
+      `  ${sign} ${fact.about.padEnd(width)}  `,
+      escapeControls(fact.says),
+      terminal,
+    );
   });
   const election =
-    last_election && hanging("\nLast election: ", escapeControls(last_election.says), terminal);
+    last_election &&
+    hangingIndent("\nLast election: ", escapeControls(last_election.says), terminal);
   return `${head}\n${lines.join("")}${election ?? ""}`;
 }

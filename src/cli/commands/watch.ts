@@ -3,12 +3,12 @@ import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { escapeControls } from "../../base/control-characters";
 import type { WatchedChange, WatchedRevision } from "../../client/index";
 import { readPositive } from "../arguments";
-import { type Context, outageTeller, type Run } from "../context";
+import { type Context, createOutageReporter, type Run } from "../context";
 import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
+import { formatKey } from "../format";
 import { keysAndPrefixes, prefixOption } from "../prefix-option";
-import { shownValue, toJson } from "../values";
-import { shownKey } from "../wording";
+import { formatValueCell, toJson } from "../values";
 
 export function addWatch(program: CommandUnknownOpts, run: Run): void {
   const watch = program
@@ -23,7 +23,7 @@ export function addWatch(program: CommandUnknownOpts, run: Run): void {
         const { keys: key, prefixes: prefix } = keysAndPrefixes(args, option);
         if (key.length + prefix.length === 0) throw new UsageError("name a key, or a --prefix");
         const { client, signal } = context;
-        const { onConnected, onLost } = outageTeller(context, "the watch");
+        const { onConnected, onLost } = createOutageReporter(context, "the watch");
         const options = { key, prefix, from, initial, signal, onLost, progress: true };
         for await (const revision of client.watch(options)) {
           // With `--initial`, several changes to a key may be merged into one.
@@ -48,8 +48,8 @@ async function printRevision(
 ): Promise<void> {
   const { events, revision } = watched;
   const formatChange = (change: WatchedChange) => {
-    const value = change.type === "set" ? shownValue(change.value) : paint("dim", "(deleted)");
-    return `${revision}  ${escapeControls(shownKey(change))}  ${value}\n`;
+    const value = change.type === "set" ? formatValueCell(change.value) : paint("dim", "(deleted)");
+    return `${revision}  ${escapeControls(formatKey(change))}  ${value}\n`;
   };
   await terminal.write(isJson ? `${toJson(watched)}\n` : events.map(formatChange).join(""));
 }

@@ -1,5 +1,5 @@
 /** Creates the API clients that the dashboard uses. */
-import { readAnswer } from "../../base/json-parts";
+import { parseResponseJson } from "../../base/json-parts";
 import { type Client, type ClientError, createClient, isClientError } from "../../client/index";
 
 export interface ClientSettings {
@@ -18,8 +18,8 @@ const TIMEOUT_MS = 6_000;
  * Creates a client for the nodes at `origins`. An empty origin means the page's own. The dashboard
  * creates a client per call, because it tracks node health itself.
  */
-export function clientOf(origins: readonly string[], settings: ClientSettings): Client {
-  const { onNode, readJson = readAnswer, timeoutMs = TIMEOUT_MS, token } = settings;
+export function createPageClient(origins: readonly string[], settings: ClientSettings): Client {
+  const { onNode, readJson = parseResponseJson, timeoutMs = TIMEOUT_MS, token } = settings;
   return createClient({
     endpoints: origins.map((origin) => origin || location.origin),
     // Other characters are invalid in a header. Without a token, the sign-in form appears again.

@@ -9,11 +9,11 @@ import { betterHost, chooseGateway } from "../view/gateway";
 import { type NodeView, nodeView } from "../view/node-view";
 import { ALL_RIGHTS, type Rights, rightsOf } from "../view/rights";
 import { mergeTransitions } from "../view/transitions";
-import { attempt, clientOf, isUnanswered } from "./clients";
+import { attempt, createPageClient, isUnanswered } from "./clients";
 import { nowMs } from "./clock";
 import type { SharedStreams } from "./live-streams";
 import { NodeFeed } from "./node-feed";
-import { keepToken, token } from "./session";
+import { storeToken, token } from "./session";
 
 /**
  * After two missed frames, a node is considered dead, paused or unreachable. Including one clock
@@ -125,7 +125,7 @@ export class ClusterFeed {
 
   /** Switches to other credentials. An empty string signs out. */
   signIn(text: string): void {
-    keepToken(text);
+    storeToken(text);
     this.stop();
     // The next account must not see what this one has read.
     batch(() => {
@@ -151,7 +151,7 @@ export class ClusterFeed {
   client(): Client {
     const fresh = untracked(() => this.feeds.value.filter((feed) => this.isFresh(feed)));
     const origins = new Set([this.gateway.peek(), ...fresh.map(({ origin }) => origin)]);
-    return clientOf([...origins], { token: token.peek() });
+    return createPageClient([...origins], { token: token.peek() });
   }
 
   private isAllowedAddress(address: string): boolean {
@@ -165,7 +165,11 @@ export class ClusterFeed {
     const onNode = (id: number) => {
       nodeId = id;
     };
-    const client = clientOf([origin], { token: polledAs, timeoutMs: POLL_TIMEOUT_MS, onNode });
+    const client = createPageClient([origin], {
+      token: polledAs,
+      timeoutMs: POLL_TIMEOUT_MS,
+      onNode,
+    });
     const [status, why, access] = await Promise.all([
       attempt(client.status()),
       attempt(client.inspection.why()),

@@ -1,6 +1,6 @@
 /** The streams from the nodes. Tabs that subscribe to the same topic share one stream. */
 import type { LiveAnswer, WatchedRevision } from "../../client/index";
-import { attempt, clientOf } from "./clients";
+import { attempt, createPageClient } from "./clients";
 
 /** A stream of the node at `origin`: its live samples, or the changes of some keys. */
 export type Topic = { readonly origin: string } & (
@@ -66,7 +66,7 @@ export class LiveStreams {
 /** Ends when the connection is lost, because the tabs decide when and where to reconnect. */
 function openEvents(topic: Topic, token: string, aborter: AbortController): AsyncIterable<unknown> {
   // A `JsonText` would lose its class on the way from the worker to a tab.
-  const client = clientOf([topic.origin], { token, readJson: JSON.parse });
+  const client = createPageClient([topic.origin], { token, readJson: JSON.parse });
   const options = { signal: aborter.signal, onLost: () => aborter.abort() };
   if (topic.kind === "live") return client.inspection.followLive(options);
   return client.watch({ ...options, prefix: topic.prefix, from: topic.from, progress: true });

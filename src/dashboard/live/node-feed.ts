@@ -2,8 +2,8 @@
 import { batch, signal } from "@preact/signals";
 import type { Client, InspectAnswer, LiveAnswer, Transition } from "../../client/index";
 import { type Flow, flowsBetween } from "../view/links";
-import type { Silence } from "../view/transitions";
-import { attempt, clientOf } from "./clients";
+import type { Outage } from "../view/transitions";
+import { attempt, createPageClient } from "./clients";
 import type { SharedStreams } from "./live-streams";
 import { token } from "./session";
 
@@ -27,7 +27,7 @@ export class NodeFeed {
   readonly transitions = signal<readonly Transition[]>([]);
   readonly flows = signal<readonly Flow[]>([]);
   /** Periods in which the node did not respond. */
-  readonly outages = signal<readonly Silence[]>([]);
+  readonly outages = signal<readonly Outage[]>([]);
   /** When the last frame arrived, by the page's monotonic clock. */
   readonly lastFrameAtMs = signal(Number.NEGATIVE_INFINITY);
   /** When the page last tried to connect, and when it last lost the connection. */
@@ -47,7 +47,7 @@ export class NodeFeed {
 
   /** Creates a client that calls only this node. */
   client(timeoutMs?: number): Client {
-    return clientOf([this.origin], { token: token.peek(), timeoutMs });
+    return createPageClient([this.origin], { token: token.peek(), timeoutMs });
   }
 
   async connect(): Promise<void> {

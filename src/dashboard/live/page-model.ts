@@ -2,10 +2,10 @@
 import { computed, effect, type Signal, signal, untracked } from "@preact/signals";
 import ELK from "elkjs/lib/elk-api";
 import type { ChartAnswer, KeyValue } from "../../client/index";
-import { type Arrow, arrowsOf, type ChartShapes, chartShapes, layoutInput } from "../view/chart";
-import { type LoadColumns, loadOf, withLoad } from "../view/load";
-import { leaderOf } from "../view/node-view";
-import { type Route, routeOf } from "../view/route";
+import { type Arrow, buildArrows, type ChartShapes, chartShapes, layoutInput } from "../view/chart";
+import { aggregateLoad, type LoadColumns, withLoad } from "../view/load";
+import { findLeader } from "../view/node-view";
+import { parseRoute, type Route } from "../view/route";
 import type { EditableValue } from "../view/values";
 import { attempt } from "./clients";
 import { startClock, wallMs } from "./clock";
@@ -14,7 +14,7 @@ import { sharedStreams } from "./live-streams";
 import { token } from "./session";
 
 /** Unsaved edits of one key. They survive navigation to other keys and views. */
-export interface KeptDraft {
+export interface StoredDraft {
   readonly name: Signal<string>;
   readonly value: Signal<EditableValue>;
   /** The stored value when editing began. A save fails if the key has changed since. */
@@ -29,14 +29,14 @@ export class PageModel {
   /** The machine whose chart is drawn. */
   readonly machine = signal("raft");
 
-  readonly route = signal<Route>(routeOf(location.hash) ?? { view: "cluster", key: null });
+  readonly route = signal<Route>(parseRoute(location.hash) ?? { view: "cluster", key: null });
   /** Drafts by key. The draft of a new key is stored under the empty string. */
-  readonly drafts = new Map<string, KeptDraft>();
+  readonly drafts = new Map<string, StoredDraft>();
 
   /** The plotted samples, one per clock tick. */
   readonly load = signal<LoadColumns>({ times: [], loads: [] });
 
-  readonly leader = computed(() => leaderOf(this.cluster.nodes.value));
+  readonly leader = computed(() => findLeader(this.cluster.nodes.value));
   /** The node that is shown in detail. */
   readonly shownNode = computed(() => {
     const nodes = this.cluster.nodes.value;
@@ -69,7 +69,8 @@ export class PageModel {
     untracked(() => {
       const fresh = this.cluster.feeds.value.filter((feed) => this.cluster.isFresh(feed));
       const frames = fresh.flatMap(({ live }) => live.value ?? []);
-      if (frames.length > 0) this.load.value = withLoad(this.load.value, atMs, loadOf(frames));
+      if (frames.length > 0)
+        this.load.value = withLoad(this.load.value, atMs, aggregateLoad(frames));
     });
   }
 
@@ -86,7 +87,7 @@ export class PageModel {
     document.addEventListener("visibilitychange", listen);
     addEventListener("hashchange", () => {
       const before = this.route.peek();
-      this.route.value = routeOf(location.hash) ?? before;
+      this.route.value = parseRoute(location.hash) ?? before;
       if (this.route.value.view !== before.view) scrollTo(0, 0);
     });
   }
@@ -126,7 +127,7 @@ class ChartLayouts {
   private async layOut(name: string): Promise<DrawnChart | null> {
     const chart = await attempt(this.cluster.client().inspection.chart(name));
     if (chart instanceof Error) return null;
-    const arrows = arrowsOf(chart);
+    const arrows = buildArrows(chart);
     const layout = await this.elk.layout(layoutInput(chart, arrows));
     return { chart, arrows, shapes: chartShapes(chart, arrows, layout) };
   }

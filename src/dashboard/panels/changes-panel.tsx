@@ -3,13 +3,13 @@ import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import type { KeyChange } from "../../client/index";
 import { count, keyTitle, shortened } from "../view/formats";
-import { readablePrefixes, readLimitOf } from "../view/rights";
+import { describeReadLimit, readablePrefixes } from "../view/rights";
 import { keyHash } from "../view/route";
-import { previewOf } from "../view/values";
+import { formatPreview } from "../view/values";
 import { usePage } from "./page-context";
 import { Panel } from "./panel";
 import { SearchField } from "./search-field";
-import { useIsTabShown } from "./use-is-seen";
+import { useIsTabShown } from "./use-is-visible";
 
 const CHANGES_SHOWN = 100;
 const PREVIEW_LENGTH = 160;
@@ -27,7 +27,7 @@ export function ChangesPanel() {
   const rights = usePage().cluster.rights.value;
   const prefixes = rights === null ? [] : readablePrefixes(rights, prefix.value);
   const { hasGap, isBroken, rows } = useChanges(prefixes);
-  const limit = rights && readLimitOf(rights);
+  const limit = rights && describeReadLimit(rights);
   return (
     <Panel
       id="changes"
@@ -78,7 +78,7 @@ const toRow = (change: KeyChange): Row => ({
   key: change.key,
   title: shortened(keyTitle(change), PREVIEW_LENGTH),
   isBinaryKey: change.key_encoding !== undefined,
-  preview: change.type === "delete" ? "deleted" : previewOf(change, PREVIEW_LENGTH),
+  preview: change.type === "delete" ? "deleted" : formatPreview(change, PREVIEW_LENGTH),
 });
 
 const ChangeRow = ({ row: { isBinaryKey, key, preview, revision, title } }: { row: Row }) => (

@@ -3,9 +3,9 @@ import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import type { InspectAnswer, Transition } from "../../client/index";
 import type { DrawnChart } from "../live/page-model";
-import { arrowTaken, litStates } from "../view/chart";
+import { activeStates, arrowTaken } from "../view/chart";
 import { duration } from "../view/formats";
-import { kindOf, stepOf } from "../view/transitions";
+import { formatStep, kindOf } from "../view/transitions";
 import { ChartFigure, ChartTable } from "./chart-figure";
 import { Choice } from "./choice";
 import { usePage } from "./page-context";
@@ -73,14 +73,14 @@ function ChartView({ drawn, last, machine, name }: ChartViewProps) {
       <figure>
         <ChartFigure
           shapes={drawn.shapes}
-          lit={litStates(machine?.state ?? null)}
+          lit={activeStates(machine?.state ?? null)}
           taken={taken?.id ?? null}
           takenSeq={last?.seq ?? 0}
           label={`The chart of ${name}: ${describeState(machine)}`}
         />
         {last !== null && (
           <figcaption class="chart-last">
-            <span class="last-step">{stepOf(last)}</span>
+            <span class="last-step">{formatStep(last)}</span>
             <span class="last-event">{last.event}</span>
             <span>{last.reason}</span>
           </figcaption>

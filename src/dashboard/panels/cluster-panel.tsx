@@ -4,7 +4,14 @@ import { useRef } from "preact/hooks";
 import type { ClientError, SnapshotAnswer } from "../../client/index";
 import { attempt } from "../live/clients";
 import { bytes, count, rate } from "../view/formats";
-import { type Bow, bowBetween, type Flow, type FlowKind, type Place, ringOf } from "../view/links";
+import {
+  type Curve,
+  curveBetween,
+  type Flow,
+  type FlowKind,
+  layOutRing,
+  type NodePosition,
+} from "../view/links";
 import { type NodeView, roleTitle } from "../view/node-view";
 import { mayOperate } from "../view/rights";
 import { Confirmation } from "./confirmation";
@@ -49,8 +56,8 @@ const describeNode = ({ address, presence, role, state, term }: NodeView): strin
   ].join(" · ");
 
 interface Link {
-  readonly from: Place;
-  readonly to: Place;
+  readonly from: NodePosition;
+  readonly to: NodePosition;
   readonly flow: Flow | null;
   /** Why the link is down; null if it is open. */
   readonly fault: string | null;
@@ -66,7 +73,7 @@ function ClusterFigure() {
   const measured = useSize(box);
   const size = measured.width > 0 ? measured : INITIAL_SIZE;
   const nodes = cluster.nodes.value;
-  const positions = ringOf(nodes.map(({ id }) => id));
+  const positions = layOutRing(nodes.map(({ id }) => id));
   const links = useLinks(positions);
   return (
     <div class="cluster-figure" ref={box}>
@@ -75,7 +82,7 @@ function ClusterFigure() {
           <LinkLine
             key={`${link.from.id}-${link.to.id}`}
             link={link}
-            bow={bowBetween(link.from, link.to, size)}
+            bow={curveBetween(link.from, link.to, size)}
             isMain={link.from.id === leader.value?.id}
           />
         ))}
@@ -96,7 +103,7 @@ function ClusterFigure() {
 }
 
 /** The links in both directions between each two nodes, as the sender reports them. */
-function useLinks(positions: readonly Place[]): readonly Link[] {
+function useLinks(positions: readonly NodePosition[]): readonly Link[] {
   const { cluster } = usePage();
   const isUp = (id: number) =>
     cluster.nodes.value.some((node) => node.id === id && node.presence !== "lost");
@@ -123,7 +130,7 @@ const KIND_TITLES: Readonly<Record<FlowKind, string>> = {
   quiet: "",
 };
 
-function LinkLine({ bow, isMain, link }: { link: Link; bow: Bow; isMain: boolean }) {
+function LinkLine({ bow, isMain, link }: { link: Link; bow: Curve; isMain: boolean }) {
   const { fault, flow } = link;
   const kind = fault !== null ? "broken" : (flow?.kind ?? "quiet");
   const isFlowing = fault === null && flow !== null && flow.perSecond > 0;
@@ -147,7 +154,7 @@ const animationSpeed = (perSecond: number): "slow" | "steady" | "busy" =>
   perSecond < 5 ? "slow" : perSecond < 200 ? "steady" : "busy";
 
 /** A node in the figure, with its role. A click selects it. */
-function NodeCard({ node, place: position }: { node: NodeView; place: Place }) {
+function NodeCard({ node, place: position }: { node: NodeView; place: NodePosition }) {
   const { chosenNode, leader, shownNode } = usePage();
   const isShown = shownNode.value?.id === node.id;
   const isLit = leader.value?.id === node.id;

@@ -2,9 +2,9 @@
 import { type Signal, useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import type { ClientError, KeyValue } from "../../client/index";
-import { count, shortened, visible } from "../view/formats";
+import { count, escapeInvisible, shortened } from "../view/formats";
 import { keyHash } from "../view/route";
-import { editable, faultInJson, previewOf } from "../view/values";
+import { editable, findJsonError, formatPreview } from "../view/values";
 import { Choice } from "./choice";
 import { Confirmation } from "./confirmation";
 import { KeyHistory } from "./key-history";
@@ -77,7 +77,7 @@ export function KeyEditor({ edited, onOpen, outcome }: KeyEditorProps) {
       )}
       {isDeleting.value && (
         <Confirmation
-          title={`Delete ${shortened(visible(name.value), TITLE_LENGTH)}?`}
+          title={`Delete ${shortened(escapeInvisible(name.value), TITLE_LENGTH)}?`}
           description="This deletes the key and its value from all nodes."
           confirmLabel="Delete"
           isDestructive
@@ -104,7 +104,7 @@ function NameField({ isNew, name }: { name: Signal<string>; isNew: boolean }) {
         ref={input}
         type="text"
         class="mono"
-        value={isNew ? name.value : visible(name.value)}
+        value={isNew ? name.value : escapeInvisible(name.value)}
         readOnly={!isNew}
         placeholder="config/prod/mail"
         autocomplete="off"
@@ -139,10 +139,10 @@ function ValueField({ draft: { current, value } }: { draft: KeyDraft }) {
 }
 
 const binaryText = (current: KeyValue): string =>
-  `${previewOf(current, 0)}. Read it with "Accept: application/octet-stream".`;
+  `${formatPreview(current, 0)}. Read it with "Accept: application/octet-stream".`;
 
 const validate = ({ form, text }: KeyDraft["value"]["value"]): string | null =>
-  form === "json" ? faultInJson(text) : null;
+  form === "json" ? findJsonError(text) : null;
 
 interface KeyButtonsProps {
   readonly draft: KeyDraft;

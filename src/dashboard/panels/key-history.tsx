@@ -3,7 +3,7 @@ import { useSignal } from "@preact/signals";
 import type { KeyChange, KeyValue } from "../../client/index";
 import { listChanges } from "../live/listings";
 import { count } from "../view/formats";
-import { previewOf } from "../view/values";
+import { formatPreview } from "../view/values";
 import { usePage } from "./page-context";
 import { useRead } from "./use-read";
 
@@ -54,7 +54,7 @@ const ChangeLine = ({ change, onRestore }: ChangeLineProps) => (
     {change.type === "delete" ? (
       <span class="key-preview">deleted</span>
     ) : (
-      <span class="key-preview mono">{previewOf(change, PREVIEW_LENGTH)}</span>
+      <span class="key-preview mono">{formatPreview(change, PREVIEW_LENGTH)}</span>
     )}
     {change.type === "set" && !(change.value instanceof Uint8Array) && (
       <button

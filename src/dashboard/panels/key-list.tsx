@@ -3,12 +3,18 @@
 import { useSignal } from "@preact/signals";
 import { useMemo, useRef } from "preact/hooks";
 import type { ListedKey } from "../../client/index";
-import { count, visible } from "../view/formats";
-import { type FolderRow, foldersOf, foundRows, type KeyRow, treeRows } from "../view/key-tree";
+import { count, escapeInvisible } from "../view/formats";
+import {
+  ancestorFolders,
+  type FolderRow,
+  foundRows,
+  type KeyRow,
+  treeRows,
+} from "../view/key-tree";
 import { keyHash } from "../view/route";
-import { previewOf } from "../view/values";
+import { formatPreview } from "../view/values";
 import { usePage } from "./page-context";
-import { useIsSeen } from "./use-is-seen";
+import { useIsVisible } from "./use-is-visible";
 import { readKey } from "./use-key-draft";
 import { useRead } from "./use-read";
 
@@ -34,7 +40,7 @@ export function KeyList({ edited, isTruncated, names, onOpen, search }: KeyListP
   const { current: isInitiallyOpen } = useRef(names.length <= OPEN_KEYS_MAX);
   /** The folders whose state differs from the initial one. */
   const toggled = useSignal<ReadonlySet<string>>(
-    new Set(isInitiallyOpen ? [] : foldersOf(edited ?? "")),
+    new Set(isInitiallyOpen ? [] : ancestorFolders(edited ?? "")),
   );
   const rows = useMemo(
     () =>
@@ -88,8 +94,8 @@ const indentStyle = (depth: number) => ({ "--depth": Math.min(depth, DEPTH_SHOWN
 /** Shows the last part of a key; a screen reader reads the whole key. */
 const Title = ({ row: { parent, title } }: { row: FolderRow | KeyRow }) => (
   <span class="key-title mono">
-    <span class="unseen">{visible(parent)}</span>
-    {visible(title)}
+    <span class="unseen">{escapeInvisible(parent)}</span>
+    {escapeInvisible(title)}
   </span>
 );
 
@@ -104,7 +110,7 @@ const FolderLine = ({ hasMore, onToggle, row }: FolderLineProps) => (
     <button
       type="button"
       class="key-line key-folder"
-      title={visible(row.parent + row.title)}
+      title={escapeInvisible(row.parent + row.title)}
       aria-expanded={row.isOpen}
       onClick={() => onToggle(row.parent + row.title)}
     >
@@ -124,7 +130,7 @@ interface KeyLineProps extends Pick<KeyListProps, "onOpen"> {
 
 function KeyLine({ isEdited, onOpen, row }: KeyLineProps) {
   const element = useRef<HTMLLIElement>(null);
-  const isSeen = useIsSeen(element);
+  const isSeen = useIsVisible(element);
   const { key, mod_revision: revision } = row.item;
   const preview = usePreview(isSeen ? key : null, revision);
   return (
@@ -132,7 +138,7 @@ function KeyLine({ isEdited, onOpen, row }: KeyLineProps) {
       <a
         class="key-line"
         href={keyHash(key)}
-        title={visible(key)}
+        title={escapeInvisible(key)}
         aria-current={isEdited ? "true" : undefined}
         onClick={onOpen}
       >
@@ -152,6 +158,6 @@ function usePreview(key: string | null, revision: number): string | undefined {
   return useRead<string>(key, revision, async () => {
     const { current, revision: readAt } = await readKey(cluster.client(), key ?? "", "stale");
     if (readAt < revision) return new Error("the node has not applied the change yet");
-    return current === null ? "" : previewOf(current, PREVIEW_LENGTH);
+    return current === null ? "" : formatPreview(current, PREVIEW_LENGTH);
   }).body;
 }

@@ -4,7 +4,7 @@ import { useMemo, useRef } from "preact/hooks";
 import type { ClientError } from "../../client/index";
 import { LISTED_MAX } from "../live/listings";
 import { count } from "../view/formats";
-import { readLimitOf } from "../view/rights";
+import { describeReadLimit } from "../view/rights";
 import { keyHash } from "../view/route";
 import { KeyEditor } from "./key-editor";
 import { KeyList } from "./key-list";
@@ -65,7 +65,7 @@ function KeyBrowser({ edited, onNew, onOpen }: KeyBrowserProps) {
     () => listed?.items.filter(({ key_encoding }) => key_encoding === undefined),
     [listed],
   );
-  const limit = rights && readLimitOf(rights);
+  const limit = rights && describeReadLimit(rights);
   return (
     <div class="key-side">
       <div class="key-find">

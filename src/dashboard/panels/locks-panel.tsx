@@ -5,16 +5,23 @@ import type { Client, LeaseStatus, LockQueue } from "../../client/index";
 import { fitsInPath } from "../live/clients";
 import { nowMs } from "../live/clock";
 import { LISTED_MAX, type Listing, listLeases } from "../live/listings";
-import { count, duration, firstOf, keyTitle, shortened, visible } from "../view/formats";
+import {
+  count,
+  duration,
+  escapeInvisible,
+  formatNameList,
+  keyTitle,
+  shortened,
+} from "../view/formats";
 import { locksAmong, locksIn } from "../view/leases";
-import { mayOperate, mayRead, readLimitOf } from "../view/rights";
-import { previewOf } from "../view/values";
+import { describeReadLimit, mayOperate, mayRead } from "../view/rights";
+import { formatPreview } from "../view/values";
 import { usePage } from "./page-context";
 import { Panel } from "./panel";
 import { ReadStatus } from "./read-status";
 import { SearchField } from "./search-field";
 import { useKeyNames } from "./use-key-names";
-import { type Reading, useRead } from "./use-read";
+import { type ReadState, useRead } from "./use-read";
 
 const REFRESH_MS = 1_000;
 const LOCKS_SHOWN = 20;
@@ -61,7 +68,7 @@ export function LocksPanels() {
 const truncationNote = (shown: number, total: number): string | undefined =>
   total > shown ? `the first ${count(shown)} of ${count(total)}` : undefined;
 
-function LocksPanel({ names, turn }: { names: Reading<Listing<string>>; turn: number }) {
+function LocksPanel({ names, turn }: { names: ReadState<Listing<string>>; turn: number }) {
   const { cluster } = usePage();
   const search = useSignal("");
   const { items = [], isTruncated = false } = names.body ?? {};
@@ -74,7 +81,7 @@ function LocksPanel({ names, turn }: { names: Reading<Listing<string>>; turn: nu
   const queues = useRead(query, turn, () => readQueues(cluster.client(), shown));
   const failure = names.failure ?? queues.failure;
   const rights = cluster.rights.value;
-  const limit = rights && readLimitOf(rights);
+  const limit = rights && describeReadLimit(rights);
   const isComplete = !isTruncated && limit === null && search.value === "";
   return (
     <Panel
@@ -124,8 +131,8 @@ const Locks = ({ locks }: { locks: readonly LockQueue[] }) => (
     <tbody>
       {locks.map(({ holder, name, waiting }) => (
         <tr key={name}>
-          <td class="mono" title={visible(name)}>
-            {shortened(visible(name), PREVIEW_LENGTH)}
+          <td class="mono" title={escapeInvisible(name)}>
+            {shortened(escapeInvisible(name), PREVIEW_LENGTH)}
           </td>
           <td class="mono" data-label="held by">
             {holder && formatQueueEntry(holder)}
@@ -134,7 +141,7 @@ const Locks = ({ locks }: { locks: readonly LockQueue[] }) => (
             {count(holder?.token ?? null)}
           </td>
           <td class="mono entry-value" data-label="waiting">
-            {firstOf(waiting.map(formatQueueEntry))}
+            {formatNameList(waiting.map(formatQueueEntry))}
           </td>
         </tr>
       ))}
@@ -144,9 +151,9 @@ const Locks = ({ locks }: { locks: readonly LockQueue[] }) => (
 
 /** Labels a holder or waiter with its value, or with its lease if the value is empty. */
 const formatQueueEntry = (entry: NonNullable<LockQueue["holder"]>): string =>
-  entry.value === "" ? `lease ${entry.lease}` : previewOf(entry, PREVIEW_LENGTH);
+  entry.value === "" ? `lease ${entry.lease}` : formatPreview(entry, PREVIEW_LENGTH);
 
-function LeasesPanel({ leases }: { leases: Reading<Listing<LeaseStatus>> }) {
+function LeasesPanel({ leases }: { leases: ReadState<Listing<LeaseStatus>> }) {
   const search = useSignal("");
   const text = search.value;
   const matches = (leases.body?.items ?? []).filter(
@@ -194,7 +201,7 @@ const Leases = ({ leases }: { leases: readonly LeaseStatus[] }) => (
             <td class="number">{duration(leftMs)}</td>
             <td class="number">{duration(ttlMs)}</td>
             <td class="mono entry-value">
-              {firstOf(
+              {formatNameList(
                 keys.map((key) => shortened(keyTitle(key), PREVIEW_LENGTH)),
                 total,
               )}

@@ -4,15 +4,22 @@ import { useEffect, useRef } from "preact/hooks";
 import type { LogItem } from "../../client/index";
 import { attempt } from "../live/clients";
 import { nowMs } from "../live/clock";
-import { count, shortened, visible } from "../view/formats";
-import { effectNote, entriesBehind, type LogBar, logBar, logScale, type Reach } from "../view/log";
+import { count, escapeInvisible, shortened } from "../view/formats";
+import {
+  effectNote,
+  entriesBehind,
+  type LogBar,
+  type LogRange,
+  logBar,
+  logScale,
+} from "../view/log";
 import type { NodeView } from "../view/node-view";
 import { mayOperate, mayRead } from "../view/rights";
-import { previewOf } from "../view/values";
+import { formatPreview } from "../view/values";
 import { Choice } from "./choice";
 import { usePage } from "./page-context";
 import { Panel } from "./panel";
-import { useIsSeen } from "./use-is-seen";
+import { useIsVisible } from "./use-is-visible";
 
 const RANGES = [
   { value: "all", title: "Whole log" },
@@ -22,7 +29,7 @@ const RANGES = [
 
 export function LogPanel() {
   const { cluster, leader, shownNode } = usePage();
-  const range = useSignal<Reach>("all");
+  const range = useSignal<LogRange>("all");
   const nodes = cluster.nodes.value;
   const scale = logScale(
     nodes.flatMap(({ log }) => log ?? []),
@@ -145,7 +152,7 @@ const REFRESH_UNSEEN_MS = 5_000;
 /** The committed log entries of one node, page by page. */
 function LogEntries({ id }: { id: number }) {
   const element = useRef<HTMLElement>(null);
-  const isSeen = useIsSeen(element);
+  const isSeen = useIsVisible(element);
   /** The first index of the page, or null to follow the end of the log. */
   const from = useSignal<number | null>(null);
   const firstIndex = useFirstIndex(id);
@@ -214,10 +221,10 @@ function Entry({ item }: { item: LogItem }) {
       <td class="number">{count(index)}</td>
       <td class="number">{term}</td>
       <td class="mono">
-        {shortened(visible(command), COMMAND_LENGTH)}
+        {shortened(escapeInvisible(command), COMMAND_LENGTH)}
         {note !== null && <span class="entry-note">{note}</span>}
       </td>
-      <td class="mono entry-value">{isInternal ? "" : previewOf(item, VALUE_LENGTH)}</td>
+      <td class="mono entry-value">{isInternal ? "" : formatPreview(item, VALUE_LENGTH)}</td>
     </tr>
   );
 }

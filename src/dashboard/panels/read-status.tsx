@@ -1,18 +1,18 @@
 /** Shows that a read is in progress, or why it failed. */
-import { visible } from "../view/formats";
-import type { Reading } from "./use-read";
+import { escapeInvisible } from "../view/formats";
+import type { ReadState } from "./use-read";
 
 interface ReadStatusProps {
   /** What is read, such as "the keys". */
   readonly subject: string;
-  readonly reading: Reading<unknown>;
+  readonly reading: ReadState<unknown>;
 }
 
 export function ReadStatus({ reading: { body, failure }, subject }: ReadStatusProps) {
   if (failure === null) return body === undefined ? <p class="empty">Reading {subject}…</p> : null;
   return (
     <p class="notice read-failure">
-      Cannot read {subject}: {visible(failure)}.
+      Cannot read {subject}: {escapeInvisible(failure)}.
       {body !== undefined && " What is shown may be out of date."}
     </p>
   );

@@ -5,14 +5,14 @@ import type { Transition } from "../../client/index";
 import { wallMs } from "../live/clock";
 import { clockTime } from "../view/formats";
 import {
+  axisTicks,
+  filterByMachine,
+  formatStep,
   type Interval,
   kindOf,
-  ofMachine,
-  partOf,
+  positionInInterval,
   type RoleSpan,
   roleSpans,
-  stepOf,
-  ticksOf,
   within,
 } from "../view/transitions";
 import { Choice } from "./choice";
@@ -33,7 +33,7 @@ export function TimelinePanel() {
   const pointedAt = useSignal<Transition | null>(null);
   const all = cluster.transitions.value;
   const kinds = [...new Set(all.map(({ machine }) => kindOf(machine)))].sort();
-  const filtered = useMemo(() => ofMachine(all, kind.value), [all, kind.value]);
+  const filtered = useMemo(() => filterByMachine(all, kind.value), [all, kind.value]);
   const shown = { fromMs: wallMs.value - rangeMs.value, toMs: wallMs.value };
   const lanes = useLanes(filtered, shown);
   const onPoint = useCallback((transition: Transition | null) => {
@@ -137,12 +137,13 @@ function TimelineFigure({ lanes, onPoint, pointedAt, shown }: TimelineFigureProp
   const box = useRef<HTMLDivElement>(null);
   const width = useSize(box).width || 800;
   const height = lanes.length * LANE_HEIGHT + AXIS_HEIGHT;
-  const timeToX = (atMs: number) => LABEL_WIDTH + partOf(atMs, shown) * (width - LABEL_WIDTH);
+  const timeToX = (atMs: number) =>
+    LABEL_WIDTH + positionInInterval(atMs, shown) * (width - LABEL_WIDTH);
   return (
     <div ref={box} class="timeline-box">
       <svg class="timeline" viewBox={`0 0 ${width} ${height}`} style={{ height }} role="img">
         <title>{describeLanes(lanes)}</title>
-        {ticksOf(shown).map((age) => (
+        {axisTicks(shown).map((age) => (
           <Tick key={age} x={timeToX(shown.toMs - age)} height={height} age={age} />
         ))}
         {lanes.map((lane, at) => (
@@ -290,7 +291,7 @@ function TransitionList({ onPoint, pointedAt, transitions }: TransitionListProps
             <time class="mono">{clockTime(one.wall_ms)}</time>
             <span class="story-node">node {one.node}</span>
             <span class="story-machine">{one.machine}</span>
-            <span class="story-step">{stepOf(one)}</span>
+            <span class="story-step">{formatStep(one)}</span>
             <span class="story-event mono">{one.event}</span>
             <span class="story-reason">{one.reason}</span>
           </li>

@@ -4,15 +4,15 @@ import { useEffect, useMemo, useRef } from "preact/hooks";
 import type { Client, ClientError, KeyValue } from "../../client/index";
 import { JsonText } from "../../client/index";
 import { attempt, fitsInPath } from "../live/clients";
-import type { KeptDraft } from "../live/page-model";
-import { count, visible } from "../view/formats";
+import type { StoredDraft } from "../live/page-model";
+import { count, escapeInvisible } from "../view/formats";
 import { mayChange, mayRead, type Rights } from "../view/rights";
-import { bodyOf, type EditableValue, editable } from "../view/values";
+import { type EditableValue, editable, toRequestBody } from "../view/values";
 import { usePage } from "./page-context";
-import { type Reading, useRead } from "./use-read";
+import { type ReadState, useRead } from "./use-read";
 
 /** A draft and its actions. */
-export interface KeyDraft extends Omit<KeptDraft, "base"> {
+export interface KeyDraft extends Omit<StoredDraft, "base"> {
   /** The stored value. Null if the key does not exist, undefined until it is loaded. */
   readonly current: KeyValue | null | undefined;
   /** Why the key cannot be read; null if it can. */
@@ -79,7 +79,7 @@ export function useKeyDraft(
     save: async () => {
       // A new key must be absent. A set without the lease would detach the key from it.
       const options = { ifRevision: base.value?.mod_revision ?? 0, lease: base.value?.lease };
-      const json = new JsonText(bodyOf(value.value));
+      const json = new JsonText(toRequestBody(value.value));
       const saved = await attempt(cluster.client().set(name.value, json, options));
       if (saved instanceof Error) return showError(saved);
       savedAt(saved.revision);
@@ -90,13 +90,13 @@ export function useKeyDraft(
       const deleted = await attempt(cluster.client().delete(name.value));
       if (deleted instanceof Error) return showError(deleted);
       drafts.delete(name.value);
-      return `Deleted ${visible(name.value)}.`;
+      return `Deleted ${escapeInvisible(name.value)}.`;
     },
   };
 }
 
 /** Updates a draft from the stored value, unless that would discard edits. */
-function useDraftSync({ base, value }: KeptDraft, current: KeyValue | null | undefined) {
+function useDraftSync({ base, value }: StoredDraft, current: KeyValue | null | undefined) {
   const stored = useMemo(() => (current ? editable(current) : null), [current]);
   const savedRevision = useRef(0);
   const take = () => {
@@ -120,7 +120,7 @@ function useDraftSync({ base, value }: KeptDraft, current: KeyValue | null | und
   };
 }
 
-function getOrCreateDraft(drafts: Map<string, KeptDraft>, key: string): KeptDraft {
+function getOrCreateDraft(drafts: Map<string, StoredDraft>, key: string): StoredDraft {
   const kept = drafts.get(key) ?? {
     name: signal(key),
     value: signal(EMPTY_VALUE),
@@ -131,7 +131,7 @@ function getOrCreateDraft(drafts: Map<string, KeptDraft>, key: string): KeptDraf
 }
 
 /** Reads a key, and again whenever the store changes. The result is null for a missing key. */
-function useKey(key: string | null): Reading<KeyValue | null> {
+function useKey(key: string | null): ReadState<KeyValue | null> {
   const { cluster } = usePage();
   const rights = cluster.rights.value;
   const isRefused = key !== null && rights !== null && !mayRead(rights, key);

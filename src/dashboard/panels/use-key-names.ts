@@ -4,10 +4,10 @@ import type { ListedKey } from "../../client/index";
 import { type Listing, listKeys } from "../live/listings";
 import { readablePrefixes } from "../view/rights";
 import { usePage } from "./page-context";
-import { type Reading, useRead } from "./use-read";
+import { type ReadState, useRead } from "./use-read";
 
 /** Lists the keys under `prefix`, again whenever the store changes. A null `prefix` pauses it. */
-export function useKeyNames(prefix: string | null): Reading<Listing<ListedKey>> {
+export function useKeyNames(prefix: string | null): ReadState<Listing<ListedKey>> {
   const { cluster } = usePage();
   const rights = cluster.rights.value;
   const prefixes = prefix === null || rights === null ? null : readablePrefixes(rights, prefix);

@@ -3,14 +3,14 @@ import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import { isClientError } from "../../client/index";
 import { attempt, isUnanswered } from "../live/clients";
-import { useIsTabShown } from "./use-is-seen";
+import { useIsTabShown } from "./use-is-visible";
 
 const RETRY_MS = 1_000;
 /** The next read waits this many times the duration of the last, up to `DELAY_MS_MAX`. */
 const DELAY_FACTOR = 5;
 const DELAY_MS_MAX = 5_000;
 
-export interface Reading<Body> {
+export interface ReadState<Body> {
   /** The result of the last successful read; undefined before the first. */
   readonly body: Body | undefined;
   /** Why the last read failed; null if it succeeded. */
@@ -26,8 +26,8 @@ export function useRead<Body>(
   query: string | null,
   version: number,
   read: () => Promise<Body | Error>,
-): Reading<Body> {
-  const reading = useSignal<Reading<Body>>({ body: undefined, failure: null });
+): ReadState<Body> {
+  const reading = useSignal<ReadState<Body>>({ body: undefined, failure: null });
   const isShown = useIsTabShown();
   const finished = useSignal(0);
   const { current: last } = useRef({ query, version: Number.NaN, dueMs: 0, isRunning: false });

@@ -49,7 +49,7 @@ const SPACING = {
 } as const;
 
 /** Groups the transitions of a chart into arrows, in declaration order. */
-export function arrowsOf({ transitions }: ChartAnswer): readonly Arrow[] {
+export function buildArrows({ transitions }: ChartAnswer): readonly Arrow[] {
   const between = new Map<string, ChartTransition[]>();
   for (const transition of transitions) {
     if (transition.to === null) continue;
@@ -209,7 +209,7 @@ function towards(corner: ElkPoint, other: ElkPoint): ElkPoint {
 }
 
 /** Returns a state and its ancestors, such as `leader.serving` and `leader`. */
-export function litStates(path: string | null): ReadonlySet<string> {
+export function activeStates(path: string | null): ReadonlySet<string> {
   const parts = path?.split(".") ?? [];
   return new Set(parts.map((_, at) => parts.slice(0, at + 1).join(".")));
 }
@@ -222,8 +222,8 @@ export function arrowTaken(
   arrows: readonly Arrow[],
   { event, from, to }: Transition,
 ): Arrow | null {
-  const sources = litStates(from);
-  const targets = litStates(to);
+  const sources = activeStates(from);
+  const targets = activeStates(to);
   const possible = arrows.filter((arrow) => sources.has(arrow.from) && targets.has(arrow.to));
   const named = possible.filter(({ transitions }) =>
     transitions.some((one) => one.event === event),

@@ -61,7 +61,7 @@ const INVISIBLE = /[\p{Cc}\p{Zl}\p{Zp}\u200b\u200e\u200f\u202a-\u202e\u2066-\u20
 const ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 
 /** Escapes invisible and control characters in JSON style. */
-export const visible = (text: string): string =>
+export const escapeInvisible = (text: string): string =>
   text.replaceAll(
     INVISIBLE,
     (found) => ESCAPES[found] ?? `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`,
@@ -69,12 +69,12 @@ export const visible = (text: string): string =>
 
 /** A key as the page shows it. */
 export const keyTitle = (item: { readonly key: string; readonly key_encoding?: "base64" }) =>
-  item.key_encoding === undefined ? visible(item.key) : `base64:${item.key}`;
+  item.key_encoding === undefined ? escapeInvisible(item.key) : `base64:${item.key}`;
 
 const NAMES_SHOWN = 3;
 
 /** Formats the first names of a list as `a, b, c and 12 more`. */
-export function firstOf(names: readonly string[], total = names.length): string {
+export function formatNameList(names: readonly string[], total = names.length): string {
   const shown = names.slice(0, NAMES_SHOWN);
   const more = total - shown.length;
   if (more <= 0) return shown.join(", ");

@@ -47,7 +47,7 @@ export function treeRows(
 }
 
 /** The folders that `key` is in. */
-export const foldersOf = (key: string): readonly string[] =>
+export const ancestorFolders = (key: string): readonly string[] =>
   [...key.matchAll(/\//g)].map(({ index }) => key.slice(0, index + 1));
 
 /** The keys with `text` anywhere in their names, whatever its case, as a flat list. */

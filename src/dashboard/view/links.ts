@@ -3,7 +3,7 @@ import type { LiveAnswer } from "../../client/index";
 
 type LivePeer = LiveAnswer["peers"][number];
 
-export interface Place {
+export interface NodePosition {
   readonly id: number;
   /** From 0 at the left or top to 1 at the right or bottom. */
   readonly x: number;
@@ -15,7 +15,7 @@ const RADIUS_X = 0.33;
 const RADIUS_Y = 0.34;
 
 /** One node is in the middle, two are side by side, more form a ring that starts at the top. */
-export function ringOf(ids: readonly number[]): readonly Place[] {
+export function layOutRing(ids: readonly number[]): readonly NodePosition[] {
   const ordered = ids.toSorted((one, other) => one - other);
   if (ordered.length === 1) return ordered.map((id) => ({ id, x: 0.5, y: 0.5 }));
   const start = ordered.length === 2 ? Math.PI : -Math.PI / 2;
@@ -27,21 +27,25 @@ export function ringOf(ids: readonly number[]): readonly Place[] {
 }
 
 /** Centres the places vertically: a ring of three reaches further up than down. */
-function centred(positions: readonly Place[]): readonly Place[] {
+function centred(positions: readonly NodePosition[]): readonly NodePosition[] {
   const ys = positions.map(({ y }) => y);
   const shift = 0.5 - (Math.min(...ys) + Math.max(...ys)) / 2;
   return positions.map((position) => ({ ...position, y: position.y + shift }));
 }
 
 /** A curve between two places, beside the curve of the opposite direction. */
-export interface Bow {
+export interface Curve {
   readonly path: string;
   /** The label position, on the side facing away from the opposite curve. */
   readonly label: { readonly x: number; readonly y: number; readonly anchor: string };
 }
 
 /** The curve from `one` to `other`, bent to the right. **Units**: CSS pixels. */
-export function bowBetween(one: Place, other: Place, size: { width: number; height: number }): Bow {
+export function curveBetween(
+  one: NodePosition,
+  other: NodePosition,
+  size: { width: number; height: number },
+): Curve {
   const [x1, y1] = [one.x * size.width, one.y * size.height];
   const [x2, y2] = [other.x * size.width, other.y * size.height];
   const length = Math.hypot(x2 - x1, y2 - y1) || 1;

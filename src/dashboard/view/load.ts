@@ -17,7 +17,7 @@ export interface Load {
 }
 
 /** Adds up the rates, and takes the highest latencies. */
-export function loadOf(frames: readonly LiveAnswer[]): Load {
+export function aggregateLoad(frames: readonly LiveAnswer[]): Load {
   return {
     writesPerSecond: sumKnown(frames.map(({ writes }) => writes.per_second)),
     readsPerSecond: sumKnown(frames.map(({ reads }) => reads.per_second)),

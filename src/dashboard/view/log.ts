@@ -1,9 +1,9 @@
 /** Scales the logs of all nodes for display, and describes the effects of entries. */
 import type { LiveAnswer, LogItem } from "../../client/index";
-import type { LogMarks } from "./node-view";
+import type { LogIndexes } from "./node-view";
 
 /** How much of the log is shown: all of it, or this many of its last entries. */
-export type Reach = "all" | 1_000 | 100;
+export type LogRange = "all" | 1_000 | 100;
 
 export interface LogBar {
   /** Positions from 0 to 1 along the bar, in ascending order. */
@@ -19,14 +19,14 @@ interface LogScale {
 }
 
 /** Returns a common scale that ends at the last index of the longest log. */
-export function logScale(logs: readonly LogMarks[], range: Reach): LogScale {
+export function logScale(logs: readonly LogIndexes[], range: LogRange): LogScale {
   const lastIndex = Math.max(1, ...logs.map((marks) => marks.lastIndex));
   const firstIndex = range === "all" ? 0 : Math.max(0, lastIndex - range);
   return { firstIndex, lastIndex };
 }
 
 /** Maps the indexes of a log onto the scale. */
-export function logBar(marks: LogMarks, { firstIndex, lastIndex }: LogScale): LogBar {
+export function logBar(marks: LogIndexes, { firstIndex, lastIndex }: LogScale): LogBar {
   const part = (index: number) =>
     Math.min(1, Math.max(0, (index - firstIndex) / (lastIndex - firstIndex)));
   return {

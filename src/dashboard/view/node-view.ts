@@ -9,7 +9,7 @@ import type { LiveAnswer, NodeStatus } from "../../client/index";
  */
 type Presence = "live" | "indirect" | "lost";
 
-export interface LogMarks {
+export interface LogIndexes {
   readonly snapshotIndex: number;
   readonly appliedIndex: number;
   readonly commitIndex: number;
@@ -28,7 +28,7 @@ export interface NodeView {
   /** Whether the gateway reaches it. */
   readonly isHealthy: boolean;
   /** As last reported. */
-  readonly log: LogMarks | null;
+  readonly log: LogIndexes | null;
 }
 
 /** What a node reports of itself. */
@@ -66,14 +66,14 @@ function determinePresence(status: NodeStatus, { isFresh, hasReceivedFrame }: Ow
 const roleFromStatus = ({ role }: NodeStatus): Role =>
   role === null ? "unknown" : roleOf(role.toLowerCase());
 
-const indexesFromFrame = ({ log }: LiveAnswer): LogMarks => ({
+const indexesFromFrame = ({ log }: LiveAnswer): LogIndexes => ({
   snapshotIndex: log.snapshot_index ?? 0,
   appliedIndex: log.applied_index,
   commitIndex: log.commit_index,
   lastIndex: log.last_index,
 });
 
-function indexesFromStatus(status: NodeStatus): LogMarks | null {
+function indexesFromStatus(status: NodeStatus): LogIndexes | null {
   const { applied_index: applied, commit_index: commit, last_log_index: last } = status;
   if (applied === null || commit === null || last === null) return null;
   return {
@@ -85,7 +85,7 @@ function indexesFromStatus(status: NodeStatus): LogMarks | null {
 }
 
 /** The leader: of the reachable nodes in that role, the one with the highest term. */
-export function leaderOf(nodes: readonly NodeView[]): NodeView | null {
+export function findLeader(nodes: readonly NodeView[]): NodeView | null {
   const leaders = nodes.filter(({ role, presence }) => role === "leader" && presence !== "lost");
   return leaders.toSorted((one, other) => (other.term ?? 0) - (one.term ?? 0))[0] ?? null;
 }

@@ -1,6 +1,6 @@
 /** What the signed-in account may do. The nodes enforce it; the page avoids refused requests. */
 import type { OwnAccess } from "../../client/index";
-import { visible } from "./formats";
+import { escapeInvisible } from "./formats";
 
 export type Rights = Pick<NonNullable<OwnAccess["account"]>, "cluster" | "read" | "write">;
 
@@ -34,9 +34,9 @@ export function readablePrefixes(rights: Rights, wanted: string): readonly strin
 }
 
 /** Describes the limits of an account that may not read all keys; null for one that may. */
-export function readLimitOf(rights: Rights): string | null {
+export function describeReadLimit(rights: Rights): string | null {
   if (mayRead(rights, "")) return null;
-  const prefixes = readablePrefixes(rights, "").map(visible);
+  const prefixes = readablePrefixes(rights, "").map(escapeInvisible);
   return prefixes.length === 0
     ? "This account is not allowed to read any keys."
     : `This account is not allowed to read keys outside ${prefixes.join(", ")}`;

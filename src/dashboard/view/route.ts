@@ -18,7 +18,7 @@ export const keyHash = (key: string | null): string =>
   key === null ? "#keys" : `#keys/${encodeURIComponent(key)}`;
 
 /** Parses a URL fragment. Returns null if it is not a view, such as the target of a skip link. */
-export function routeOf(hash: string): Route | null {
+export function parseRoute(hash: string): Route | null {
   const [, name, key] = /^#([a-z]+)(?:\/(.*))?$/.exec(hash) ?? [];
   const view = VIEWS.find(({ id }) => id === name)?.id;
   if (view === undefined) return null;

@@ -1,6 +1,6 @@
 /** Formats the sentences that nodes report. */
 import type { WhyAnswer } from "../../client/index";
-import { leaderOf, type NodeView } from "./node-view";
+import { findLeader, type NodeView } from "./node-view";
 
 const NO_ANSWER = "No node answers. The page shows the last known state.";
 
@@ -27,7 +27,7 @@ export function headline(
 
 /** Describes an election or the loss of `lastLeader`. Returns null while there is a leader. */
 function describeElection(nodes: readonly NodeView[], lastLeader: number | null) {
-  const leader = leaderOf(nodes);
+  const leader = findLeader(nodes);
   const candidate = nodes.find(
     ({ presence, role, term }) =>
       presence === "live" &&

@@ -30,7 +30,7 @@ export function mergeTransitions(nodes: readonly (readonly Transition[])[]): rea
 export const kindOf = (machine: string): string => machine.split("/", 1)[0] ?? machine;
 
 /** Filters transitions by machine name or kind. Null keeps all of them. */
-export const ofMachine = (
+export const filterByMachine = (
   transitions: readonly Transition[],
   machine: string | null,
 ): readonly Transition[] =>
@@ -39,7 +39,7 @@ export const ofMachine = (
     : transitions.filter((one) => one.machine === machine || kindOf(one.machine) === machine);
 
 /** Formats a transition as `follower.awaiting → preCandidate`. */
-export const stepOf = ({ from, to }: Transition): string =>
+export const formatStep = ({ from, to }: Transition): string =>
   from === null ? `start → ${to}` : to === null ? `${from} → end` : `${from} → ${to}`;
 
 /** An inclusive range of wall clock time. */
@@ -49,7 +49,7 @@ export interface Interval {
 }
 
 /** A period in which a node did not respond. `toMs` is null while it continues. */
-export interface Silence {
+export interface Outage {
   readonly fromMs: number;
   readonly toMs: number | null;
 }
@@ -65,7 +65,7 @@ export interface RoleSpan extends Interval {
 }
 
 /** Information about a node from sources other than its own transitions. */
-export interface Evidence {
+export interface RoleHints {
   /** The transitions of the other nodes, the oldest first. */
   readonly others?: readonly Transition[];
   /** The current state of its Raft chart. */
@@ -79,9 +79,9 @@ export interface Evidence {
  */
 export function roleSpans(
   transitions: readonly Transition[],
-  outages: readonly Silence[],
+  outages: readonly Outage[],
   shown: Interval,
-  { others = [], state = null }: Evidence = {},
+  { others = [], state = null }: RoleHints = {},
 ): readonly RoleSpan[] {
   const changes = findRoleChanges(transitions, state);
   const spans = changes.flatMap((change, at): RoleSpan[] => {
@@ -128,7 +128,7 @@ const split = (span: RoleSpan, atMs: number, role: RoleSpan["role"]): RoleSpan[]
 ];
 
 /** Returns the start of the outage that lasted until the end of `span`, or else that end. */
-const outageStartMs = (span: Interval, outages: readonly Silence[]): number =>
+const outageStartMs = (span: Interval, outages: readonly Outage[]): number =>
   outages.findLast(
     ({ fromMs, toMs }) =>
       fromMs >= span.fromMs && fromMs < span.toMs && (toMs === null || toMs >= span.toMs),
@@ -179,14 +179,14 @@ export const within = (
 ): readonly Transition[] => transitions.filter(({ wall_ms: at }) => at >= fromMs && at <= toMs);
 
 /** Returns the position of a time within an interval, from 0 to 1. */
-export const partOf = (atMs: number, { fromMs, toMs }: Interval): number =>
+export const positionInInterval = (atMs: number, { fromMs, toMs }: Interval): number =>
   (atMs - fromMs) / (toMs - fromMs);
 
 const TICKS_WANTED = 6;
 const STEPS_MS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600].map((seconds) => seconds * 1_000);
 
 /** Returns the axis ticks as round ages in milliseconds, oldest first. */
-export function ticksOf({ fromMs, toMs }: Interval): readonly number[] {
+export function axisTicks({ fromMs, toMs }: Interval): readonly number[] {
   const length = toMs - fromMs;
   const step = STEPS_MS.find((candidate) => length / candidate <= TICKS_WANTED) ?? length;
   const ticks: number[] = [];

@@ -1,6 +1,6 @@
 /** Converts values between the API and the editor. */
 import { JsonText } from "../../base/json-parts";
-import { bytes, shortened, visible } from "./formats";
+import { bytes, escapeInvisible, shortened } from "./formats";
 
 /** How the editor's text becomes a value. */
 export type ValueForm = "text" | "json";
@@ -36,7 +36,7 @@ function indented(json: string): string {
 /** A text area turns CR into LF and hides control characters, so such text is edited as JSON. */
 function isPlainText(text: string): boolean {
   const rest = text.replaceAll(/[\n\t]/g, "");
-  return visible(rest) === rest;
+  return escapeInvisible(rest) === rest;
 }
 
 /** The text of a value in the editor; null for bytes, which cannot be edited. */
@@ -45,22 +45,25 @@ export function editable({ value }: { readonly value: unknown }) {
   const shown: EditableValue =
     typeof value === "string" && isPlainText(value)
       ? { form: "text", text: value }
-      : { form: "json", text: indented(visible(toJson(value).replaceAll(/[\n\r\t]/g, " "))) };
+      : {
+          form: "json",
+          text: indented(escapeInvisible(toJson(value).replaceAll(/[\n\r\t]/g, " "))),
+        };
   return shown;
 }
 
 /** A value in one line of at most `length` characters. */
-export const previewOf = ({ value }: { readonly value: unknown }, length: number): string =>
+export const formatPreview = ({ value }: { readonly value: unknown }, length: number): string =>
   value instanceof Uint8Array
     ? `${bytes(value.length)} of binary data`
-    : shortened(visible(jsonPrefix(value, length)), length);
+    : shortened(escapeInvisible(jsonPrefix(value, length)), length);
 
 /** Returns the start of a value's JSON, with one extra character to signal truncation. */
 const jsonPrefix = (value: unknown, length: number): string =>
   toJson(typeof value === "string" ? value.slice(0, length) : value).slice(0, length + 1);
 
 /** The syntax error in a JSON text; null if it is valid. */
-export function faultInJson(text: string): string | null {
+export function findJsonError(text: string): string | null {
   try {
     JSON.parse(text);
     return null;
@@ -70,5 +73,5 @@ export function faultInJson(text: string): string | null {
 }
 
 /** The request body. Text is sent as a JSON string. */
-export const bodyOf = ({ form, text }: EditableValue): string =>
+export const toRequestBody = ({ form, text }: EditableValue): string =>
   form === "text" ? JSON.stringify(text) : text;

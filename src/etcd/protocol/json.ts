@@ -6,7 +6,7 @@
 import { assert } from "../../base/assert";
 import { fromAnyBase64, toBase64 } from "../../base/bytes";
 import { describeJsonError } from "../../base/json-errors";
-import { fieldsOf, MalformedMessage, UNRECOGNIZED } from "../../grpc/schema";
+import { MalformedMessage, messageFields, UNRECOGNIZED } from "../../grpc/schema";
 import type { Draft, Message, MessageName } from "./messages";
 import { ENUMS, MESSAGES } from "./tables";
 
@@ -114,7 +114,7 @@ for (const message of Object.keys(MESSAGES)) {
   });
 }
 for (const message of Object.keys(MESSAGES)) {
-  const jsonFields = (fieldsOf(MESSAGES, message) ?? []).map(({ name, type, isRepeated }) => {
+  const jsonFields = (messageFields(MESSAGES, message) ?? []).map(({ name, type, isRepeated }) => {
     const codec = codecs.get(type);
     assert(codec !== undefined, `${message}.${name} has an unknown type: ${type}`);
     const camelCase = name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase());

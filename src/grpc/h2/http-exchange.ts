@@ -1,5 +1,5 @@
 /** Serves an ordinary HTTP request on an HTTP/2 stream, with a handler in the style of `fetch`. */
-import { endIfAssertionFailed } from "../../base/assert";
+import { crashIfAssertionFailed } from "../../base/assert";
 import { DEFAULT_WINDOW, ERROR, NO_BYTES } from "./frames";
 import { encodeHeaders } from "./hpack";
 import type { RequestFields } from "./request-fields";
@@ -58,7 +58,7 @@ class HttpExchange implements StreamHandler {
       await this.send(await handler(this.request()));
     } catch (error) {
       // `Request` rejects some methods and header values, and a response's body can fail.
-      endIfAssertionFailed(error);
+      crashIfAssertionFailed(error);
       this.stream.abort(ERROR.INTERNAL_ERROR);
     }
     this.stream.end(NO_BYTES);
@@ -98,7 +98,7 @@ class HttpExchange implements StreamHandler {
     stream.headers(encodeHeaders([{ name: ":status", value: `${response.status}` }, ...headers]));
     const reader = response.body?.getReader();
     if (reader === undefined) return;
-    const cancel = () => reader.cancel().catch(endIfAssertionFailed);
+    const cancel = () => reader.cancel().catch(crashIfAssertionFailed);
     this.client.signal.addEventListener("abort", cancel);
     while (!stream.isClosed && this.fields.get(":method") !== "HEAD") {
       const { done, value } = await reader.read();

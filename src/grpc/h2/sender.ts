@@ -25,7 +25,7 @@ const WRITE_BYTES = 262_144;
  * How long the acknowledgement of a ping is delayed. Go's clients ping after each response unless a
  * ping is outstanding, so an immediate acknowledgement would cause hundreds more.
  */
-export const PING_ANSWER_MS = 200;
+export const PING_ACK_DELAY_MS = 200;
 
 /** No further responses are produced while this many bytes are queued for the client. */
 export const UNREAD_BYTES_MAX = 16_777_216;
@@ -67,7 +67,7 @@ export class Sender {
     setTimeout(() => {
       for (const ping of this.pings.splice(0)) this.out.frame(FRAME.PING, FLAG.ACK, 0, ping);
       this.schedule();
-    }, PING_ANSWER_MS);
+    }, PING_ACK_DELAY_MS);
   }
 
   /** Schedules a stream that has something to send. */

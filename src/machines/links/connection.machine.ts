@@ -55,7 +55,7 @@ export interface ConnectionInput {
 }
 
 /** A refused handshake, and the side that refused it. */
-export interface Verdict {
+export interface HandshakeRefusal {
   readonly refusal: Refusal;
   readonly by: "peer" | "us";
 }
@@ -68,7 +68,7 @@ export type ConnectionEvent =
   | { readonly type: "stream.drained" }
   /** The handshake succeeded on both sides. */
   | { readonly type: "greeting.accepted"; readonly hello: Hello }
-  | ({ readonly type: "greeting.refused" } & Verdict)
+  | ({ readonly type: "greeting.refused" } & HandshakeRefusal)
   | { readonly type: "pong.received" }
   /** The peer connected to this node, which shows that it is running. */
   | { readonly type: "peer.met" }
@@ -80,7 +80,7 @@ export type ConnectionEffect =
   | { readonly type: "sendPing" }
   | { readonly type: "reportOpen"; readonly hello: Hello }
   | { readonly type: "reportLost"; readonly reason: string }
-  | ({ readonly type: "reportRefusal" } & Verdict)
+  | ({ readonly type: "reportRefusal" } & HandshakeRefusal)
   /** Closes the stream immediately, if it is open. */
   | { readonly type: "dropStream" }
   /** Closes the stream after flushing queued data. */

@@ -100,7 +100,7 @@ export const isVoter = (context: RaftContext, id: NodeId): boolean =>
   votersOf(context).some((member) => member.id === id);
 
 /** Returns the ids of all voters except this node. */
-export const rivalsOf = (context: RaftContext): readonly NodeId[] =>
+export const otherVoters = (context: RaftContext): readonly NodeId[] =>
   othersAmong(context, votersOf(context));
 
 /** Returns the ids of all other members, including learners. */
@@ -195,7 +195,7 @@ export const voterDisk = (context: RaftContext, id: NodeId): DiskId | null =>
  * Until a binding is committed, every voter counts, as in standard Raft. The exception is a voter
  * whose disk contradicts a binding in this log, because a replaced disk has lost its state.
  */
-export function counts(context: RaftContext, id: NodeId, disk: DiskId): boolean {
+export function countsTowardQuorum(context: RaftContext, id: NodeId, disk: DiskId): boolean {
   if (!isVoter(context, id)) return false;
   const bound = boundDisk(context, id);
   return bound === null ? !hasBindings(trustedConfiguration(context)) : bound === disk;
@@ -205,7 +205,7 @@ export function counts(context: RaftContext, id: NodeId, disk: DiskId): boolean 
  * Whether the node's replies are accepted: it is a voter that counts, or runs on its bound disk.
  */
 export const isTrusted = (context: RaftContext, id: NodeId, disk: DiskId): boolean =>
-  boundDisk(context, id) === disk || counts(context, id, disk);
+  boundDisk(context, id) === disk || countsTowardQuorum(context, id, disk);
 
 /** Whether the latest configuration is uncommitted, which blocks further membership changes. */
 export function isConfigurationPending(context: RaftContext): boolean {
@@ -228,7 +228,7 @@ function isStillNeeded(context: RaftContext): boolean {
 
 /** Whether this node takes part in elections with its current disk. */
 export const takesPart = (context: RaftContext): boolean =>
-  counts(context, context.id, context.diskId) || isStillNeeded(context);
+  countsTowardQuorum(context, context.id, context.diskId) || isStillNeeded(context);
 
 /** Whether this node may vote and campaign. It may not while it lacks entries it acknowledged. */
 export const mayVote = (context: RaftContext): boolean =>
@@ -249,16 +249,16 @@ export const quorumValue = (reached: readonly number[]): number =>
  * Returns the nodes known to have a full disk. Followers do not talk to each other, so a follower
  * has current information only about itself and its leader.
  */
-export function knownFull(context: RaftContext): RaftContext["fullDisks"] {
+export function knownFullDisks(context: RaftContext): RaftContext["fullDisks"] {
   const { fullDisks, id, leaderId, leadership } = context;
   if (leadership !== null || fullDisks.size === 0) return fullDisks;
   return new Set([...fullDisks].filter((full) => full === id || full === leaderId));
 }
 
 /** Whether a majority of voters has free disk space, according to this node's information. */
-export function quorumHasRoom(context: RaftContext): boolean {
+export function quorumHasFreeSpace(context: RaftContext): boolean {
   const voters = votersOf(context);
-  const full = knownFull(context);
+  const full = knownFullDisks(context);
   const withFreeSpace = voters.filter(({ id }) => !full.has(id));
   return withFreeSpace.length >= majority(voters.length);
 }

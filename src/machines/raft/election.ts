@@ -4,13 +4,13 @@ import type { LogIndex, NodeId, Term } from "../../model/types";
 import { drawRandom } from "../random";
 import {
   configurationOf,
-  counts,
+  countsTowardQuorum,
   hasBindings,
   isVouchedFor,
   majority,
   mayVote,
   nothing,
-  rivalsOf,
+  otherVoters,
   voterDisk,
   votersOf,
 } from "./context";
@@ -44,7 +44,7 @@ export const forgetLeader = (): RaftUpdate => ({ context: { leaderId: null } });
  * viable leader" (§5.2). The only voter in a cluster does not need to wait for that timeout.
  */
 export const isLoneVoter = (context: RaftContext): boolean =>
-  mayVote(context) && rivalsOf(context).length === 0;
+  mayVote(context) && otherVoters(context).length === 0;
 
 interface LastEntry {
   readonly lastLogIndex: LogIndex;
@@ -140,7 +140,7 @@ export function beginPreCampaign(context: RaftContext): RaftUpdate {
   const term = nextTerm(context.currentTerm);
   return {
     context: { leaderId: null, election: { granted: new Set([context.id]), transfer: false } },
-    effects: rivalsOf(context).map((to) => ({
+    effects: otherVoters(context).map((to) => ({
       type: "send",
       to,
       message: { type: "PreVote", term, ...candidacyTo(context, to) },
@@ -165,7 +165,9 @@ export function answerPreVote(context: RaftContext, event: On<"PreVote">): RaftU
 export function recordPreVote(context: RaftContext, event: On<"PreVoteReply">): RaftUpdate {
   const { sender, message } = event;
   if (!message.granted || message.term !== nextTerm(context.currentTerm)) return nothing;
-  return counts(context, sender.from, sender.diskId) ? recordGrant(context, sender.from) : nothing;
+  return countsTowardQuorum(context, sender.from, sender.diskId)
+    ? recordGrant(context, sender.from)
+    : nothing;
 }
 
 /**
@@ -185,7 +187,7 @@ export function beginCampaign(context: RaftContext): RaftUpdate {
     },
     effects: [
       { type: "persistHardState", hardState: { term, votedFor } },
-      ...rivalsOf(context).map((to) => {
+      ...otherVoters(context).map((to) => {
         const message = {
           type: "RequestVote",
           term,
@@ -207,7 +209,7 @@ export function recordOwnVote(context: RaftContext, event: On<"hardState.durable
 
 export function recordVote(context: RaftContext, event: On<"RequestVoteReply">): RaftUpdate {
   const { sender, message } = event;
-  if (!message.granted || !counts(context, sender.from, sender.diskId)) return nothing;
+  if (!message.granted || !countsTowardQuorum(context, sender.from, sender.diskId)) return nothing;
   return recordGrant(context, sender.from);
 }
 

@@ -6,7 +6,7 @@ import { indexPlus, logIndex } from "../../model/types";
 import { inOrder, nothing } from "./context";
 import { append, firstIndexOfTerm, type SizedEntry, termAt, truncateFrom } from "./log-shape";
 import { abandonOvertaken } from "./snapshots";
-import type { Forgotten, On, RaftContext, RaftUpdate } from "./types";
+import type { LostEntries, On, RaftContext, RaftUpdate } from "./types";
 
 /** Handles AppendEntries from the leader. */
 export function receiveEntries(context: RaftContext, event: On<"AppendEntries">): RaftUpdate {
@@ -173,9 +173,9 @@ export function acknowledge(context: RaftContext): RaftUpdate {
  */
 function remainingLoss(
   { currentTerm, log }: RaftContext,
-  forgotten: Forgotten,
+  forgotten: LostEntries,
   matchIndex: LogIndex,
-): Forgotten | null {
+): LostEntries | null {
   if (matchIndex >= forgotten.upTo) return null;
   const isFromLaterLeader =
     currentTerm > forgotten.inTerm && termAt(log, matchIndex) === currentTerm;

@@ -6,7 +6,7 @@
  */
 import { assert } from "../../base/assert";
 import type { NodeId } from "../../model/types";
-import { majority, rivalsOf, votersOf } from "./context";
+import { majority, otherVoters, votersOf } from "./context";
 import { transferTargets } from "./leadership";
 import type { On, RaftContext, RaftEvent, RaftUpdate } from "./types";
 
@@ -14,7 +14,7 @@ import type { On, RaftContext, RaftEvent, RaftUpdate } from "./types";
  * Number of quorum checks before a leader with a full disk retries a failed transfer. Each attempt
  * blocks writes for one check interval, so writes are blocked at most a tenth of the time.
  */
-export const HAND_OVER_REST_CHECKS = 10;
+export const TRANSFER_RETRY_CHECKS = 10;
 
 export const noteFilled = (
   { fullDisks }: RaftContext,
@@ -33,12 +33,12 @@ export const noteFreed = ({ fullDisks }: RaftContext, { node }: On<"disk.freed">
  * leader. Otherwise a new leader could not commit either, and two full nodes would transfer
  * leadership back and forth forever.
  */
-export function roomySuccessors(context: RaftContext): readonly NodeId[] {
+export function successorsWithFreeSpace(context: RaftContext): readonly NodeId[] {
   const { fullDisks, id, lastHandOver, leadership } = context;
   if (leadership === null || !fullDisks.has(id)) return [];
   const responsive = new Set([...leadership.heard, ...leadership.heardBefore]);
   const isEligible = (voter: NodeId) => responsive.has(voter) && !fullDisks.has(voter);
-  const eligible = rivalsOf(context).filter(isEligible);
+  const eligible = otherVoters(context).filter(isEligible);
   if (eligible.length < majority(votersOf(context).length)) return [];
   return transferTargets(context)
     .filter(isEligible)
@@ -53,9 +53,9 @@ export function roomySuccessors(context: RaftContext): readonly NodeId[] {
 function successorsAt(context: RaftContext, event: RaftEvent): readonly NodeId[] {
   const { leadership } = context;
   if (event.type === "disk.filled") {
-    return roomySuccessors({ ...context, ...noteFilled(context, event).context });
+    return successorsWithFreeSpace({ ...context, ...noteFilled(context, event).context });
   }
-  return roomySuccessors({
+  return successorsWithFreeSpace({
     ...context,
     leadership: leadership && { ...leadership, heardBefore: new Set() },
   });
@@ -63,7 +63,7 @@ function successorsAt(context: RaftContext, event: RaftEvent): readonly NodeId[]
 
 /** Whether the leader should transfer leadership because its disk is full, and may retry by now. */
 export const shouldLeaveFullDisk = (context: RaftContext, event: RaftEvent): boolean =>
-  (context.lastHandOver?.checks ?? HAND_OVER_REST_CHECKS) >= HAND_OVER_REST_CHECKS &&
+  (context.lastHandOver?.checks ?? TRANSFER_RETRY_CHECKS) >= TRANSFER_RETRY_CHECKS &&
   successorsAt(context, event).length > 0;
 
 export function leaveFullDisk(

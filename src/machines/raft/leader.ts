@@ -7,7 +7,7 @@ import { type EntryDraft, indexPlus, logIndex, type NodeId } from "../../model/t
 import { inOrder, isTrusted, nothing, quorumValue, votersOf } from "./context";
 import { noteDurable } from "./follower";
 import { append, termAt } from "./log-shape";
-import { tellPeers } from "./replicator";
+import { stepReplicators } from "./replicator";
 import type { Leadership, On, RaftContext, RaftEffect, RaftUpdate, WaitingRead } from "./types";
 
 /** Estimated size of a record's header. Used only for flow control. */
@@ -27,7 +27,7 @@ export function appendDrafts(context: RaftContext, drafts: readonly EntryDraft[]
   const firstIndex = indexPlus(context.log.lastIndex, 1);
   const sizes = drafts.map((draft) => ({ term, byteLength: sizeOf(draft) }));
   const log = append(context.log, sizes);
-  const replication = tellPeers({ ...context, log }, "log.grew", null);
+  const replication = stepReplicators({ ...context, log }, "log.grew", null);
   const appendEffect = { type: "appendDrafts", term, firstIndex, drafts, generation } as const;
   return {
     context: { ...replication.context, log },
@@ -92,16 +92,16 @@ export const receiveChunkReply = (
     event,
     (current) => ({ context: { leadership: recordContact(current, event) ?? current.leadership } }),
     confirmReads,
-    (current) => tellPeers(current, "chunk.acknowledged", event.message, event.sender.from),
+    (current) => stepReplicators(current, "chunk.acknowledged", event.message, event.sender.from),
   );
 
 /** Moves each peer's `nextIndex` past the entries that were compacted. */
 export const skipCompacted = (context: RaftContext): RaftUpdate =>
-  tellPeers(context, "log.compacted", null);
+  stepReplicators(context, "log.compacted", null);
 
 function sendNext(context: RaftContext, { message, sender }: On<"AppendEntriesReply">): RaftUpdate {
-  if (message.accepted) return tellPeers(context, "reply.accepted", message, sender.from);
-  return tellPeers(context, "reply.rejected", message, sender.from);
+  if (message.accepted) return stepReplicators(context, "reply.accepted", message, sender.from);
+  return stepReplicators(context, "reply.rejected", message, sender.from);
 }
 
 /**
@@ -167,7 +167,7 @@ export const sendHeartbeats = (context: RaftContext): RaftUpdate =>
 export const notifyCommit = (
   context: RaftContext,
   { peer }: On<"commitNotification.due">,
-): RaftUpdate => tellPeers(context, "commitNotification.due", null, peer);
+): RaftUpdate => stepReplicators(context, "commitNotification.due", null, peer);
 
 function openRound(context: RaftContext, type: "heartbeat.due" | "round.opened"): RaftUpdate {
   const { leadership } = context;
@@ -180,7 +180,7 @@ function openRound(context: RaftContext, type: "heartbeat.due" | "round.opened")
       context: { leadership: { ...leadership, round } },
       effects: [{ type: "openRound", round }],
     }),
-    (current) => tellPeers(current, type, null),
+    (current) => stepReplicators(current, type, null),
     // A single voter is its own quorum.
     confirmReads,
   );

@@ -9,8 +9,8 @@ import {
   isRemoved,
   majority,
   nothing,
+  otherVoters,
   peersOf,
-  rivalsOf,
   takesPart,
   votersOf,
 } from "./context";
@@ -130,7 +130,7 @@ export function transferTargets(context: RaftContext): readonly NodeId[] {
   const isReceivingSnapshot = (id: NodeId) => Boolean(leadership.progress.get(id)?.transfer);
   const fullness = (id: NodeId): number => Number(fullDisks.has(id));
   return (
-    rivalsOf(context)
+    otherVoters(context)
       // A peer that is receiving a snapshot lags far behind, regardless of its `matchIndex`.
       .filter((id) => context.peers.has(id) && match(id) > 0 && !isReceivingSnapshot(id))
       .sort((a, b) => fullness(a) - fullness(b) || match(b) - match(a))

@@ -121,7 +121,7 @@ function trimPrefix<T>(ascending: readonly T[], isLater: (item: T) => boolean) {
 }
 
 /** Returns an empty log whose base is the snapshot's last entry. */
-export function shapeBehind({
+export function emptyLogAfter({
   lastIndex,
   lastTerm,
 }: Pick<SnapshotInfo, "lastIndex" | "lastTerm">): LogShape {

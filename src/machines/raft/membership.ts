@@ -19,7 +19,7 @@ import {
 } from "./context";
 import { appendDrafts, hasCommittedInTerm } from "./leader";
 import { beginProgress } from "./progress";
-import { tellPeers } from "./replicator";
+import { stepReplicators } from "./replicator";
 import type { CatchUp, Leadership, On, RaftContext, RaftUpdate } from "./types";
 
 /**
@@ -212,6 +212,6 @@ export function notePeerLost(context: RaftContext, event: On<"peer.lost">): Raft
     context,
     event,
     () => ({ context: { peers } }),
-    (current) => tellPeers(current, "link.lost", null, event.peer),
+    (current) => stepReplicators(current, "link.lost", null, event.peer),
   );
 }

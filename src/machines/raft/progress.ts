@@ -84,7 +84,7 @@ export interface Leader {
 }
 
 /** A message to send to the peer: an AppendEntries or a snapshot chunk. */
-export type Sending =
+export type ReplicationMessage =
   | { readonly prevLogIndex: LogIndex; readonly range: IndexRange | null }
   | { readonly snapshot: SnapshotInfo; readonly offset: number; readonly byteLength: number };
 
@@ -96,7 +96,7 @@ export interface Acceptance {
 /** The result of a rule: changed fields and messages to send. */
 export interface Next {
   readonly progress?: Partial<Progress>;
-  readonly sendings?: readonly Sending[];
+  readonly sendings?: readonly ReplicationMessage[];
 }
 
 /**
@@ -204,7 +204,7 @@ export const entriesInFlight = ({ matchIndex, nextIndex, state }: Progress): num
 export function sendEntries({ matchIndex, nextIndex }: Progress, { log, window }: Leader): Next {
   // Compacted entries have no size marks, so they do not count toward the window.
   const firstInFlight = logIndex(Math.max(matchIndex, log.baseIndex) + 1);
-  const sendings: Sending[] = [];
+  const sendings: ReplicationMessage[] = [];
   let firstIndex = nextIndex;
   while (firstIndex <= log.lastIndex) {
     const prevLogIndex = indexPlus(firstIndex, -1);

@@ -5,7 +5,14 @@
 import { assert } from "../../base/assert";
 import type { NodeId } from "../../model/types";
 import { type Rejection, termAt } from "./log-shape";
-import type { Acceptance, Leader, Next, Progress, ProgressState, Sending } from "./progress";
+import type {
+  Acceptance,
+  Leader,
+  Next,
+  Progress,
+  ProgressState,
+  ReplicationMessage,
+} from "./progress";
 import * as log from "./progress";
 import * as snapshot from "./snapshot-transfer";
 import type { RaftContext, RaftEffect, RaftUpdate } from "./types";
@@ -173,7 +180,7 @@ export const transitions: { readonly [State in ProgressState]: Transitions } = {
  * Interprets the table for every peer, or for `only` one: runs the rules of the first transition
  * whose condition holds, and returns the new progress and the messages to send.
  */
-export function tellPeers<Type extends keyof ProgressEvents>(
+export function stepReplicators<Type extends keyof ProgressEvents>(
   context: RaftContext,
   type: Type,
   event: ProgressEvents[Type],
@@ -198,7 +205,7 @@ export function tellPeers<Type extends keyof ProgressEvents>(
   return { context: { leadership: { ...leadership, progress: peers } }, effects };
 }
 
-function send(context: RaftContext, to: NodeId, sending: Sending): RaftEffect {
+function send(context: RaftContext, to: NodeId, sending: ReplicationMessage): RaftEffect {
   const { commitIndex: leaderCommit, currentTerm: term, leadership, log } = context;
   const round = leadership?.round ?? 0;
   if ("snapshot" in sending) {

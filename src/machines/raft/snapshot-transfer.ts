@@ -5,7 +5,7 @@
  */
 import { assert } from "../../base/assert";
 import { isSameSnapshot, type SnapshotInfo } from "../../model/types";
-import type { Acceptance, Leader, Next, Progress, Sending, Transfer } from "./progress";
+import type { Acceptance, Leader, Next, Progress, ReplicationMessage, Transfer } from "./progress";
 
 /** Sending pauses after this many heartbeats without an acknowledged chunk. */
 export const QUIET_BEATS_MAX = 4;
@@ -112,7 +112,7 @@ export function sendChunks(progress: Progress, { window }: Leader): Next {
   const transfer = activeTransfer(progress);
   const { acknowledgedBytes, snapshot } = transfer;
   const windowEnd = acknowledgedBytes + window.snapshotChunksMax * window.snapshotChunkBytes;
-  const sendings: Sending[] = [];
+  const sendings: ReplicationMessage[] = [];
   let { sentBytes } = transfer;
   while (sentBytes < snapshot.byteLength) {
     const byteLength = Math.min(window.snapshotChunkBytes, snapshot.byteLength - sentBytes);

@@ -7,7 +7,7 @@ import type { InstallSnapshot } from "../../model/messages";
 import type { ConfigurationEntry, LogIndex, SnapshotInfo } from "../../model/types";
 import { indexPlus, isSameSnapshot, logIndex } from "../../model/types";
 import { nothing } from "./context";
-import { bytesBetween, compact, shapeBehind, termAt } from "./log-shape";
+import { bytesBetween, compact, emptyLogAfter, termAt } from "./log-shape";
 import type { On, RaftContext, RaftEffect, RaftUpdate } from "./types";
 
 /**
@@ -178,7 +178,7 @@ export function installSnapshot(context: RaftContext, event: On<"snapshot.loaded
 /** Discards the log and starts a new generation, so that pending write completions are ignored. */
 const withoutLog = (context: RaftContext, snapshot: SnapshotInfo): RaftContext => ({
   ...context,
-  log: shapeBehind(snapshot),
+  log: emptyLogAfter(snapshot),
   generation: context.generation + 1,
   durableIndex: snapshot.lastIndex,
   verifiedIndex: snapshot.lastIndex,

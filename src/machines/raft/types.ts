@@ -45,7 +45,7 @@ export interface RaftContext {
   readonly generation: number;
   /** Invariant: `durableIndex <= log.lastIndex`. */
   readonly durableIndex: LogIndex;
-  readonly forgotten: Forgotten | null;
+  readonly forgotten: LostEntries | null;
   /** Never decreases. Invariant: `commitIndex <= log.lastIndex`. */
   readonly commitIndex: LogIndex;
 
@@ -54,7 +54,7 @@ export interface RaftContext {
   readonly verifiedIndex: LogIndex;
   /** Highest heartbeat round received from the current leader. */
   readonly leaderRound: number;
-  readonly peers: ReadonlyMap<NodeId, MetPeer>;
+  readonly peers: ReadonlyMap<NodeId, ConnectedPeer>;
   /** Nodes whose last report was a full disk, which can include this node. */
   readonly fullDisks: ReadonlySet<NodeId>;
   readonly election: Election | null;
@@ -64,7 +64,7 @@ export interface RaftContext {
   /** The newest local snapshot. Invariant: `snapshot.lastIndex >= log.baseIndex`. */
   readonly snapshot: SnapshotInfo | null;
   /** The incoming snapshot, whose `lastIndex` exceeds `commitIndex`. Always null on a leader. */
-  readonly receiving: Receiving | null;
+  readonly receiving: IncomingSnapshot | null;
 }
 
 export type RaftInput = Pick<
@@ -74,14 +74,14 @@ export type RaftInput = Pick<
 > & { readonly seed: string; readonly hardState: HardState };
 
 /** Records that this node lost log entries up to `upTo`, which it may have acknowledged. */
-export interface Forgotten {
+export interface LostEntries {
   readonly upTo: LogIndex;
   /** The node's term when the entries were lost. */
   readonly inTerm: Term;
 }
 
 /** The details from a peer's last handshake. They are removed when the link is lost. */
-export interface MetPeer {
+export interface ConnectedPeer {
   readonly incarnation: Incarnation;
   readonly diskId: DiskId;
   readonly lastLogIndex: LogIndex;
@@ -159,7 +159,7 @@ export interface OwnDisk {
 }
 
 /** A snapshot that is being received, chunk by chunk. */
-export interface Receiving {
+export interface IncomingSnapshot {
   readonly snapshot: SnapshotInfo;
   /** At most `snapshot.byteLength`, and equal to it while the file is verified and loaded. */
   readonly receivedBytes: number;
@@ -198,7 +198,7 @@ export type RaftEvent =
   | Delivered
   /** A message with a higher term arrived. */
   | { readonly type: "term.superseded" }
-  | ({ readonly type: "peer.met"; readonly peer: NodeId } & MetPeer)
+  | ({ readonly type: "peer.met"; readonly peer: NodeId } & ConnectedPeer)
   | { readonly type: "peer.lost"; readonly peer: NodeId }
   /** A node's free disk space fell to its reserve. The node can be this one. */
   | { readonly type: "disk.filled"; readonly node: NodeId }

@@ -1,22 +1,22 @@
 /** The input and output types of `why`. */
-import type { Situation } from "../../actors/status/situation";
-import type { CertificateTerm } from "../../base/certificates";
+import type { Diagnostics } from "../../actors/status/diagnostics";
+import type { CertificateStatus } from "../../base/certificates";
 import type { Election } from "../elections";
-import type { ClockTrouble, Progress } from "../pulse";
+import type { ClockAnomaly, TrackedIndex } from "../stall-detector";
 
 export interface Evidence {
-  readonly diagnostics: Situation;
+  readonly diagnostics: Diagnostics;
   /** The path of the Raft chart's state. */
   readonly state: string;
   readonly inStateMs: number;
   readonly lastElection: Election | null;
-  readonly clockAnomaly: ClockTrouble | null;
+  readonly clockAnomaly: ClockAnomaly | null;
   /** The certificates that the node presents. */
-  readonly certificates: readonly CertificateTerm[];
+  readonly certificates: readonly CertificateStatus[];
   /** A warning about unprotected client ports, or null if there are none. */
   readonly exposure: string | null;
   /** Returns how long the index has not advanced although entries are pending. */
-  stalledForMs(what: Progress): number;
+  stalledForMs(what: TrackedIndex): number;
 }
 
 /** One finding, as a sentence and as numbers. */

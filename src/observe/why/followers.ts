@@ -1,11 +1,11 @@
 /** Explains, from the leader's point of view, why each follower is lagging. */
 
-import { type Reach, unreachableSentence } from "../../actors/members/peer-reach";
+import { type PeerReachability, unreachableSentence } from "../../actors/members/peer-reach";
 import { duration, formatCount } from "../../actors/status/phrases";
 import type { NodeId } from "../../model/types";
-import { snapshotShare } from "../words/replicator";
+import { formatTransferProgress } from "../describers/replicator";
 import type { Evidence, Fact } from "./evidence";
-import { STANDSTILL_MS_MIN } from "./writes";
+import { INDEX_STALL_MS_MIN } from "./writes";
 
 export type FollowerCode =
   | "in_step"
@@ -61,7 +61,7 @@ interface Lag {
   readonly isKnown: boolean;
 }
 
-function describe(evidence: Evidence, peer: Reach, { behind, isKnown }: Lag): Diagnosis {
+function describe(evidence: Evidence, peer: PeerReachability, { behind, isKnown }: Lag): Diagnosis {
   const { diagnostics } = evidence;
   const lag = behind === 0 ? "" : `; ${formatLag(behind, isKnown)} behind`;
   if (peer.link?.state !== "open") {
@@ -81,7 +81,7 @@ function describeReplication(evidence: Evidence, id: NodeId, lag: string): Diagn
   if (progress === undefined) return null;
   const { nextIndex, state, transfer } = progress;
   if (transfer !== null) {
-    const share = snapshotShare(transfer);
+    const share = formatTransferProgress(transfer);
     const problem = snapshotProblems[state] ?? "";
     return ["snapshot", `node ${id} has received ${share}${problem}${lag}`];
   }
@@ -106,7 +106,7 @@ const snapshotProblems: Readonly<Record<string, string>> = {
 /** Describes whether a follower in normal replication is making progress. */
 function describeProgress(evidence: Evidence, id: NodeId, behind: number): Diagnosis {
   const stalledMs = evidence.stalledForMs(`match/${id}`);
-  if (stalledMs < STANDSTILL_MS_MIN) {
+  if (stalledMs < INDEX_STALL_MS_MIN) {
     if (behind < BEHIND_ENTRIES_MIN) return ["in_step", `node ${id} is up to date`];
     return ["behind", `node ${id} is ${behind} entries behind and is catching up`];
   }

@@ -3,7 +3,7 @@
 import { describeComparison } from "../../actors/health/state-comparison";
 import {
   missingQuorumSentence,
-  type Reach,
+  type PeerReachability,
   unreachableSentence,
 } from "../../actors/members/peer-reach";
 import { explainNoLeader } from "../../actors/status/no-leader";
@@ -16,16 +16,16 @@ import {
   noLeaderSentence,
   slowDiskSentence,
 } from "../../actors/status/phrases";
-import { describeTerm, isExpiring } from "../../base/certificates";
+import { describeExpiry, isExpiring } from "../../base/certificates";
 import { isConfigurationPending } from "../../machines/raft/context";
-import { roomySuccessors } from "../../machines/raft/full-disks";
+import { successorsWithFreeSpace } from "../../machines/raft/full-disks";
 import type { NodeId } from "../../model/types";
 import type { Election } from "../elections";
-import { outermost } from "../machine-track";
-import type { ClockTrouble } from "../pulse";
+import { outermost } from "../machine-tracker";
+import type { ClockAnomaly } from "../stall-detector";
 import type { Evidence, Fact } from "./evidence";
 import { explainFollowers, type FollowerFact } from "./followers";
-import { explainWrites, STANDSTILL_MS_MIN, type WritesFact } from "./writes";
+import { explainWrites, INDEX_STALL_MS_MIN, type WritesFact } from "./writes";
 
 export interface Why {
   readonly ok: boolean;
@@ -41,7 +41,7 @@ export interface Why {
 }
 
 /** How long a pause or a clock jump is reported after it was detected. */
-export const CLOCK_TROUBLE_TOLD_MS = 60_000;
+export const CLOCK_ANOMALY_REPORT_MS = 60_000;
 
 export function explain(evidence: Evidence): Why {
   const leader = explainLeader(evidence);
@@ -108,7 +108,7 @@ function explainDisk(evidence: Evidence): Fact {
     ? `${DISK_FULL}${leadershipNote}`
     : !disk.hasRoom
       ? `${DISK_ON_RESERVE}${leadershipNote}`
-      : stalledMs >= STANDSTILL_MS_MIN
+      : stalledMs >= INDEX_STALL_MS_MIN
         ? `the disk of this node has not completed a write for ${duration(stalledMs)}`
         : disk.slowSyncMs !== null
           ? slowDiskSentence(disk.slowSyncMs)
@@ -124,14 +124,14 @@ function explainDisk(evidence: Evidence): Fact {
 /** Explains why a leader with a full disk has not transferred leadership. */
 function explainRetainedLeadership({ diagnostics, state }: Evidence): string {
   if (state !== "leader.serving" || diagnostics.disk.hasRoom) return "";
-  return roomySuccessors(diagnostics.context).length > 0
+  return successorsWithFreeSpace(diagnostics.context).length > 0
     ? "; it will soon transfer leadership"
     : "; it remains the leader because no voter with free space could replace it";
 }
 
 function explainClock({ clockAnomaly, diagnostics }: Evidence): Fact {
   const agoMs = clockAnomaly === null ? null : diagnostics.nowMs - clockAnomaly.atMs;
-  const isRecent = agoMs !== null && agoMs <= CLOCK_TROUBLE_TOLD_MS;
+  const isRecent = agoMs !== null && agoMs <= CLOCK_ANOMALY_REPORT_MS;
   return {
     about: "clock",
     ok: !isRecent,
@@ -143,7 +143,7 @@ function explainClock({ clockAnomaly, diagnostics }: Evidence): Fact {
   };
 }
 
-const describeClock = ({ byMs, kind }: ClockTrouble, agoMs: number): string =>
+const describeClock = ({ byMs, kind }: ClockAnomaly, agoMs: number): string =>
   kind === "paused"
     ? `this node did not run for ${duration(byMs)}, until ${duration(agoMs)} ago: its process ` +
       "was paused, or its machine was too busy"
@@ -169,7 +169,7 @@ const explainPeers = ({ diagnostics }: Evidence): readonly Fact[] =>
       });
 
 /** Followers exchange no Raft messages, so the inbound link is checked separately. */
-const describePeerProblem = (peer: Reach, uptimeMs: number): string | null =>
+const describePeerProblem = (peer: PeerReachability, uptimeMs: number): string | null =>
   peer.healthy && peer.link?.isHeard !== false ? null : unreachableSentence(peer, uptimeMs);
 
 function explainMembership({ diagnostics }: Evidence): readonly Fact[] {
@@ -182,7 +182,7 @@ function explainMembership({ diagnostics }: Evidence): readonly Fact[] {
 
 const explainCertificates = ({ certificates, diagnostics }: Evidence): readonly Fact[] =>
   certificates.map((term) => {
-    const end = describeTerm(term, diagnostics.wallMs);
+    const end = describeExpiry(term, diagnostics.wallMs);
     return {
       about: `certificate/${term.use}`,
       ok: term.flaw === null && !isExpiring(term, diagnostics.wallMs),

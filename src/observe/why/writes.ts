@@ -4,8 +4,8 @@ import { unreachableSentence } from "../../actors/members/peer-reach";
 import {
   DISK_FULL,
   duration,
-  FEW_HAVE_ROOM,
   formatCount,
+  QUORUM_LOW_ON_SPACE,
   transferSentence,
 } from "../../actors/status/phrases";
 import type { Evidence, Fact } from "./evidence";
@@ -29,7 +29,7 @@ export interface WritesFact extends Fact {
 }
 
 /** A shorter stall is normal for a busy disk. */
-export const STANDSTILL_MS_MIN = 1_000;
+export const INDEX_STALL_MS_MIN = 1_000;
 
 export function explainWrites(evidence: Evidence): WritesFact {
   const { disk, context, writes } = evidence.diagnostics;
@@ -70,7 +70,7 @@ function describeRejection({ diagnostics, state }: Evidence): Diagnosis {
     return ["disk_full", `${DISK_FULL}: sets are rejected`];
   }
   if (!disk.quorumHasRoom) {
-    return ["disk_full", `${FEW_HAVE_ROOM}: sets are rejected, deletes still work`];
+    return ["disk_full", `${QUORUM_LOW_ON_SPACE}: sets are rejected, deletes still work`];
   }
   if (writes.underWay >= writes.max) {
     return ["queue_full", `this node already handles ${writes.max} writes: further writes wait`];
@@ -112,10 +112,10 @@ function describeStall({ diagnostics, stalledForMs }: Evidence): Diagnosis {
   if (leaderId !== id) return null;
   const uncommitted = disk.lastIndex - context.commitIndex;
   const waitMs = stalledForMs("commit");
-  if (waitMs < STANDSTILL_MS_MIN) return null;
+  if (waitMs < INDEX_STALL_MS_MIN) return null;
   const entries = formatCount(uncommitted, "entry has", "entries have");
   const waiting = `${entries} waited for ${duration(waitMs)}`;
-  return stalledForMs("durable") >= STANDSTILL_MS_MIN
+  return stalledForMs("durable") >= INDEX_STALL_MS_MIN
     ? ["not_durable", `${waiting}: the disk of this node is stalled`]
     : ["not_committed", `${waiting}, not yet acknowledged by a majority`];
 }

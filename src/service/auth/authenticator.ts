@@ -7,10 +7,10 @@ import type { Account } from "../../model/account";
 import { unauthenticated } from "../../model/errors";
 import { ACCOUNTS_MAX } from "../../model/limits";
 import type { Login } from "../../model/service-request";
-import { type AccountId, NOBODY } from "../../model/types";
+import { type AccountId, NO_ACCOUNT } from "../../model/types";
 import { catchUp } from "./catch-up";
 import { PasswordChecker } from "./password-checker";
-import { hashOfToken, isSecretToken, loginOf, readLogin } from "./secrets";
+import { encodeLogin, hashOfToken, isSecretToken, readLogin } from "./secrets";
 import {
   ActiveSessions,
   isSessionToken,
@@ -25,7 +25,7 @@ import { type ReportFailedSignIns, SignInLog } from "./sign-in-log";
 export interface Credentials {
   /** The result of an earlier authentication. Never set it from a client's input. */
   readonly account?: AccountId;
-  /** A token, or a login as `loginOf` encodes it. */
+  /** A token, or a login as `encodeLogin` encodes it. */
   readonly token?: string | null | undefined;
   /** The common name of the connection's verified client certificate. */
   readonly certificate?: string | null | undefined;
@@ -79,11 +79,11 @@ export class Authenticator {
   identify(credentials: Credentials): AccountId | null {
     if (credentials.account !== undefined) return credentials.account;
     const { access } = this.#node;
-    if (access.index === 0) return NOBODY;
+    if (access.index === 0) return NO_ACCOUNT;
     const account = this.#findAccount(credentials);
     if (account !== undefined && !isExpired(account, this.#clock)) return account.id;
     // Accounts can be created and used before authentication is turned on.
-    return access.isEnabled || this.#isEarlyLogin(credentials.token) ? null : NOBODY;
+    return access.isEnabled || this.#isEarlyLogin(credentials.token) ? null : NO_ACCOUNT;
   }
 
   /**
@@ -105,7 +105,7 @@ export class Authenticator {
     await this.#signIn(credentials.token).catch((error) => Promise.reject(failure ?? error));
     const account = this.identify(credentials);
     // A missing account proves nothing if the local state may be outdated.
-    if (failure !== null && (account === null || account === NOBODY)) throw failure;
+    if (failure !== null && (account === null || account === NO_ACCOUNT)) throw failure;
     if (account !== null) return account;
     this.#recordRefusal(credentials);
     throw authenticationError(credentials);
@@ -120,13 +120,13 @@ export class Authenticator {
     // A login stays in memory while it waits to be checked.
     if (login.name.length + login.password.length > LOGIN_LENGTH_MAX)
       throw unauthenticated(NOT_VALID);
-    const id = await this.authenticate({ token: loginOf(login) });
+    const id = await this.authenticate({ token: encodeLogin(login) });
     const account = this.#node.access.get(id);
     if (account?.proof.kind !== "password" || account.name !== login.name) {
       throw unauthenticated(NOT_VALID);
     }
     // During a rolling upgrade the client may take its token to a node that reads only logins.
-    if (this.#node.status.peerSessionKeys.includes(null)) return loginOf(login);
+    if (this.#node.status.peerSessionKeys.includes(null)) return encodeLogin(login);
     const expiresMs = this.#clock.wallMs() + SESSION_TTL_MS;
     return issueSession(this.#cryptography, { id, expiresMs });
   }

@@ -1,6 +1,6 @@
 import type { NodeHandle } from "../../actors/node-handle";
-import { beforeWrite, RequestError } from "../../model/errors";
-import { NOBODY } from "../../model/types";
+import { asNotApplied, RequestError } from "../../model/errors";
+import { NO_ACCOUNT } from "../../model/types";
 
 /** How long a request that would otherwise be refused waits for newer accounts. */
 const CATCH_UP_MS = 1000;
@@ -17,7 +17,7 @@ export const catchUp = (
   timeoutMs = catchUpTimeoutMs(node),
 ): Promise<RequestError | null> =>
   new Promise((resolve) =>
-    node.execute({ kind: "catchUp" }, { account: NOBODY, timeoutMs }, (result) =>
-      resolve(result instanceof RequestError ? beforeWrite(result) : null),
+    node.execute({ kind: "catchUp" }, { account: NO_ACCOUNT, timeoutMs }, (result) =>
+      resolve(result instanceof RequestError ? asNotApplied(result) : null),
     ),
   );

@@ -16,10 +16,10 @@ export const isSecretToken = (token: string): boolean => token.startsWith(TOKEN_
 export const hashOfToken = (token: string): string => sha256(token);
 
 /** Encodes a name and password as in Basic authentication (RFC 7617). */
-export const loginOf = ({ name, password }: Login): string =>
+export const encodeLogin = ({ name, password }: Login): string =>
   toBase64(utf8Bytes(`${name}:${password}`));
 
-/** The inverse of `loginOf`. Returns null for any other token. */
+/** The inverse of `encodeLogin`. Returns null for any other token. */
 export function readLogin(token: string | null | undefined): Login | null {
   const bytes = !token || isSecretToken(token) ? null : fromAnyBase64(token);
   const text = bytes === null ? "" : readUtf8(bytes, 0, bytes.length);

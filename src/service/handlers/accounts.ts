@@ -1,7 +1,7 @@
 /** Accounts and their rights. Each change replaces all accounts with one compare-and-swap. */
 import { hasClusterRight, isExpired } from "../../model/access";
-import type { Access, Account, Proof, Rights } from "../../model/account";
-import { beforeWrite, invalidRequest, notFound, RequestError, refused } from "../../model/errors";
+import type { Access, Account, AuthMethod, Rights } from "../../model/account";
+import { asNotApplied, invalidRequest, notFound, RequestError, refused } from "../../model/errors";
 import {
   ACCOUNT_NAME_MAX,
   ACCOUNT_PREFIX_BYTES_MAX,
@@ -9,11 +9,11 @@ import {
   ACCOUNTS_MAX,
   PASSWORD_LENGTH_MAX,
 } from "../../model/limits";
-import type { AccountInfo, NewAccount, NewProof } from "../../model/service-request";
+import type { AccountInfo, NewAccount, NewAuthMethod } from "../../model/service-request";
 import { accountId, type Key, type Revision } from "../../model/types";
 import { hashOfToken, makeToken } from "../auth/secrets";
 import type { Caller, Handlers } from "../caller";
-import { decidedAs } from "../decisions";
+import { unwrapResult } from "../rejections";
 import { assertPrefixSize } from "../validation";
 
 /** How often a change is retried after a concurrent one. Scripts add many accounts at once. */
@@ -44,7 +44,7 @@ export const accountHandlers: Handlers<
   },
 
   access: async (caller, request, timeoutMs) =>
-    decidedAs("accessChanged", await caller.execute(request, timeoutMs)),
+    unwrapResult("accessChanged", await caller.execute(request, timeoutMs)),
 
   enableAuth: (caller, { administrator: name }) =>
     update<{ administrator: NewAccount | null }>(caller, async (access) => {
@@ -70,7 +70,7 @@ export const accountHandlers: Handlers<
 
   /** The account gets a new ID, which invalidates all sessions of the old password. */
   setPassword(caller, { name, password }) {
-    let proof: Proof | undefined;
+    let proof: AuthMethod | undefined;
     return update(caller, async (access) => {
       const old = find(access, name);
       if (old.proof.kind !== "password") {
@@ -100,7 +100,9 @@ async function update<Response>(
   for (let tries = 1; ; tries++) {
     const { basis, ...before } = await caller
       .execute(ACCOUNTS, timeoutMs)
-      .catch((error) => Promise.reject(error instanceof RequestError ? beforeWrite(error) : error));
+      .catch((error) =>
+        Promise.reject(error instanceof RequestError ? asNotApplied(error) : error),
+      );
     // Authorize first, because the errors of `change` reveal which accounts exist.
     const refusal = caller.refusal(ACCOUNTS);
     if (refusal !== null) throw refusal;
@@ -110,7 +112,7 @@ async function update<Response>(
     const result = await caller.execute({ kind: "access", command }, timeoutMs);
     const hasConflict = result.kind === "refused" && result.reason === "accessChanged";
     if (hasConflict && tries < TRIES_MAX) continue;
-    return { ...response, revision: decidedAs("accessChanged", result).revision };
+    return { ...response, revision: unwrapResult("accessChanged", result).revision };
   }
 }
 
@@ -135,7 +137,7 @@ const nameForm = new RegExp(ACCOUNT_NAME_PATTERN);
 async function add(
   caller: Caller,
   access: Access,
-  requested: { readonly name: string; readonly rights: Rights; readonly proof: NewProof },
+  requested: { readonly name: string; readonly rights: Rights; readonly proof: NewAuthMethod },
 ) {
   const { clock, cryptography } = caller.environment;
   const { name, rights } = requested;
@@ -164,9 +166,9 @@ async function add(
 
 async function createProof(
   caller: Caller,
-  requested: NewProof,
+  requested: NewAuthMethod,
   token: string | null,
-): Promise<Proof> {
+): Promise<AuthMethod> {
   switch (requested.kind) {
     case "token":
       return { kind: "token", hash: hashOfToken(token ?? ""), expiresMs: requested.expiresMs };

@@ -4,7 +4,7 @@ import { LIST_BYTES_MAX } from "../../model/limits";
 import { summarize } from "../../model/txn-summary";
 import type { Watch, WatchSink } from "../../model/watch";
 import type { Handlers } from "../caller";
-import { decidedAs, errorOf } from "../decisions";
+import { rejectionError, unwrapResult } from "../rejections";
 
 export const keyHandlers: Handlers<"txn" | "compact" | "watch"> = {
   txn: (caller, request, timeoutMs) =>
@@ -14,12 +14,12 @@ export const keyHandlers: Handlers<"txn" | "compact" | "watch"> = {
         return result;
       }
       result.release?.();
-      if (result.kind !== "txn") throw errorOf(result);
+      if (result.kind !== "txn") throw rejectionError(result);
       throw refused("too_large", `the results would exceed ${resultsBytesMax} bytes`);
     }),
 
   compact: async (caller, request, timeoutMs) =>
-    decidedAs("compacted", await caller.execute(request, timeoutMs, caller.operatorId)),
+    unwrapResult("compacted", await caller.execute(request, timeoutMs, caller.operatorId)),
 
   async watch(caller, request, timeoutMs) {
     const { node } = caller.environment;
@@ -52,7 +52,7 @@ export const keyHandlers: Handlers<"txn" | "compact" | "watch"> = {
     });
     return {
       resume: () => watch.resume(),
-      tellProgress: () => watch.tellProgress(),
+      requestProgress: () => watch.requestProgress(),
       cancel: () => {
         stopChecking();
         watch.cancel();

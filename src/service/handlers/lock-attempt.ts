@@ -10,7 +10,7 @@ import type { Caller } from "../caller";
 import { sleep } from "../sleep";
 import { assertKeySize } from "../validation";
 import { leaseNotFound } from "./leases";
-import { isLockEntry, type LockQueue, queueOf, spanOfLock, writeEntry } from "./lock-queue";
+import { isLockEntry, type LockQueue, readLockQueue, spanOfLock, writeEntry } from "./lock-queue";
 
 /** Errors that a retry cannot fix. */
 const FINAL_ERRORS: readonly RequestErrorCode[] = ["lock_held", "forbidden"];
@@ -71,7 +71,7 @@ export class LockAttempt {
     // A cached result may be outdated, because another attempt may have left the queue since.
     let token = sharedKey === null ? entered : null;
     while (token === null && !signal.aborted) {
-      const queue = await queueOf(this.#caller, name);
+      const queue = await readLockQueue(this.#caller, name);
       const own = queue.entries.find((one) => one.key === key);
       if (own?.token !== this.#entry) this.#entry = own === undefined ? "none" : "found";
       const data = queue.others.find((one) => one.key === key);

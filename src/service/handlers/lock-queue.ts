@@ -12,7 +12,7 @@ export interface LockQueue {
   readonly others: readonly LockEntry[];
 }
 
-export const entryOf = (item: KeyValue): LockEntry => ({ ...item, token: item.createRevision });
+export const toLockEntry = (item: KeyValue): LockEntry => ({ ...item, token: item.createRevision });
 
 /** The range that holds the entries of a lock. */
 export const spanOfLock = (name: Key) => spanOfPrefix(`${name}/` as Key);
@@ -29,15 +29,18 @@ export function isLockEntry({ key, lease }: KeyValue): boolean {
 }
 
 /** Reads the queue without values, which may be larger than a response. */
-export async function queueOf(caller: Caller, name: Key): Promise<LockQueue> {
+export async function readLockQueue(caller: Caller, name: Key): Promise<LockQueue> {
   const { items, revision } = await read(caller, [spanOfLock(name)], { keysOnly: true });
   const others = items.filter((item) => !isLockEntry(item));
   return { revision, entries: items.filter(isLockEntry), others };
 }
 
 /** Reads the entries with their values, but not the values of any data under the name. */
-export async function entriesOf(caller: Caller, name: Key): Promise<Omit<LockQueue, "others">> {
-  const queue = await queueOf(caller, name);
+export async function readLockEntries(
+  caller: Caller,
+  name: Key,
+): Promise<Omit<LockQueue, "others">> {
+  const queue = await readLockQueue(caller, name);
   if (queue.entries.length === 0) return queue;
   const hasData = queue.others.length > 0;
   const spans = hasData ? queue.entries.map(({ key }) => ({ key, end: null })) : [spanOfLock(name)];
@@ -57,7 +60,7 @@ async function read(
   const { release, results, revision } = await caller.run({ kind: "txn", command });
   release?.();
   const items = (results ?? []).flatMap((one) =>
-    one.op === "range" ? one.items.map(entryOf) : [],
+    one.op === "range" ? one.items.map(toLockEntry) : [],
   );
   return { revision, items: items.sort((one, other) => one.token - other.token) };
 }

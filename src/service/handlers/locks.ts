@@ -12,7 +12,14 @@ import { type Key, leaseId, NO_LEASE, type Revision, revision } from "../../mode
 import type { WatchSink } from "../../model/watch";
 import type { Caller, Handlers } from "../caller";
 import { LockAttempt } from "./lock-attempt";
-import { entriesOf, entryOf, isLockEntry, queueOf, spanOfLock, writeEntry } from "./lock-queue";
+import {
+  isLockEntry,
+  readLockEntries,
+  readLockQueue,
+  spanOfLock,
+  toLockEntry,
+  writeEntry,
+} from "./lock-queue";
 
 export const lockHandlers: Handlers<
   "lock" | "lockQueue" | "unlock" | "unlockKey" | "proclaim" | "observe"
@@ -20,7 +27,7 @@ export const lockHandlers: Handlers<
   /** `lock_held` has the outcome `unknown` if the lease may still be in the queue. */
   lock: (caller, request) => new LockAttempt(caller, request).run(),
 
-  lockQueue: async (caller, { name }) => (await entriesOf(caller, name)).entries,
+  lockQueue: async (caller, { name }) => (await readLockEntries(caller, name)).entries,
 
   unlock: (caller, request) => changeEntry(caller, request, deleteOperation),
 
@@ -46,7 +53,7 @@ export const lockHandlers: Handlers<
     })),
 
   async observe(caller, { name, sink }) {
-    const { entries, revision: readAt } = await entriesOf(caller, name);
+    const { entries, revision: readAt } = await readLockEntries(caller, name);
     const candidates = new Map(entries.map((entry) => [entry.key, entry]));
     let sent: LockEntry | null | undefined;
     const sendLeader = () => {
@@ -65,7 +72,7 @@ export const lockHandlers: Handlers<
       }
       for (const { item, key } of message.changes) {
         if (item === null || !isLockEntry(item)) candidates.delete(key);
-        else candidates.set(key, entryOf(item));
+        else candidates.set(key, toLockEntry(item));
       }
       return message.more || sendLeader();
     };
@@ -88,7 +95,7 @@ async function changeEntry(
   { name, token }: { readonly name: Key; readonly token: Revision },
   operationOn: (key: Key) => Operation,
 ): Promise<Revision> {
-  const { entries } = await queueOf(caller, name);
+  const { entries } = await readLockQueue(caller, name);
   const entry = entries.find((one) => one.token === token);
   if (entry === undefined) throw noSuchToken(token);
   const { key, lease = NO_LEASE } = entry;

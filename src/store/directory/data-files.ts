@@ -130,7 +130,7 @@ export const syncFailed = (path: string, cause: unknown): FatalError =>
   });
 
 export function writeFailed(path: string, cause: unknown): FatalError {
-  const advice = adviceOn(cause) ?? "check the disk, its mount options and its permissions";
+  const advice = adviceForError(cause) ?? "check the disk, its mount options and its permissions";
   return new FatalError("write_failed", `${path}: the disk refused a write: ${cause}`, {
     file: path,
     nextStep: `${advice}, then start the node again`,
@@ -166,7 +166,7 @@ const ADVICE: Readonly<Record<string, string>> = {
 };
 
 /** Returns the next step for an error code such as `EROFS`, or null if there is no specific one. */
-export const adviceOnCode = (code: string): string | null => ADVICE[code] ?? null;
+export const adviceForCode = (code: string): string | null => ADVICE[code] ?? null;
 
-export const adviceOn = (error: unknown): string | null =>
-  error instanceof Error && "code" in error ? adviceOnCode(String(error.code)) : null;
+export const adviceForError = (error: unknown): string | null =>
+  error instanceof Error && "code" in error ? adviceForCode(String(error.code)) : null;

@@ -1,7 +1,7 @@
 /** The records of the hard state file and their encoding. */
 
 import { ByteReader } from "../../codec/byte-reader";
-import { RECORD_HEADER_BYTES, recordOfNumbers } from "../../codec/byte-writer";
+import { encodeNumberRecord, RECORD_HEADER_BYTES } from "../../codec/byte-writer";
 import {
   type HardState,
   type Incarnation,
@@ -42,7 +42,7 @@ const MARK_FIELDS = 3;
 
 /** Encodes a slot, with 0 for null. */
 export const encodeSlot = (slot: Slot): Uint8Array =>
-  recordOfNumbers([
+  encodeNumberRecord([
     slot.sequence,
     slot.hardState.term,
     slot.hardState.votedFor ?? 0,

@@ -8,7 +8,7 @@
  * write, so it survives a process crash but not necessarily a power failure.
  */
 import { assert } from "../../base/assert";
-import { recordOfNumbers } from "../../codec/byte-writer";
+import { encodeNumberRecord } from "../../codec/byte-writer";
 import { FatalError } from "../../model/errors";
 import type { HardState } from "../../model/types";
 import { type File, type FileSystem, NoSpaceError } from "../ports";
@@ -272,7 +272,7 @@ export class HardStateFile {
     const { incarnation, mark } = this.#next;
     try {
       // `decodeMark` checks the incarnation to reject a mark from another start.
-      this.file.write(MARK_OFFSET, recordOfNumbers([incarnation, mark.batch, mark.index]));
+      this.file.write(MARK_OFFSET, encodeNumberRecord([incarnation, mark.batch, mark.index]));
     } catch (error) {
       // A full disk is tolerated, because the mark is written to a slot shortly afterwards.
       if (!(error instanceof NoSpaceError)) this.#fail(writeFailed(this.path, error));

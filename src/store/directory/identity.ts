@@ -1,7 +1,7 @@
 /** The identity of a data directory, written once at the first start. */
 
 import { MalformedError } from "../../codec/byte-reader";
-import { type Field, recordOf } from "../../codec/byte-writer";
+import { encodeRecordPayload, type Field } from "../../codec/byte-writer";
 import { packFields, unpackFields } from "../../codec/field-types";
 import { isSameCluster } from "../../model/cluster-id";
 import { FatalError, StartupError } from "../../model/errors";
@@ -11,7 +11,7 @@ import {
   type Configuration,
   clusterId,
   diskId,
-  foundedBy,
+  initialConfiguration,
   type NodeId,
   nodeId,
 } from "../../model/types";
@@ -47,15 +47,18 @@ export function writeIdentity(fileSystem: FileSystem, identity: StoredIdentity):
     ...members,
     ...trimTrailingNulls([identity.restoredFrom, identity.listen, identity.configured]),
   ]);
-  replaceFile(fileSystem, IDENTITY_FILE, [encodePreamble(FORMAT), recordOf(payload)]);
+  replaceFile(fileSystem, IDENTITY_FILE, [encodePreamble(FORMAT), encodeRecordPayload(payload)]);
 }
 
 /**
  * Stores a new peer listen address and clears the address that was configured at the first start,
  * which is no longer valid.
  */
-export const noteMove = (fileSystem: FileSystem, identity: StoredIdentity, listen: Address) =>
-  writeIdentity(fileSystem, { ...identity, listen, configured: null });
+export const recordAddressChange = (
+  fileSystem: FileSystem,
+  identity: StoredIdentity,
+  listen: Address,
+) => writeIdentity(fileSystem, { ...identity, listen, configured: null });
 
 /** Omits trailing nulls, as earlier versions did. */
 const trimTrailingNulls = (fields: readonly Field[]): readonly Field[] =>
@@ -130,7 +133,7 @@ function decodeIdentity(payload: Uint8Array): StoredIdentity {
   const listen = !reader.isAtEnd ? (reader.nil() ? null : reader.text(TEXT_MAX)) : null;
   const configured = !reader.isAtEnd ? (reader.nil() ? null : reader.text(TEXT_MAX)) : null;
   reader.end();
-  return { ...identity, founders: foundedBy(voters), restoredFrom, listen, configured };
+  return { ...identity, founders: initialConfiguration(voters), restoredFrom, listen, configured };
 }
 
 function corrupted(path: string, reason: string): FatalError {

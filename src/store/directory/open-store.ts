@@ -18,17 +18,17 @@ import { SegmentedLog } from "../log/segmented-log";
 import {
   type DurableListener,
   type FileSystem,
-  type FirstPeerPort,
   type Identity,
   NoSpaceError,
+  type PeerAddresses,
   type Recovered,
   type SyncListener,
 } from "../ports";
 import { findSnapshots, keepOnly } from "../snapshots/snapshot-file";
 import { SnapshotFiles } from "../snapshots/snapshot-files";
 import type { SnapshotSource } from "../snapshots/snapshot-loader";
-import { adviceOn, removeTemporaryFiles } from "./data-files";
-import { type Distrust, discardDistrusted } from "./distrust";
+import { type CorruptionMarker, discardCorruptState } from "./corruption-marker";
+import { adviceForError, removeTemporaryFiles } from "./data-files";
 import { HARD_STATE_FILE, HardStateFile } from "./hard-state";
 import {
   type ClaimedIdentity,
@@ -54,7 +54,7 @@ export interface StoreOptions extends ClaimedIdentity {
   readonly onFatal: (error: FatalError) => void;
   readonly limits?: Partial<StoreLimits>;
   /** Stored with the identity on the first start. */
-  readonly peerPort?: FirstPeerPort;
+  readonly peerPort?: PeerAddresses;
   /** A backup to restore on the first start. */
   readonly restoreFrom?: SnapshotSource | null;
   /** Keeps a state that was marked as corrupt, for disaster recovery; see `distrust.ts`. */
@@ -103,7 +103,7 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
   const dropReserve = () => Reserve.drop(fileSystem);
   // Sync the mark first, so that recovery decides the same after a power failure.
   withReserve(dropReserve, () => hardState.syncMark());
-  const discarded = options.keepsDistrusted ? null : discardDistrusted(fileSystem, hardState);
+  const discarded = options.keepsDistrusted ? null : discardCorruptState(fileSystem, hardState);
   const makeProjection = options.makeProjection ?? (() => new KvProjection());
   const { clusterId } = stored;
   const { snapshotsKept } = limits;
@@ -154,7 +154,7 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
 function toRecovered(
   found: RecoveredState,
   { slot }: HardStateFile,
-  discarded: Distrust | null,
+  discarded: CorruptionMarker | null,
 ): Recovered {
   const { damages, snapshot } = found;
   const { log, trimmed } = found.log;
@@ -273,6 +273,6 @@ function toTypedError(error: unknown, fileSystem: FileSystem): unknown {
     const message = `${directory}: the disk is full: free some space, then start the node again`;
     return new StartupError("disk_full", message);
   }
-  const advice = adviceOn(error) ?? "check it, or name another --data directory";
+  const advice = adviceForError(error) ?? "check it, or name another --data directory";
   return new StartupError("data_unreadable", `${directory} cannot be opened: ${error}; ${advice}`);
 }

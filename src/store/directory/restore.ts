@@ -81,7 +81,7 @@ export function restoreSnapshot(fileSystem: FileSystem, options: RestoreOptions)
   const { backup, clusterIdOf, founders, snapshotBlockBytes } = options;
   const { info, state } = loadBackup(backup);
   const clusterId = provisionalId(clusterIdOf(info.checksum));
-  state.refound({
+  state.rebase({
     clusterId,
     index: indexPlus(info.lastIndex, RESTORE_STEP),
     term: RESTORED_TERM,

@@ -11,9 +11,9 @@ import type { Account } from "../../model/account";
 import type { CommandResult } from "../../model/command";
 import { TXN_REFUSALS } from "../../model/txn";
 import { leaseId, logIndex, revision, term } from "../../model/types";
+import type { CachedResult, Fingerprint } from "./cached-result";
 import { Hash128 } from "./hash-128";
 import { readOwner, readText, writeOwner, writeText } from "./item-bytes";
-import type { Fingerprint, RememberedAnswer } from "./remembered-answer";
 import { detailOf, RESULT_KINDS } from "./state-hash";
 
 /** A result is evicted only when it exceeds both `ageMsMin` and `newerKeysMin`. */
@@ -36,11 +36,11 @@ export const IDEMPOTENCY_LIMITS: IdempotencyLimits = {
   evictionsPerEntryMax: 4,
 };
 
-interface ListNode extends RememberedAnswer {
+interface ListNode extends CachedResult {
   newer: ListNode | null;
 }
 
-const NO_RESULTS: readonly RememberedAnswer[] = [];
+const NO_RESULTS: readonly CachedResult[] = [];
 
 export class IdempotencyTable {
   /** The number of cached results. */
@@ -52,12 +52,12 @@ export class IdempotencyTable {
 
   constructor(readonly limits: IdempotencyLimits = IDEMPOTENCY_LIMITS) {}
 
-  get(key: string): readonly RememberedAnswer[] {
+  get(key: string): readonly CachedResult[] {
     return this.#byKey.get(key) ?? NO_RESULTS;
   }
 
   /** Caches a result. Its owner must not already have one with the same key. */
-  add(cached: RememberedAnswer): void {
+  add(cached: CachedResult): void {
     const { key, owner, fingerprint, timeMs, result } = cached;
     const link: ListNode = { key, owner, fingerprint, timeMs, result, newer: null };
     if (this.#newest === null) this.#oldest = link;
@@ -70,7 +70,7 @@ export class IdempotencyTable {
   }
 
   /** Evicts expired results, oldest first, and calls `onEvicted` for each. */
-  evict(nowMs: number, onEvicted: (cached: RememberedAnswer) => void): void {
+  evict(nowMs: number, onEvicted: (cached: CachedResult) => void): void {
     for (let count = 0; count < this.limits.evictionsPerEntryMax; count++) {
       const oldest = this.#oldest;
       if (oldest === null || !this.#mayEvict(oldest, nowMs)) return;
@@ -88,7 +88,7 @@ export class IdempotencyTable {
    * Returns the current results, oldest first. Later changes do not affect the view, because an
    * evicted node keeps its link to the next one.
    */
-  cut(): Iterable<RememberedAnswer> {
+  cut(): Iterable<CachedResult> {
     const oldest = this.#oldest;
     const newest = this.#newest;
     return {
@@ -101,14 +101,14 @@ export class IdempotencyTable {
     };
   }
 
-  #mayEvict(oldest: RememberedAnswer, nowMs: number): boolean {
+  #mayEvict(oldest: CachedResult, nowMs: number): boolean {
     const newerKeys = this.size - 1;
     return newerKeys >= this.limits.newerKeysMin && nowMs - oldest.timeMs > this.limits.ageMsMin;
   }
 }
 
 /** Hashes everything in a command but its idempotency key. */
-export function fingerprintOf(command: StoredCommand): Fingerprint {
+export function computeFingerprint(command: StoredCommand): Fingerprint {
   const hash = new Hash128().text(command.op);
   if (command.op === "set" || command.op === "delete") hashWrite(hash, command);
   else hash.bytes(encodeCommand({ ...command, idempotencyKey: null }));
@@ -138,12 +138,12 @@ function hashWrite(hash: Hash128, command: ShortCommand): void {
  * account. Administrators are exempt from the latter, because they are related to most accounts.
  */
 export function findEarlierUse(
-  cachedResults: readonly RememberedAnswer[],
+  cachedResults: readonly CachedResult[],
   { fingerprint, isGrant }: { readonly fingerprint: Fingerprint; readonly isGrant: boolean },
   access: AccessTable,
   account: Account | undefined,
-): RememberedAnswer | "mismatch" | null {
-  let found: RememberedAnswer | "mismatch" | null = null;
+): CachedResult | "mismatch" | null {
+  let found: CachedResult | "mismatch" | null = null;
   for (const cached of cachedResults) {
     const { owner } = cached;
     const isOwn = account === undefined || owner === null || owner === account.name;
@@ -167,11 +167,7 @@ export const sameFingerprint = (one: Fingerprint, other: Fingerprint): boolean =
  * Encodes a cached result: key, fingerprint, timeMs, result kind, revision, term, index, detail,
  * the path if it is a transaction, and the owner.
  */
-export function writeCachedResult(
-  writer: ByteWriter,
-  cached: RememberedAnswer,
-  level: number,
-): void {
+export function writeCachedResult(writer: ByteWriter, cached: CachedResult, level: number): void {
   const { fingerprint, key, result, timeMs } = cached;
   writeText(writer, key);
   writer
@@ -190,7 +186,7 @@ export function writeCachedResult(
 }
 
 /** Throws `MalformedError`. */
-export function readCachedResult(reader: ByteReader, level: number): RememberedAnswer {
+export function readCachedResult(reader: ByteReader, level: number): CachedResult {
   const key = readText(reader);
   // `Hash128` produces signed words.
   const word = () => reader.u32() | 0;

@@ -5,7 +5,7 @@
 
 import { assert } from "../../base/assert";
 import type { ShortCommand, ShortSet, StoredCommand } from "../../codec/commands";
-import { accountOf, openCommandIn } from "../../codec/entries";
+import { decodeEntryAccount, decodeStoredEntryCommand } from "../../codec/entries";
 import { AccessTable } from "../../model/access";
 import type { Account, Owner } from "../../model/account";
 import { isProvisional } from "../../model/cluster-id";
@@ -37,25 +37,25 @@ import {
   type Term,
   term,
 } from "../../model/types";
-import { isAllowed } from "./access-fold";
+import type { CachedResult } from "./cached-result";
 import { ChangeReader } from "./change-reader";
+import { isAllowed } from "./command-authorization";
 import {
+  computeFingerprint,
   findEarlierUse,
-  fingerprintOf,
   IDEMPOTENCY_LIMITS,
   type IdempotencyLimits,
 } from "./idempotency";
 import type { ItemFields } from "./item-bytes";
 import type { KeyId } from "./key-index";
 import { KvState } from "./kv-state";
-import { grant, renew, revoke } from "./lease-fold";
+import { grant, renew, revoke } from "./lease-commands";
 import type { LeaseTable } from "./leases";
 import { type KeyHistory, type KeyRange, readHistory, readRange } from "./reads";
-import type { RememberedAnswer } from "./remembered-answer";
-import { StateCut } from "./state-cut";
-import { digestOf } from "./state-hash";
+import { computeDigest } from "./state-hash";
 import { type ScrubResult, StateScrub } from "./state-scrub";
-import { TxnFold } from "./txn-fold";
+import { StateView } from "./state-view";
+import { TxnApplier } from "./txn-applier";
 import { needsState, resultOf } from "./txn-results";
 
 /** The revision that results report for a missing key. */
@@ -142,7 +142,7 @@ export class KvProjection {
   get contentHash(): string {
     const { currentRevision, hash } = this.state;
     const marks = { revision: currentRevision, index: logIndex(0), term: term(0), history: null };
-    return digestOf(hash.sum, marks);
+    return computeDigest(hash.sum, marks);
   }
 
   /** Finds the keys of a span, at the current revision or at one from `compactedRevision` on. */
@@ -190,8 +190,8 @@ export class KvProjection {
   }
 
   /** Returns a point-in-time view of the state, which stays readable until it is released. */
-  cut(): StateCut {
-    return new StateCut(this.state);
+  cut(): StateView {
+    return new StateView(this.state);
   }
 
   /**
@@ -201,7 +201,7 @@ export class KvProjection {
   apply(entry: LogEntry): CommandResult | null {
     const state = this.state;
     assert(entry.index === state.lastIndex + 1, "entries are applied one after the other");
-    const command = entry.kind === "command" ? openCommandIn(entry) : null;
+    const command = entry.kind === "command" ? decodeStoredEntryCommand(entry) : null;
     state.lastIndex = entry.index;
     state.lastTerm = entry.term;
     state.lastTimeMs = entry.timeMs;
@@ -210,7 +210,7 @@ export class KvProjection {
     }
     const { end } = state.events;
     const result = command === null ? null : this.#applyCommand(command, entry);
-    if (state.isCollecting) state.collectBehind(state.events.end - end, command?.op === "compact");
+    if (state.isCollecting) state.freeCompacted(state.events.end - end, command?.op === "compact");
     return result;
   }
 
@@ -242,7 +242,7 @@ export class KvProjection {
   }
 
   /** Rebases the state onto the log position and revision of a new cluster; see `restore.ts`. */
-  refound(at: {
+  rebase(at: {
     readonly index: LogIndex;
     readonly term: Term;
     readonly revision: Revision;
@@ -260,14 +260,14 @@ export class KvProjection {
     }
     // The history lacks the old cluster's writes after the backup, so it must not be served.
     state.beginHistory();
-    while (state.isCollecting) state.collectBehind(0, true);
+    while (state.isCollecting) state.freeCompacted(0, true);
   }
 
   #applyCommand(command: StoredCommand, entry: LogEntry): CommandResult {
     const { access, level } = this.state;
     let account: Account | undefined;
     if (access.isEnabled) {
-      const id = accountOf(entry);
+      const id = decodeEntryAccount(entry);
       if (!isAllowed(this.state, id, command)) return this.#refuse("forbidden");
       if (level >= OWNER_LEVEL) account = access.get(id);
     }
@@ -279,7 +279,7 @@ export class KvProjection {
   /** Executes a command at most once. A retry gets the first result, even a failed condition. */
   #executeOnce(command: StoredCommand, key: string, account?: Account): CommandResult {
     const { access, answers, lastTimeMs: timeMs } = this.state;
-    const fingerprint = fingerprintOf(command);
+    const fingerprint = computeFingerprint(command);
     const request = { fingerprint, isGrant: command.op === "grant" };
     const earlier = findEarlierUse(answers.get(key), request, access, account);
     if (earlier === "mismatch") return { kind: "idempotencyMismatch", ...this.#decision() };
@@ -314,7 +314,7 @@ export class KvProjection {
   }
 
   #transact(txn: Txn): CommandResult {
-    const { changes, path, refusal } = new TxnFold(this.state).run(txn);
+    const { changes, path, refusal } = new TxnApplier(this.state).run(txn);
     if (refusal !== null) return this.#refuse(refusal);
     if (changes > 0) this.#nextRevision();
     return { kind: "txn", path, changes, ...this.#decision() };
@@ -361,7 +361,7 @@ export class KvProjection {
     return { kind: "refused", reason, ...this.#decision() };
   }
 
-  /** Applies a short command as `TxnFold` would apply its transaction, in half the time. */
+  /** Applies a short command as `TxnApplier` would apply its transaction, in half the time. */
   #write(command: ShortCommand): CommandResult {
     const id = this.state.versions.idOf(command.key);
     const present = this.state.present(id);
@@ -402,7 +402,7 @@ export class KvProjection {
     return { revision: currentRevision, term: lastTerm, index: lastIndex };
   }
 
-  readonly #onEvicted = (cached: RememberedAnswer): void => {
+  readonly #onEvicted = (cached: CachedResult): void => {
     this.state.hash.removeCachedResult(cached);
   };
 }

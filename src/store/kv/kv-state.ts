@@ -11,6 +11,7 @@ import {
   revision,
   term,
 } from "../../model/types";
+import type { CachedResult } from "./cached-result";
 import { EventQueue } from "./event-queue";
 import { type IdempotencyLimits, IdempotencyTable } from "./idempotency";
 import type { ItemFields, NewItem } from "./item-bytes";
@@ -18,8 +19,7 @@ import { NO_SLOT, type Slot } from "./item-memory";
 import { type KeyId, NO_KEY } from "./key-index";
 import { KeyVersions } from "./key-versions";
 import { type Lease, LeaseTable } from "./leases";
-import type { RememberedAnswer } from "./remembered-answer";
-import { digestOf, StateHash, type StateMarks } from "./state-hash";
+import { computeDigest, type StateCounters, StateHash } from "./state-hash";
 
 /** Memory overhead of a version beyond its key and value. It counts toward the history limit. */
 const VERSION_BYTES = 40;
@@ -62,11 +62,11 @@ export class KvState {
 
   /** Hash of the whole state. Equal on all nodes at the same index. */
   get digest(): string {
-    return digestOf(this.hash.sum, this.marks);
+    return computeDigest(this.hash.sum, this.marks);
   }
 
   /** The counters that the digest covers in addition to the contents. */
-  get marks(): StateMarks {
+  get marks(): StateCounters {
     const { compactedRevision, eventsFrom, level } = this;
     return {
       revision: this.currentRevision,
@@ -200,7 +200,7 @@ export class KvState {
    * `added`, so the backlog shrinks while the work per entry stays bounded. A compaction frees the
    * maximum.
    */
-  collectBehind(added: number, isCompaction: boolean): void {
+  freeCompacted(added: number, isCompaction: boolean): void {
     const { events } = this;
     const count = isCompaction ? EVENTS_FREED_MAX : EVENTS_FREED_MIN + 2 * added;
     for (let left = Math.min(count, EVENTS_FREED_MAX); left > 0 && this.isCollecting; left--) {
@@ -230,7 +230,7 @@ export class KvState {
   }
 
   /** Caches the result for a new idempotency key. */
-  remember(cached: RememberedAnswer): void {
+  remember(cached: CachedResult): void {
     this.answers.add(cached);
     this.hash.addCachedResult(cached);
   }

@@ -14,11 +14,11 @@ import type { Owner } from "../../model/account";
 import type { CommandResult } from "../../model/command";
 import { TXN_REFUSALS } from "../../model/txn";
 import { type LogIndex, NO_LEASE, type Revision, type Term } from "../../model/types";
+import type { CachedResult } from "./cached-result";
 import { Hash128 } from "./hash-128";
 import type { ItemFields } from "./item-bytes";
 import type { Slot } from "./item-memory";
 import type { Lease } from "./leases";
-import type { RememberedAnswer } from "./remembered-answer";
 
 /** Domain separators for the kinds of hashed data. */
 const ITEM = 1;
@@ -43,7 +43,7 @@ export const RESULT_KINDS = [
 ] as const;
 
 /** The counters that the digest covers in addition to the contents. */
-export interface StateMarks {
+export interface StateCounters {
   readonly revision: Revision;
   readonly index: LogIndex;
   readonly term: Term;
@@ -103,10 +103,10 @@ export class StateHash {
     this.#items.add(hash, sign);
     if (slot < this.#next || slot > this.#last) this.#read.add(hash, sign);
   }
-  addCachedResult(cached: RememberedAnswer): void {
+  addCachedResult(cached: CachedResult): void {
     this.answers.add(hashCachedResult(cached));
   }
-  removeCachedResult(cached: RememberedAnswer): void {
+  removeCachedResult(cached: CachedResult): void {
     this.answers.add(hashCachedResult(cached), -1);
   }
 
@@ -185,7 +185,7 @@ export function hashCachedResult({
   owner,
   result,
   timeMs,
-}: RememberedAnswer): Hash128 {
+}: CachedResult): Hash128 {
   const hash = new Hash128()
     .numbers(ANSWER, timeMs)
     .numbers(result.index, result.term)
@@ -198,7 +198,10 @@ export function hashCachedResult({
 }
 
 /** Combines the sum with the log position and revision into 64 bits in hex. */
-export function digestOf(sum: HashSum, { history, index, revision, term }: StateMarks): string {
+export function computeDigest(
+  sum: HashSum,
+  { history, index, revision, term }: StateCounters,
+): string {
   const hash = new Hash128()
     .numbers(sum.low >>> 0, sum.high >>> 0)
     .numbers(index, term)

@@ -7,8 +7,8 @@
  */
 import { MalformedError } from "../../codec/byte-reader";
 import { FatalError } from "../../model/errors";
+import type { CachedResult } from "./cached-result";
 import type { KvState } from "./kv-state";
-import type { RememberedAnswer } from "./remembered-answer";
 import { HashSum, hashCachedResult } from "./state-hash";
 
 /** The fixed cost of an item, a free slot and a cached result, as an equivalent of hashed bytes. */
@@ -28,7 +28,7 @@ export type ScrubResult = "more" | "end" | "damaged";
 
 /** The second phase of a scrub, which checks the results that were cached when it began. */
 interface ResultsPhase {
-  readonly answers: Iterator<RememberedAnswer>;
+  readonly answers: Iterator<CachedResult>;
   readonly expected: HashSum;
   readonly read: HashSum;
 }

@@ -7,13 +7,13 @@ import { FatalError } from "../../model/errors";
 import { type IndexRange, indexPlus, type LogEntry } from "../../model/types";
 import { REPLACE_THIS_NODE } from "../directory/data-files";
 import type { Position, Positions } from "./positions";
-import type { SegmentRun } from "./segment-run";
+import type { SegmentList } from "./segment-list";
 
 /** The size of one read. A larger record is read separately. */
 const PAGE_BYTES = 256 * 1024;
 
 export interface LogReaderParts {
-  readonly segments: SegmentRun;
+  readonly segments: SegmentList;
   readonly positions: Positions;
 }
 

@@ -25,11 +25,11 @@ import { type FileSystem, NoSpaceError } from "../ports";
 import { ReplayedLog, type ScanEnd, type SnapshotEnd, scanSegment } from "./replayed-log";
 import type { Segment } from "./segment";
 import { findBatchHeaders } from "./segment-format";
-import { removeSegments, SegmentRun } from "./segment-run";
+import { removeSegments, SegmentList } from "./segment-list";
 
 export interface RecoveredLog {
   readonly log: ReplayedLog;
-  readonly segments: SegmentRun;
+  readonly segments: SegmentList;
   readonly trimmed: string | null;
   readonly forgottenUpTo: LogIndex | null;
 }
@@ -39,7 +39,7 @@ export interface RecoveredLog {
  * at entry 1. Reads only the segment headers. Throws like `recoverLog`.
  */
 export function requiredSnapshotIndex(fileSystem: FileSystem): LogIndex {
-  const { run } = SegmentRun.open(fileSystem, Number.POSITIVE_INFINITY);
+  const { run } = SegmentList.open(fileSystem, Number.POSITIVE_INFINITY);
   const heads = run.segments.filter(({ hasHead }) => hasHead).map(({ head }) => head.previousIndex);
   run.close();
   return logIndex(heads.length > 0 ? Math.min(...heads) : 0);
@@ -57,7 +57,7 @@ export function recoverLog(
   mark: DurableMark,
   snapshot: SnapshotEnd | null,
 ): RecoveredLog {
-  const { run, obsolete } = SegmentRun.open(fileSystem, snapshot?.lastIndex ?? 0);
+  const { run, obsolete } = SegmentList.open(fileSystem, snapshot?.lastIndex ?? 0);
   checkConnected(run, snapshot);
   const log = new ReplayedLog();
   const end = replay(run, log);
@@ -75,7 +75,7 @@ export function recoverLog(
 }
 
 /** Replays the segments in order. Returns null if there are none. */
-function replay(run: SegmentRun, log: ReplayedLog): ReplayEnd | null {
+function replay(run: SegmentList, log: ReplayedLog): ReplayEnd | null {
   let end: ReplayEnd | null = null;
   for (const segment of run.segments) {
     const bytes = segment.readAll();
@@ -86,7 +86,7 @@ function replay(run: SegmentRun, log: ReplayedLog): ReplayEnd | null {
   return end;
 }
 
-function checkConnected({ first }: SegmentRun, snapshot: SnapshotEnd | null): void {
+function checkConnected({ first }: SegmentList, snapshot: SnapshotEnd | null): void {
   const lastIndex = snapshot?.lastIndex ?? 0;
   if (!first?.hasHead) return;
   const { previousIndex } = first.head;
@@ -122,7 +122,7 @@ function findLostUpTo(
  */
 function makeDurable(
   fileSystem: FileSystem,
-  run: SegmentRun,
+  run: SegmentList,
   log: ReplayedLog,
   marks: number,
 ): void {
@@ -144,7 +144,7 @@ function makeDurable(
  * crash at this point.
  */
 function resetToSnapshot(
-  run: SegmentRun,
+  run: SegmentList,
   log: ReplayedLog,
   snapshot: SnapshotEnd,
   hasLostEntries: boolean,
@@ -161,7 +161,7 @@ export interface ReplayEnd extends ScanEnd {
 }
 
 interface RepairInput {
-  readonly run: SegmentRun;
+  readonly run: SegmentList;
   readonly log: ReplayedLog;
   readonly damage: ReplayEnd;
   /** The highest durable mark from the hard state and the records before the corruption. */
@@ -194,7 +194,7 @@ export function repairTail({ run, log, damage, marks }: RepairInput): string | n
  * Returns the highest durable mark after the corruption, or null if there is none. A later segment
  * proves that all earlier ones are durable, because they were synced before it was created.
  */
-function findLaterMark(run: SegmentRun, damage: ReplayEnd): number | null {
+function findLaterMark(run: SegmentList, damage: ReplayEnd): number | null {
   if (run.last !== damage.segment) return Number.POSITIVE_INFINITY;
   let highest: number | null = null;
   for (const header of findBatchHeaders(new ByteReader("log", damage.bytes), damage.badOffset)) {

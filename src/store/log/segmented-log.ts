@@ -22,7 +22,7 @@ import type { Positions } from "./positions";
 import type { LogEnds } from "./replayed-log";
 import type { Segment } from "./segment";
 import { BATCH_HEADER_BYTES, encodeBatch } from "./segment-format";
-import type { SegmentRun } from "./segment-run";
+import type { SegmentList } from "./segment-list";
 
 /**
  * The dependencies that `openStore` provides. They live as long as the store, so they include only
@@ -30,7 +30,7 @@ import type { SegmentRun } from "./segment-run";
  */
 export interface StoreParts extends Pick<GroupCommitListeners, "onDurable" | "onSyncing"> {
   readonly fileSystem: FileSystem;
-  readonly segments: SegmentRun;
+  readonly segments: SegmentList;
   readonly positions: Positions;
   /** The bounds of the recovered log, all of which is durable. */
   readonly ends: LogEnds;

@@ -2,11 +2,15 @@
 import { assert } from "../../base/assert";
 import { FatalError, StartupError } from "../../model/errors";
 import { type ClusterId, isSameSnapshot, type SnapshotInfo } from "../../model/types";
+import {
+  CORRUPTION_MARKER_FILE,
+  type CorruptionMarker,
+  writeCorruptionMarker,
+} from "../directory/corruption-marker";
 import { writeFailed } from "../directory/data-files";
-import { DISTRUST_FILE, type Distrust, writeDistrust } from "../directory/distrust";
 import { withReserve } from "../directory/reserve";
 import type { KvProjection } from "../kv/kv-projection";
-import type { StateCut } from "../kv/state-cut";
+import type { StateView } from "../kv/state-view";
 import { type FileSystem, SnapshotDamagedError, type SnapshotHead } from "../ports";
 import { keepOnly, SnapshotFile, snapshotName } from "./snapshot-file";
 import { encodeSnapshot } from "./snapshot-format";
@@ -51,7 +55,7 @@ export class SnapshotFiles {
   /**
    * Starts writing a view of the state, and releases it when done. Only one write runs at a time.
    */
-  write(cut: StateCut, about: Pick<SnapshotHead, "configuration">): SnapshotWriting {
+  write(cut: StateView, about: Pick<SnapshotHead, "configuration">): SnapshotWriting {
     const { clusterId, snapshotBlockBytes } = this.#options;
     const file = this.#createFile(snapshotName(cut.head));
     return new SnapshotWriter({
@@ -92,12 +96,12 @@ export class SnapshotFiles {
   }
 
   /** Marks the state as corrupt, so that the next start discards it. Throws `FatalError`. */
-  distrust(distrust: Distrust): void {
+  distrust(distrust: CorruptionMarker): void {
     const { fileSystem, onFatal, releaseReserve } = this.#options;
     try {
-      withReserve(releaseReserve, () => writeDistrust(fileSystem, distrust));
+      withReserve(releaseReserve, () => writeCorruptionMarker(fileSystem, distrust));
     } catch (error) {
-      const fatal = writeFailed(fileSystem.describe(DISTRUST_FILE), error);
+      const fatal = writeFailed(fileSystem.describe(CORRUPTION_MARKER_FILE), error);
       onFatal(fatal);
       throw fatal;
     }
@@ -145,7 +149,7 @@ const readFailed = (path: string, cause: unknown): FatalError =>
 
 interface SnapshotWriterOptions {
   /** Released once it is fully written or the snapshot is abandoned. */
-  readonly cut: StateCut;
+  readonly cut: StateView;
   readonly pieces: Generator<Uint8Array, SnapshotInfo>;
   readonly file: SnapshotFile;
   readonly publish: (info: SnapshotInfo) => void;

@@ -31,8 +31,8 @@ import { packFields, unpackFields } from "../../codec/field-types";
 import { AccessTable, NO_ACCESS } from "../../model/access";
 import { clusterId, logIndex, revision, type SnapshotInfo, term } from "../../model/types";
 import { encodePreamble, type FileFormat } from "../directory/data-files";
-import type { StateCut } from "../kv/state-cut";
 import { memoryCorrupted } from "../kv/state-scrub";
+import type { StateView } from "../kv/state-view";
 import { defaultStoreLimits } from "../limits";
 import type { SnapshotHead } from "../ports";
 import { compress, decompress } from "./zstd";
@@ -185,7 +185,7 @@ function encodeRecord(kind: number, body: Uint8Array): Uint8Array {
 }
 
 /** The fields of the header that do not come from the state. */
-export type SnapshotAbout = Pick<SnapshotHead, "clusterId" | "configuration">;
+export type SnapshotOrigin = Pick<SnapshotHead, "clusterId" | "configuration">;
 
 /**
  * Yields the bytes of a snapshot file in pieces, and returns its `SnapshotInfo`. Each piece holds
@@ -194,8 +194,8 @@ export type SnapshotAbout = Pick<SnapshotHead, "clusterId" | "configuration">;
  * `memory_corrupted` before the last record.
  */
 export function* encodeSnapshot(
-  cut: StateCut,
-  about: SnapshotAbout,
+  cut: StateView,
+  about: SnapshotOrigin,
   blockBytes = defaultStoreLimits.snapshotBlockBytes,
 ): Generator<Uint8Array, SnapshotInfo> {
   const { lastIndex, lastTerm, level } = cut.head;
@@ -223,8 +223,8 @@ export function* encodeSnapshot(
 }
 
 function* encodeRecords(
-  cut: StateCut,
-  { clusterId, configuration }: SnapshotAbout,
+  cut: StateView,
+  { clusterId, configuration }: SnapshotOrigin,
   blockBytes: number,
 ): Generator<Uint8Array, void> {
   yield encodeHead({ clusterId: cut.clusterId ?? clusterId, configuration, ...cut.head });

@@ -11,14 +11,14 @@ import { isSameCluster } from "../../model/cluster-id";
 import { OWNER_LEVEL } from "../../model/levels";
 import type { ClusterId, Key, LogIndex, SnapshotInfo, Term } from "../../model/types";
 import { hasPreamble, PREAMBLE_BYTES } from "../directory/data-files";
+import type { CachedResult } from "../kv/cached-result";
 import { type IdempotencyLimits, readCachedResult } from "../kv/idempotency";
 import { ItemFields } from "../kv/item-bytes";
 import type { KeyId } from "../kv/key-index";
 import type { KvProjection } from "../kv/kv-projection";
 import { KvState } from "../kv/kv-state";
 import { type Lease, readLease } from "../kv/leases";
-import type { RememberedAnswer } from "../kv/remembered-answer";
-import { KEPT_VERSION, KEY_EVENT, VERSION_EVENT } from "../kv/state-cut";
+import { KEPT_VERSION, KEY_EVENT, VERSION_EVENT } from "../kv/state-view";
 import { type File, SnapshotDamagedError, type SnapshotHead } from "../ports";
 import {
   ANSWERS,
@@ -253,7 +253,7 @@ export class StateBuilder {
   }
 
   /** Adds cached results, oldest first. Throws `MalformedError` for a duplicate. */
-  addCachedResult(cached: RememberedAnswer): void {
+  addCachedResult(cached: CachedResult): void {
     const earlier = this.#state.answers.get(cached.key);
     if (earlier.some(({ owner }) => owner === cached.owner)) fail("duplicate cached result");
     this.#state.remember(cached);

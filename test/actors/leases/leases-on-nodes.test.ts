@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { keyOfText } from "../../../src/model/key";
 import { simulate } from "../../../src/simulation";
-import { trusted } from "../../../src/simulation/asked";
+import { trusted } from "../../../src/simulation/pending-request";
 
 const MINUTE_MS = 60_000;
 

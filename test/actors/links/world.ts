@@ -48,8 +48,8 @@ export class Node {
   async start(): Promise<void> {
     const handlers: TransportHandlers = {
       hello: () => this.hello,
-      judge: (hello) => this.judge(hello),
-      onMet: (hello) => {
+      validateHello: (hello) => this.judge(hello),
+      onHandshake: (hello) => {
         this.diary.push(`met ${hello.nodeId}.${hello.incarnation}`);
         this.onMet();
       },
@@ -57,7 +57,7 @@ export class Node {
         this.diary.push(`lost ${peer}: ${reason}`);
         this.onLost();
       },
-      onUnheard: (peer) => this.unheard.push(peer),
+      onInboundClosed: (peer) => this.unheard.push(peer),
       onRefused: (peer, { code }) => this.diary.push(`refused by ${peer}: ${code}`),
       onMessage: (from, message) => this.onMessage(`${from.nodeId}: ${textOf(message)}`),
       onFault: (_, reason) => this.diary.push(`fault: ${reason}`),

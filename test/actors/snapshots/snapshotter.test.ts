@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { defaultLimits } from "../../../src/actors/limits";
-import { bytesBehindSnapshot } from "../../../src/actors/raft-input";
+import { bytesAfterSnapshot } from "../../../src/actors/raft-input";
 import { Snapshotter } from "../../../src/actors/snapshots/snapshotter";
 import { TURN_MS_MAX } from "../../../src/actors/snapshots/writing-pace";
 import { dueIndexAfter, entriesBetween } from "../../../src/machines/snapshots/compaction-setup";
@@ -196,8 +196,8 @@ describe("the snapshotter", () => {
     }));
     const { configuration } = about;
     const snapshot = { info: infoOf(4), configuration, timeMs: 0 };
-    expect(bytesBehindSnapshot({ entries, snapshot })).toBe(1_100);
-    expect(bytesBehindSnapshot({ entries, snapshot: null })).toBe(1_111);
-    expect(bytesBehindSnapshot({ entries: [], snapshot })).toBe(0);
+    expect(bytesAfterSnapshot({ entries, snapshot })).toBe(1_100);
+    expect(bytesAfterSnapshot({ entries, snapshot: null })).toBe(1_111);
+    expect(bytesAfterSnapshot({ entries: [], snapshot })).toBe(0);
   });
 });

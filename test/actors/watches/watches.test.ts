@@ -89,7 +89,7 @@ describe("a watch", () => {
     log.command(compactTo(1));
     clock.advance(5_000);
     expect(quiet.heard()).toEqual(["progress 0", "progress 0", "progress 1"]);
-    role.isLed = false;
+    role.hasLeader = false;
     clock.advance(5_000);
     expect(quiet.heard()).toEqual([]);
     watches.stop();

@@ -31,7 +31,7 @@ export function inWords(message: WatchMessage): string {
 export function watching(limits: Partial<NodeLimits> = {}) {
   const clock = new StillClock();
   const projection = new KvProjection();
-  const role = { isLed: true, isLagging: false };
+  const role = { hasLeader: true, isLagging: false };
   const watches = new Watches({
     clock,
     projection,

@@ -1,5 +1,5 @@
 import { beforeAll, expect, test } from "bun:test";
-import { testApi } from "../asking";
+import { testApi } from "../test-api";
 
 const { ask } = testApi();
 const PAGE_TYPE = "text/html; charset=utf-8";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { encodeCommand } from "../../../src/codec/commands";
 import { encodeEntry } from "../../../src/codec/entries";
 import { setTxn } from "../../../src/model/single-key";
-import { clusterId, foundedBy, logIndex, term } from "../../../src/model/types";
+import { clusterId, initialConfiguration, logIndex, term } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { encodeSnapshot } from "../../../src/store/snapshots/snapshot-format";
 import { bulkKey } from "./bulk";
@@ -43,7 +43,7 @@ function stateOf({ keys, valueBytes }: FoundingData): KvProjection {
 export function foundingData(folder: string, data: FoundingData): string {
   const path = join(folder, "founding.backup");
   const cut = stateOf(data).cut();
-  const configuration = { index: logIndex(0), configuration: foundedBy([]) };
+  const configuration = { index: logIndex(0), configuration: initialConfiguration([]) };
   const file = openSync(path, "w");
   for (const piece of encodeSnapshot(cut, { clusterId: clusterId("none"), configuration })) {
     writeSync(file, piece);

@@ -1,21 +1,21 @@
 import { expect, test } from "bun:test";
 import type { ChartAnswer } from "../../../src/client";
 import {
-  arrowsOf,
+  activeStates,
   arrowTaken,
+  buildArrows,
   chartShapes,
   layoutInput,
-  litStates,
   roundedPath,
 } from "../../../src/dashboard/view/chart";
-import { testApi } from "../../api/asking";
+import { testApi } from "../../api/test-api";
 import { moved } from "../samples";
 
 const { ask } = testApi();
 const chartOf = async (machine: string) =>
   (await ask("GET", `/v1/inspect/chart?machine=${machine}`)).json() as ChartAnswer;
 const raft = await chartOf("raft");
-const arrows = arrowsOf(raft);
+const arrows = buildArrows(raft);
 
 test("groups transitions between two states into one arrow, and omits targetless ones", () => {
   const election = arrows.find(({ id }) => id === "follower.awaiting>preCandidate");
@@ -34,14 +34,14 @@ test("an arrow label has at most three lines and counts the remaining events", (
     guard: null,
     actions: [],
   }));
-  const [arrow] = arrowsOf({ ...raft, transitions });
+  const [arrow] = buildArrows({ ...raft, transitions });
   expect(arrow?.lines.map(({ text }) => text)).toEqual(["a", "b", "and 2 more"]);
 });
 
 test("the layout graph of every chart has a box per state and two ends per arrow", async () => {
   for (const name of raft.charts) {
     const chart = await chartOf(name);
-    const input = layoutInput(chart, arrowsOf(chart));
+    const input = layoutInput(chart, buildArrows(chart));
     const boxed = (node: typeof input): readonly string[] =>
       (node.children ?? []).flatMap((child) => [child.id, ...boxed(child)]);
     const states = chart.states.filter(({ parent }) => parent !== null).map(({ id }) => id);
@@ -53,8 +53,8 @@ test("the layout graph of every chart has a box per state and two ends per arrow
 });
 
 test("an active state also activates its ancestors", () => {
-  expect([...litStates("leader.serving")]).toEqual(["leader", "leader.serving"]);
-  expect([...litStates(null)]).toEqual([]);
+  expect([...activeStates("leader.serving")]).toEqual(["leader", "leader.serving"]);
+  expect([...activeStates(null)]).toEqual([]);
 });
 
 test("finds the arrow of a transition by its event, at any nesting level", () => {

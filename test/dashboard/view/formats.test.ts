@@ -4,10 +4,10 @@ import {
   clockTime,
   count,
   duration,
-  firstOf,
+  escapeInvisible,
+  formatNameList,
   rate,
   shortened,
-  visible,
 } from "../../../src/dashboard/view/formats";
 
 test("formats durations with about two significant digits in a suitable unit", () => {
@@ -55,12 +55,12 @@ test("truncates text to the given length", () => {
 });
 
 test("control characters and direction marks are escaped, and other text is not", () => {
-  expect(visible("a\n\u001b\u202e\u200bb")).toBe("a\\n\\u001b\\u202e\\u200bb");
-  expect(visible("größe/日本 👩‍💻")).toBe("größe/日本 👩‍💻");
+  expect(escapeInvisible("a\n\u001b\u202e\u200bb")).toBe("a\\n\\u001b\\u202e\\u200bb");
+  expect(escapeInvisible("größe/日本 👩‍💻")).toBe("größe/日本 👩‍💻");
 });
 
 test("truncates a long list of names and counts the rest", () => {
-  expect(firstOf(["a", "b"])).toBe("a, b");
-  expect(firstOf(["a", "b", "c", "d"], 5_000)).toBe("a, b, c and 4,997 more");
-  expect(firstOf([], 2)).toBe("2 not shown");
+  expect(formatNameList(["a", "b"])).toBe("a, b");
+  expect(formatNameList(["a", "b", "c", "d"], 5_000)).toBe("a, b, c and 4,997 more");
+  expect(formatNameList([], 2)).toBe("2 not shown");
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { foldersOf, foundRows, treeRows } from "../../../src/dashboard/view/key-tree";
+import { ancestorFolders, foundRows, treeRows } from "../../../src/dashboard/view/key-tree";
 
 const itemsOf = (...keys: readonly string[]) =>
   keys.map((key) => ({ key, create_revision: 1, mod_revision: 1, version: 1 }));
@@ -40,6 +40,6 @@ test("a search finds text anywhere in a key, in either case", () => {
 });
 
 test("lists the ancestor folders of a key", () => {
-  expect(foldersOf("config/prod/mail")).toEqual(["config/", "config/prod/"]);
-  expect(foldersOf("motd")).toEqual([]);
+  expect(ancestorFolders("config/prod/mail")).toEqual(["config/", "config/prod/"]);
+  expect(ancestorFolders("motd")).toEqual([]);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { leaderOf, nodeView, roleOf, roleTitle } from "../../../src/dashboard/view/node-view";
+import { findLeader, nodeView, roleOf, roleTitle } from "../../../src/dashboard/view/node-view";
 import { liveOf, toldOf } from "../samples";
 
 const fresh = (state: string, term = 3) =>
@@ -44,8 +44,8 @@ test("picks the reachable leader with the highest term", () => {
   const old = nodeView(toldOf(1), fresh("leader.serving", 3));
   const young = nodeView(toldOf(2), fresh("leader.transferring", 4));
   const gone = nodeView(toldOf(3), { ...fresh("leader.serving", 5), isFresh: false });
-  expect(leaderOf([old, young, gone])?.id).toBe(2);
-  expect(leaderOf([gone, nodeView(toldOf(2), fresh("candidate"))])).toBeNull();
+  expect(findLeader([old, young, gone])?.id).toBe(2);
+  expect(findLeader([gone, nodeView(toldOf(2), fresh("candidate"))])).toBeNull();
 });
 
 test("maps state paths to the roles of the Raft paper", () => {

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import {
   ALL_RIGHTS,
+  describeReadLimit,
   mayChange,
   readablePrefixes,
-  readLimitOf,
   rightsOf,
 } from "../../../src/dashboard/view/rights";
 
@@ -29,7 +29,7 @@ test("changing a key needs both rights", () => {
 test("an account has no limits while authentication is off", () => {
   const account = { name: "dev", proof: "token" as const, expires_at: null, ...rights(["a/"]) };
   expect(rightsOf({ enabled: false, account })).toEqual(ALL_RIGHTS);
-  expect(readLimitOf(ALL_RIGHTS)).toBeNull();
-  expect(readLimitOf(rightsOf({ enabled: true, account }))).toEndWith("outside a/");
-  expect(readLimitOf(rights([]))).toContain("any keys");
+  expect(describeReadLimit(ALL_RIGHTS)).toBeNull();
+  expect(describeReadLimit(rightsOf({ enabled: true, account }))).toEndWith("outside a/");
+  expect(describeReadLimit(rights([]))).toContain("any keys");
 });

@@ -1,24 +1,24 @@
 import { expect, test } from "bun:test";
-import { bowBetween, ringOf } from "../../../src/dashboard/view/links";
+import { curveBetween, layOutRing } from "../../../src/dashboard/view/links";
 
 test("positions nodes by ID, regardless of input order", () => {
-  expect(ringOf([3, 1, 2]).map(({ id }) => id)).toEqual([1, 2, 3]);
-  expect(ringOf([3, 1, 2])).toEqual(ringOf([1, 2, 3]));
+  expect(layOutRing([3, 1, 2]).map(({ id }) => id)).toEqual([1, 2, 3]);
+  expect(layOutRing([3, 1, 2])).toEqual(layOutRing([1, 2, 3]));
 });
 
 test("centres one node, puts two side by side, and puts the first of three on top", () => {
-  expect(ringOf([7])).toEqual([{ id: 7, x: 0.5, y: 0.5 }]);
-  const [left, right] = ringOf([1, 2]);
+  expect(layOutRing([7])).toEqual([{ id: 7, x: 0.5, y: 0.5 }]);
+  const [left, right] = layOutRing([1, 2]);
   expect(left?.x).toBeLessThan(0.5);
   expect(right?.x).toBeGreaterThan(0.5);
   expect(left?.y).toBeCloseTo(right?.y ?? 0);
-  const [top, ...others] = ringOf([1, 2, 3]);
+  const [top, ...others] = layOutRing([1, 2, 3]);
   for (const other of others) expect(other.y).toBeGreaterThan(top?.y ?? 1);
 });
 
 test("every ring fits in the figure and is centred", () => {
   for (let size = 1; size <= 9; size++) {
-    const ys = ringOf(Array.from({ length: size }, (_, at) => at + 1)).map(({ y }) => y);
+    const ys = layOutRing(Array.from({ length: size }, (_, at) => at + 1)).map(({ y }) => y);
     expect(Math.min(...ys)).toBeGreaterThan(0.1);
     expect(Math.max(...ys)).toBeLessThan(0.9);
     expect(Math.min(...ys) + Math.max(...ys)).toBeCloseTo(1);
@@ -31,10 +31,10 @@ test("the two directions of a link have different curves", () => {
     { id: 2, x: 1, y: 0 },
   ];
   const size = { width: 120, height: 100 };
-  const there = bowBetween(one, other, size);
+  const there = curveBetween(one, other, size);
   expect(there).toEqual({ path: "M0 0Q60 20 120 0", label: { x: 60, y: 20, anchor: "middle" } });
-  expect(bowBetween(other, one, size).label.y).toBe(-20);
+  expect(curveBetween(other, one, size).label.y).toBe(-20);
   const down = { id: 3, x: 0, y: 1 };
-  expect(bowBetween(one, down, size).label.anchor).toBe("end");
-  expect(bowBetween(down, one, size).label.anchor).toBe("start");
+  expect(curveBetween(one, down, size).label.anchor).toBe("end");
+  expect(curveBetween(down, one, size).label.anchor).toBe("start");
 });

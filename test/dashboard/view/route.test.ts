@@ -1,17 +1,18 @@
 import { expect, test } from "bun:test";
-import { keyHash, routeOf } from "../../../src/dashboard/view/route";
+import { keyHash, parseRoute } from "../../../src/dashboard/view/route";
 
 test("a URL fragment encodes a view and any key", () => {
-  expect(routeOf("#statecharts")).toEqual({ view: "statecharts", key: null });
+  expect(parseRoute("#statecharts")).toEqual({ view: "statecharts", key: null });
   for (const key of ["config/prod/mail", "50 %", "#1", "日本/🎈", "", null]) {
-    expect(routeOf(keyHash(key))).toEqual({ view: "keys", key });
+    expect(parseRoute(keyHash(key))).toEqual({ view: "keys", key });
   }
 });
 
 test("ignores a key with an invalid percent escape", () => {
-  expect(routeOf("#keys/50%")).toEqual({ view: "keys", key: null });
+  expect(parseRoute("#keys/50%")).toEqual({ view: "keys", key: null });
 });
 
 test("ignores a URL fragment that is not a view", () => {
-  for (const hash of ["", "#", "#main", "#keysmith", "#cluster?"]) expect(routeOf(hash)).toBeNull();
+  for (const hash of ["", "#", "#main", "#keysmith", "#cluster?"])
+    expect(parseRoute(hash)).toBeNull();
 });

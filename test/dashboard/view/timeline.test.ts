@@ -1,5 +1,10 @@
 import { expect, test } from "bun:test";
-import { partOf, roleSpans, ticksOf, within } from "../../../src/dashboard/view/transitions";
+import {
+  axisTicks,
+  positionInInterval,
+  roleSpans,
+  within,
+} from "../../../src/dashboard/view/transitions";
 import { moved } from "../samples";
 
 const shown = { fromMs: 100, toMs: 200 };
@@ -61,11 +66,11 @@ test("an outage that the node survived does not interrupt its role", () => {
 
 test("selects and positions the transitions within the visible interval", () => {
   const marks = within([moved(1, 99), moved(1, 100), moved(1, 150), moved(1, 201)], shown);
-  expect(marks.map(({ wall_ms: at }) => partOf(at, shown))).toEqual([0, 0.5]);
+  expect(marks.map(({ wall_ms: at }) => positionInInterval(at, shown))).toEqual([0, 0.5]);
 });
 
 test("the time axis has a few ticks at round ages", () => {
-  const ages = (seconds: number) => ticksOf({ fromMs: 0, toMs: seconds * 1_000 });
+  const ages = (seconds: number) => axisTicks({ fromMs: 0, toMs: seconds * 1_000 });
   expect(ages(30)).toEqual([25_000, 20_000, 15_000, 10_000, 5_000, 0]);
   expect(ages(120)).toEqual([90_000, 60_000, 30_000, 0]);
   expect(ages(600).length).toBeLessThanOrEqual(6);

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import {
+  filterByMachine,
+  formatStep,
   MERGED_MAX,
   mergeTransitions,
-  ofMachine,
-  stepOf,
 } from "../../../src/dashboard/view/transitions";
 import { moved } from "../samples";
 
@@ -35,7 +35,7 @@ test("keeps only the newest merged transitions", () => {
 
 test("filters transitions by machine name or kind", () => {
   const all = [moved(1, 1), moved(1, 2, { machine: "link/2" }), moved(1, 3, { machine: "link/3" })];
-  const found = (name: string | null) => ofMachine(all, name).map(({ seq }) => seq);
+  const found = (name: string | null) => filterByMachine(all, name).map(({ seq }) => seq);
   expect([found("link"), found("link/3"), found("raft"), found(null)]).toEqual([
     [2, 3],
     [3],
@@ -45,7 +45,7 @@ test("filters transitions by machine name or kind", () => {
 });
 
 test("names the start and the end of a machine", () => {
-  expect(stepOf(moved(1, 1))).toBe("follower.awaiting → preCandidate");
-  expect(stepOf(moved(1, 1, { from: null, to: "open" }))).toBe("start → open");
-  expect(stepOf(moved(1, 1, { from: "open", to: null }))).toBe("open → end");
+  expect(formatStep(moved(1, 1))).toBe("follower.awaiting → preCandidate");
+  expect(formatStep(moved(1, 1, { from: null, to: "open" }))).toBe("start → open");
+  expect(formatStep(moved(1, 1, { from: "open", to: null }))).toBe("open → end");
 });

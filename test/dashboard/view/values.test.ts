@@ -1,6 +1,11 @@
 import { expect, test } from "bun:test";
-import { readAnswer } from "../../../src/base/json-parts";
-import { bodyOf, editable, faultInJson, previewOf } from "../../../src/dashboard/view/values";
+import { parseResponseJson } from "../../../src/base/json-parts";
+import {
+  editable,
+  findJsonError,
+  formatPreview,
+  toRequestBody,
+} from "../../../src/dashboard/view/values";
 
 test("edits strings as text and other values as JSON, and does not edit binary values", () => {
   expect(editable({ value: "plain" })).toEqual({ form: "text", text: "plain" });
@@ -12,27 +17,29 @@ test("edits strings as text and other values as JSON, and does not edit binary v
 test("saves an unedited value unchanged", () => {
   for (const value of ["plain", '"quoted"', 7, null, true, { a: "b" }, [1, "2"]]) {
     const shown = editable({ value });
-    expect(shown && JSON.parse(bodyOf(shown))).toEqual(value);
+    expect(shown && JSON.parse(toRequestBody(shown))).toEqual(value);
   }
 });
 
 test("displays and saves stored JSON without reserializing it", () => {
   const stored = '{"2":[1.0,-0],"1":{},"a":[],"b":"{\\"x\\", [1]}","c":{"d":1e2}}';
-  const { items } = readAnswer(`{"items":[{"key":"k","value":${stored},"version":1}]}`) as {
+  const { items } = parseResponseJson(`{"items":[{"key":"k","value":${stored},"version":1}]}`) as {
     readonly items: readonly { readonly value: unknown }[];
   };
   const shown = editable({ value: items[0]?.value });
   expect(shown?.text).toStartWith('{\n  "2": [\n    1.0,\n    -0\n  ],\n  "1": {},\n  "a": [],');
-  expect(shown && bodyOf(shown).replaceAll(/\n */g, "").replaceAll('": ', '":')).toBe(stored);
+  expect(shown && toRequestBody(shown).replaceAll(/\n */g, "").replaceAll('": ', '":')).toBe(
+    stored,
+  );
 });
 
 test("previews a binary value as its size", () => {
-  expect(previewOf({ value: new Uint8Array(100) }, 10)).toBe("100 B of binary data");
+  expect(formatPreview({ value: new Uint8Array(100) }, 10)).toBe("100 B of binary data");
 });
 
 test("reports a JSON syntax error, and null for valid JSON", () => {
-  expect(faultInJson('{"a":1}')).toBeNull();
-  expect(faultInJson("{a}")).toBeString();
+  expect(findJsonError('{"a":1}')).toBeNull();
+  expect(findJsonError("{a}")).toBeString();
 });
 
 test("text that a text area would change or hide is edited as a JSON string", () => {
@@ -40,13 +47,13 @@ test("text that a text area would change or hide is edited as a JSON string", ()
     const shown = editable({ value });
     expect(shown?.form).toBe("json");
     expect(shown?.text).toMatch(/^[ -~]+$/);
-    expect(shown && JSON.parse(bodyOf(shown))).toBe(value);
+    expect(shown && JSON.parse(toRequestBody(shown))).toBe(value);
   }
   expect(editable({ value: "a\n\tb" })?.form).toBe("text");
 });
 
 test("escapes a preview and marks truncation", () => {
-  expect(previewOf({ value: "a\u202e\n" }, 20)).toBe('"a\\u202e\\n"');
-  expect(previewOf({ value: "x".repeat(1_000_000) }, 6)).toBe('"xxxx…');
-  expect(previewOf({ value: "xxxx" }, 6)).toBe('"xxxx"');
+  expect(formatPreview({ value: "a\u202e\n" }, 20)).toBe('"a\\u202e\\n"');
+  expect(formatPreview({ value: "x".repeat(1_000_000) }, 6)).toBe('"xxxx…');
+  expect(formatPreview({ value: "xxxx" }, 6)).toBe('"xxxx"');
 });

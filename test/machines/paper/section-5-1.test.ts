@@ -17,7 +17,7 @@ import {
   sends,
   timeoutNow,
   votersUpTo,
-} from "../raft-words";
+} from "../raft-fixtures";
 
 const inTerm = (currentTerm: number) => ({
   hardState: hardState(currentTerm),

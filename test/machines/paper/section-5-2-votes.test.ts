@@ -1,7 +1,7 @@
 /** Raft §5.2, "Leader election": the voter's side. */
 import { describe, expect, test } from "bun:test";
 import { campaign, elect, MachineDriver, preCampaign, timing } from "../machine-driver";
-import { hardState, logOf, persists, requestVote, requestVoteReply, sends } from "../raft-words";
+import { hardState, logOf, persists, requestVote, requestVoteReply, sends } from "../raft-fixtures";
 
 const grown = { hardState: hardState(3), log: logOf(1, 2, 3) };
 const last = [3, 3] as const;

@@ -21,7 +21,7 @@ import {
   requestVoteReply,
   sends,
   votersUpTo,
-} from "../raft-words";
+} from "../raft-fixtures";
 
 const grown = { hardState: hardState(3), log: logOf(1, 2, 3) };
 const last = [3, 3] as const;

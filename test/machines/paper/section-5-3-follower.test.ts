@@ -1,6 +1,6 @@
 /** Raft §5.3, "Log replication": how a follower handles AppendEntries. */
 import { describe, expect, test } from "bun:test";
-import { shapeBehind } from "../../../src/machines/raft/log-shape";
+import { emptyLogAfter } from "../../../src/machines/raft/log-shape";
 import { logIndex } from "../../../src/model/types";
 import { MachineDriver, timing } from "../machine-driver";
 import {
@@ -14,7 +14,7 @@ import {
   rejected,
   sends,
   snapshotAt,
-} from "../raft-words";
+} from "../raft-fixtures";
 
 const inTerm3 = (...terms: readonly number[]) =>
   new MachineDriver({ hardState: hardState(3), log: logOf(...terms) });
@@ -91,7 +91,7 @@ describe("§5.3 a follower rejects entries that do not match its log", () => {
 
   test("treats compacted entries as matching", () => {
     const snapshot = snapshotAt([5, 2]);
-    const log = shapeBehind(snapshot);
+    const log = emptyLogAfter(snapshot);
     const node = new MachineDriver({ hardState: hardState(3), log, snapshot, commitIndex: 5 });
     const entries = entriesFrom(4, 2, 2, 3);
     expect(node.receive(2, appendEntries({ term: 3, prev: [3, 2], entries })).effects).toEqual([

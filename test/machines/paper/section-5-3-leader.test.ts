@@ -17,7 +17,7 @@ import {
   rejected,
   sends,
   votersUpTo,
-} from "../raft-words";
+} from "../raft-fixtures";
 
 const proposed = (...texts: readonly string[]) => ({
   type: "client.proposed" as const,

@@ -15,7 +15,7 @@ import {
   requestVoteReply,
   sends,
   votersUpTo,
-} from "../raft-words";
+} from "../raft-fixtures";
 
 describe('§5.4.1 "the voter denies its vote if its own log is more up-to-date"', () => {
   /** The voter's log ends at index 3 in term 2. */

@@ -21,7 +21,7 @@ import {
   requestVoteReply,
   sends,
   votersUpTo,
-} from "../raft-words";
+} from "../raft-fixtures";
 
 const unbound = votersUpTo(3, () => false);
 const boundUpTo = (last: number) => votersUpTo(3, (id) => id <= last);

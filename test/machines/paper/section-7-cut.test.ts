@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { HELD_BYTES_MAX } from "../../../src/machines/raft/snapshots";
 import { logIndex, nodeId, type SnapshotInfo } from "../../../src/model/types";
 import { elect, MachineDriver } from "../machine-driver";
-import { accepted, cuts, hardState, logOf, rejected, snapshotAt } from "../raft-words";
+import { accepted, cuts, hardState, logOf, rejected, snapshotAt } from "../raft-fixtures";
 
 const published = (snapshot: SnapshotInfo, baseIndex: number) => ({
   type: "snapshot.published" as const,

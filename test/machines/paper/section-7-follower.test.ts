@@ -14,7 +14,7 @@ import {
   rejected,
   sends,
   snapshotAt,
-} from "../raft-words";
+} from "../raft-fixtures";
 import {
   chunk,
   failed,
@@ -23,7 +23,7 @@ import {
   receiveAll,
   received,
   snapshot,
-} from "../receiving-words";
+} from "../snapshot-fixtures";
 
 describe("§7 figure 13, step 1: a sender of an earlier term", () => {
   test('§7 "reply immediately if term < currentTerm"', () => {

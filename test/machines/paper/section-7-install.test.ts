@@ -1,6 +1,6 @@
 /** Raft §7, figure 13: loading a received snapshot and replacing the state. */
 import { describe, expect, test } from "bun:test";
-import { compact, shapeBehind } from "../../../src/machines/raft/log-shape";
+import { compact, emptyLogAfter } from "../../../src/machines/raft/log-shape";
 import { logIndex, term } from "../../../src/model/types";
 import { campaign, elect, MachineDriver, preCampaign, timing } from "../machine-driver";
 import {
@@ -19,7 +19,7 @@ import {
   sends,
   snapshotAt,
   votersUpTo,
-} from "../raft-words";
+} from "../raft-fixtures";
 import {
   chunk,
   configuration,
@@ -28,7 +28,7 @@ import {
   loaded,
   receiveAll,
   snapshot,
-} from "../receiving-words";
+} from "../snapshot-fixtures";
 
 describe("§7 figure 13, steps 6 to 8: installing a snapshot", () => {
   test("§7 discards a shorter log and resets the state machine", () => {
@@ -38,7 +38,7 @@ describe("§7 figure 13, steps 6 to 8: installing a snapshot", () => {
       effects: [installs(snapshot, true), sends(2, accepted({ term: 3, match: 6 }))],
     });
     expect(node.context).toMatchObject({
-      log: shapeBehind(snapshot),
+      log: emptyLogAfter(snapshot),
       generation: 1,
       commitIndex: 6,
       durableIndex: 6,
@@ -80,7 +80,7 @@ describe("§7 figure 13, steps 6 to 8: installing a snapshot", () => {
   test("discards a conflicting suffix", () => {
     const node = receiveAll(follower([1, 1, 1, 1, 1, 1, 1, 1]));
     expect(node.hear(loaded()).effects[0]).toEqual(installs(snapshot, true));
-    expect(node.context.log).toEqual(shapeBehind(snapshot));
+    expect(node.context.log).toEqual(emptyLogAfter(snapshot));
     const entries = entriesFrom(7, 3);
     expect(node.receive(2, appendEntries({ term: 3, prev: [6, 2], entries })).effects).toEqual([
       appends(entries, 1),

@@ -30,7 +30,7 @@ import {
   snapshotAt,
   stepsDown,
   votersUpTo,
-} from "../raft-words";
+} from "../raft-fixtures";
 
 const published = (snapshot: SnapshotInfo, baseIndex: number) => ({
   type: "snapshot.published" as const,

@@ -21,7 +21,7 @@ import {
   requestVoteReply,
   sends,
   votersUpTo,
-} from "../raft-words";
+} from "../raft-fixtures";
 
 const readRequested = (read: number) => ({ type: "client.readRequested" as const, read });
 

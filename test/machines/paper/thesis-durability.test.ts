@@ -1,6 +1,6 @@
 /** Thesis §10.2.1 on parallel writes, and nodes that lost acknowledged entries. */
 import { describe, expect, test } from "bun:test";
-import type { Forgotten } from "../../../src/machines/raft/types";
+import type { LostEntries } from "../../../src/machines/raft/types";
 import { logIndex, term } from "../../../src/model/types";
 import { elect, MachineDriver, timing } from "../machine-driver";
 import {
@@ -22,7 +22,7 @@ import {
   requestVote,
   requestVoteReply,
   sends,
-} from "../raft-words";
+} from "../raft-fixtures";
 
 describe('Thesis §10.2.1 "the leader can write to its disk in parallel with replicating"', () => {
   test("§10.2.1 the leader sends entries in the same step that appends them", () => {
@@ -120,7 +120,7 @@ describe("write completions for overwritten entries", () => {
 
 describe("a node that lost entries it may have acknowledged", () => {
   /** The node may have acknowledged up to index 5 in term 3, but its log ends at 2. */
-  const forgotten: Forgotten = { upTo: logIndex(5), inTerm: term(3) };
+  const forgotten: LostEntries = { upTo: logIndex(5), inTerm: term(3) };
   const amnesiac = () =>
     new MachineDriver({ hardState: hardState(3), log: logOf(1, 3), forgotten });
 

@@ -17,7 +17,7 @@ import {
   sends,
   stepsDown,
   votersUpTo,
-} from "../raft-words";
+} from "../raft-fixtures";
 
 const grown = { hardState: hardState(3), log: logOf(1, 2, 3) };
 const last = [3, 3] as const;

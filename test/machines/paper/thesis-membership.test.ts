@@ -16,7 +16,7 @@ import {
   removing,
   three,
   withLearner,
-} from "../member-words";
+} from "../member-fixtures";
 import {
   accepted,
   appendEntries,
@@ -35,7 +35,7 @@ import {
   stepsDown,
   timeoutNow,
   votersUpTo,
-} from "../raft-words";
+} from "../raft-fixtures";
 
 describe("Thesis §4.1 a change takes effect as soon as it is appended", () => {
   test("a new node joins as a learner that receives the log and does not vote", () => {

@@ -18,7 +18,7 @@ import {
   sends,
   stepsDown,
   timeoutNow,
-} from "../raft-words";
+} from "../raft-fixtures";
 
 const transferTo = (to: number | null) => ({
   type: "transfer.requested" as const,

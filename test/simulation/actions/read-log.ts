@@ -1,8 +1,8 @@
 import { RequestError } from "../../../src/model/errors";
 import type { Done, LogPage } from "../../../src/model/request";
 import { indexPlus, logIndex } from "../../../src/model/types";
-import { trusted } from "../../../src/simulation/asked";
-import { chainOf } from "../../../src/simulation/log-witness";
+import { chainOf } from "../../../src/simulation/log-tracker";
+import { trusted } from "../../../src/simulation/pending-request";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params {

@@ -1,7 +1,7 @@
 import { RequestError } from "../../../src/model/errors";
 import type { SnapshotInfo } from "../../../src/model/types";
-import { trusted } from "../../../src/simulation/asked";
 import type { SimulatedNode } from "../../../src/simulation/node";
+import { trusted } from "../../../src/simulation/pending-request";
 import { demandAnswer } from "../answered-in-time";
 import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";

@@ -2,7 +2,7 @@ import { raftKinds } from "../../../src/codec/messages";
 import type { LogIndex, Term } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Invariant } from "../invariant";
-import { roundOf } from "../places";
+import { roundOf } from "../numeric-keys";
 
 /** Ages are reported in whole milliseconds. */
 const ROUNDING_MS = 1;

@@ -1,7 +1,7 @@
 import { diskId, indexPlus } from "../../../src/model/types";
 import type { SimulatedDisk } from "../../../src/simulation/disk";
 import type { DiskOperation } from "../../../src/simulation/disk-faults";
-import { LogWitness } from "../../../src/simulation/log-witness";
+import { LogTracker } from "../../../src/simulation/log-tracker";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import { openStore } from "../../../src/store/directory/open-store";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
@@ -30,7 +30,7 @@ export const durableImage: Invariant = {
       const { baseIndex, lastIndex } = store;
       const first = indexPlus(baseIndex, 1);
       const entries = lastIndex > baseIndex ? store.read(first, lastIndex, ALL) : [];
-      const witness = new LogWitness(image, entries, recovered.base, (index) =>
+      const witness = new LogTracker(image, entries, recovered.base, (index) =>
         ghost.committedChain(index),
       );
       const { durableIndex } = node.witness;

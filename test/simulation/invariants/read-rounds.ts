@@ -3,7 +3,7 @@ import { majority, votersOf } from "../../../src/machines/raft/context";
 import type { Leadership } from "../../../src/machines/raft/types";
 import type { NodeId, Term } from "../../../src/model/types";
 import type { Invariant } from "../invariant";
-import { wayOf } from "../places";
+import { wayOf } from "../numeric-keys";
 
 /** Messages that carry a round. */
 const carriers: ReadonlySet<number> = new Set([

@@ -1,5 +1,5 @@
 import type { DiskId, SnapshotInfo } from "../../../src/model/types";
-import type { LogWitness } from "../../../src/simulation/log-witness";
+import type { LogTracker } from "../../../src/simulation/log-tracker";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Recovered } from "../../../src/store/ports";
 import { snapshotName } from "../../../src/store/snapshots/snapshot-file";
@@ -7,7 +7,7 @@ import type { Invariant } from "../invariant";
 
 /** The durable state left by the previous process. */
 interface Left {
-  readonly witness: LogWitness;
+  readonly witness: LogTracker;
   readonly diskId: DiskId | null;
   /** The newest published one. */
   readonly snapshot: SnapshotInfo | null;

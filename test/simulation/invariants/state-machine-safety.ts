@@ -1,5 +1,5 @@
 import { logIndex } from "../../../src/model/types";
-import { chainOf } from "../../../src/simulation/log-witness";
+import { chainOf } from "../../../src/simulation/log-tracker";
 import type { SimulatedNode } from "../../../src/simulation/node";
 import type { Invariant } from "../invariant";
 

@@ -9,7 +9,7 @@ import {
 } from "../../../src/model/types";
 import { isRaftMessage } from "../../../src/simulation/observer";
 import type { Invariant } from "../invariant";
-import { wayOf } from "../places";
+import { wayOf } from "../numeric-keys";
 
 /** The highest index that each disk has acknowledged, or 0 if it has only voted. */
 type Given = Map<DiskId, number>;

@@ -1,6 +1,6 @@
 /** Authorization bugs in which a revoked right remains in effect. */
 
-import { accountOf, decodeCommandIn } from "../../../src/codec/entries";
+import { decodeEntryAccount, decodeEntryCommand } from "../../../src/codec/entries";
 import { AccessTable, mayTransact, NO_ACCESS } from "../../../src/model/access";
 import type { Account, Rights } from "../../../src/model/account";
 import type { Command, CommandResult } from "../../../src/model/command";
@@ -101,8 +101,8 @@ const sparing =
       new (class extends KvProjection {
         override apply(entry: LogEntry): CommandResult | null {
           const { access } = this.state;
-          const command = entry.kind === "command" ? decodeCommandIn(entry) : null;
-          const account = command && access.get(accountOf(entry));
+          const command = entry.kind === "command" ? decodeEntryCommand(entry) : null;
+          const account = command && access.get(decodeEntryAccount(entry));
           if (!account || !isSpared(command, account)) return super.apply(entry);
           ran();
           this.state.access = new AccessTable(access.index, { ...access.access, isEnabled: false });

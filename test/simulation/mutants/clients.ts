@@ -1,7 +1,7 @@
 /** Bugs that hurt a client although it can reach a healthy majority. */
 import { ReplicationLag } from "../../../src/actors/health/replication-lag";
 import { Calls } from "../../../src/client/calls";
-import { Course } from "../../../src/client/course";
+import { RetryState } from "../../../src/client/retry-state";
 import { demandFailover, LEASE_KEPT, type NodeFailure, WATCH_ADVANCES } from "../client-progress";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";
@@ -21,7 +21,7 @@ export const clientMutants: readonly Mutant[] = [
     source: "ours: clients of a follower that was cut off lost their locks",
     caughtBy: [LEASE_KEPT],
     patches: (ran) => [
-      replace(Course.prototype, "mayDifferElsewhere", () => () => false),
+      replace(RetryState.prototype, "mayDifferElsewhere", () => () => false),
       replace<Calls["run"]>(
         Calls.prototype,
         "run",

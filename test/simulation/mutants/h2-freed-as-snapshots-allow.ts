@@ -14,9 +14,9 @@ export const freedAsSnapshotsAllow: Mutant = {
       new (class extends KvProjection {
         override apply(entry: LogEntry): CommandResult | null {
           const { state } = this;
-          const { collectBehind } = Object.getPrototypeOf(state);
-          state.collectBehind = (...args) => {
-            if (state.versions.heldCount === 0) collectBehind.apply(state, args);
+          const { freeCompacted } = Object.getPrototypeOf(state);
+          state.freeCompacted = (...args) => {
+            if (state.versions.heldCount === 0) freeCompacted.apply(state, args);
             else ran();
           };
           return super.apply(entry);

@@ -1,5 +1,5 @@
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import type { StateCut } from "../../../src/store/kv/state-cut";
+import type { StateView } from "../../../src/store/kv/state-view";
 import type { Mutant } from "./mutant";
 
 export const releasedUnderAPin: Mutant = {
@@ -10,7 +10,7 @@ export const releasedUnderAPin: Mutant = {
   ports: (ran) => ({
     makeProjection: (limits) =>
       new (class extends KvProjection {
-        override cut(): StateCut {
+        override cut(): StateView {
           ran();
           const { versions } = this.state;
           const { pin } = Object.getPrototypeOf(versions);

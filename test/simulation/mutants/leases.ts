@@ -1,7 +1,7 @@
 /** Bugs in which leases expire too early or too late. */
 
 import { encodeCommand } from "../../../src/codec/commands";
-import { decodeCommandIn, encodeEntry } from "../../../src/codec/entries";
+import { decodeEntryCommand, encodeEntry } from "../../../src/codec/entries";
 import type { CommandResult } from "../../../src/model/command";
 import { HISTORY_LEVEL } from "../../../src/model/levels";
 import type { LogEntry } from "../../../src/model/types";
@@ -59,7 +59,7 @@ export const leaseMutants: readonly Mutant[] = [
       makeProjection: (limits) =>
         new (class extends KvProjection {
           override apply(entry: LogEntry): CommandResult | null {
-            const command = entry.kind === "command" ? decodeCommandIn(entry) : null;
+            const command = entry.kind === "command" ? decodeEntryCommand(entry) : null;
             if (command?.op !== "revoke" || !command.isExpiry) return super.apply(entry);
             ran();
             const always = encodeCommand({ ...command, isExpiry: false });
@@ -90,7 +90,7 @@ export const leaseMutants: readonly Mutant[] = [
         const takeDue = leases.takeDue.bind(leases);
         const leading = { term: 0, sinceMs: 0 };
         leases.takeDue = (nowMs, how) => {
-          const { term } = host.standing;
+          const { term } = host.roleStatus;
           if (term !== leading.term) Object.assign(leading, { term, sinceMs: nowMs });
           ran();
           return takeDue(nowMs, how).filter(
@@ -123,11 +123,11 @@ export const leaseMutants: readonly Mutant[] = [
         const { time } = partsOf(actor);
         const clock = clockOf(actor);
         const told = { timeMs: 0, atMs: 0 };
-        const onTold = time.onTold.bind(time);
+        const onLeaderConfirmation = time.onLeaderTime.bind(time);
         const begin = time.begin.bind(time);
-        time.onTold = (timeMs) => {
+        time.onLeaderTime = (timeMs) => {
           Object.assign(told, { timeMs, atMs: clock.nowMs() });
-          onTold(timeMs);
+          onLeaderConfirmation(timeMs);
         };
         time.begin = (lastMs) => {
           ran();
@@ -157,10 +157,10 @@ export const leaseMutants: readonly Mutant[] = [
     ports: (ran) => ({
       changeActor(actor) {
         const { time } = partsOf(actor);
-        const onTold = time.onTold.bind(time);
-        time.onTold = (timeMs) => {
+        const onLeaderConfirmation = time.onLeaderTime.bind(time);
+        time.onLeaderTime = (timeMs) => {
           ran();
-          onTold(Math.max(time.timeMs, timeMs));
+          onLeaderConfirmation(Math.max(time.timeMs, timeMs));
         };
       },
     }),

@@ -5,8 +5,9 @@
 import { demandProgress } from "../liveness";
 import type { Script } from "./script";
 
-const stateOf = (node: { running: { actor: { raft: { standing: { state: string } } } } | null }) =>
-  node.running?.actor.raft.standing.state;
+const stateOf = (node: {
+  running: { actor: { raft: { roleStatus: { state: string } } } } | null;
+}) => node.running?.actor.raft.roleStatus.state;
 
 export const longLogBehindInTerm: Script = {
   seedsMax: 10,

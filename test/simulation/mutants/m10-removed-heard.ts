@@ -22,8 +22,8 @@ export const removedHeard: Mutant = {
       start: (handlers) =>
         transport.start({
           ...handlers,
-          judge(hello) {
-            const refusal = handlers.judge(hello);
+          validateHello(hello) {
+            const refusal = handlers.validateHello(hello);
             if (refusal?.code !== "removed") return refusal;
             ran();
             return null;

@@ -49,7 +49,7 @@ export const answerToAnEarlierLife: Mutant = {
       kit.run(SLOW_SYNC_MS / 3);
       kit.kill(forwarder);
       kit.boot(forwarder);
-      kit.until(() => forwarder.running?.actor.raft.standing.leaderId === leader.id);
+      kit.until(() => forwarder.running?.actor.raft.roleStatus.leaderId === leader.id);
       write(forwarder, "after it came back");
       kit.run(SLOW_SYNC_MS * 5);
       for (const node of kit.nodes) run.useOwnDisk(node);

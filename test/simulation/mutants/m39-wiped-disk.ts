@@ -46,7 +46,7 @@ const seeing = (
   original: (hello: Hello) => Hello,
 ): TransportHandlers => ({
   ...handlers,
-  judge: (hello) => handlers.judge(original(hello)),
-  onMet: (hello) => handlers.onMet(original(hello)),
+  validateHello: (hello) => handlers.validateHello(original(hello)),
+  onHandshake: (hello) => handlers.onHandshake(original(hello)),
   onMessage: (from, message) => handlers.onMessage(original(from), message),
 });

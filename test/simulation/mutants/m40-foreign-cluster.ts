@@ -12,8 +12,8 @@ export const foreignCluster: Mutant = {
       start: (handlers) =>
         transport.start({
           ...handlers,
-          judge(hello) {
-            const refusal = handlers.judge(hello);
+          validateHello(hello) {
+            const refusal = handlers.validateHello(hello);
             if (refusal?.code !== "foreign_cluster") return refusal;
             ran();
             return null;

@@ -11,7 +11,7 @@ function applyAgain({ projection, recovered, store }: OpenedStore): boolean {
   const entries = store.read(first, snapshot.info.lastIndex, Number.POSITIVE_INFINITY);
   const twice = new KvProjection(projection.limits);
   twice.adopt(projection);
-  twice.refound({ ...base, revision: twice.revision });
+  twice.rebase({ ...base, revision: twice.revision });
   for (const entry of entries) twice.apply(entry);
   projection.adopt(twice);
   return true;

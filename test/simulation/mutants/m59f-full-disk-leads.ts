@@ -1,4 +1,4 @@
-import { demandSuccessor } from "../room";
+import { demandSuccessor } from "../full-disk-liveness";
 import type { Mutant } from "./mutant";
 
 export const fullDiskLeads: Mutant = {

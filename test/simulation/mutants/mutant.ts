@@ -15,7 +15,7 @@ type BoundAction = ReturnType<typeof action>;
 type EventOf<T extends RaftEvent["type"]> = Extract<RaftEvent, { readonly type: T }>;
 
 /** The arguments of a guard. */
-export interface Asked {
+export interface MutantGuardArgs {
   readonly context: RaftContext;
   readonly event: RaftEvent;
 }
@@ -42,7 +42,7 @@ export interface Mutant {
   /** Name prefixes of the invariants that are expected to catch it. */
   readonly caughtBy: readonly string[];
   readonly actions?: Readonly<Record<string, (ran: Ran) => BoundAction>>;
-  readonly guards?: Readonly<Record<string, (asked: Asked) => boolean>>;
+  readonly guards?: Readonly<Record<string, (asked: MutantGuardArgs) => boolean>>;
   readonly ports?: (ran: Ran) => Ports;
   /** Changes to code that no recipe reaches, such as the client. See `replace`. */
   readonly patches?: (ran: Ran) => readonly Restore[];
@@ -108,7 +108,7 @@ export function recipeOf(mutant: Mutant, runs: Runs): Partial<NodeRecipe> {
   );
   const guards = Object.entries(mutant.guards ?? {}).map(([name, ask]) => {
     const ran = count(name);
-    const counted = (asked: Asked) => {
+    const counted = (asked: MutantGuardArgs) => {
       ran();
       return ask(asked);
     };

@@ -5,8 +5,8 @@
  */
 import { nothing } from "../../../src/machines/raft/context";
 import { calmNetwork } from "../../../src/simulation/network";
+import { demandSuccessor } from "../full-disk-liveness";
 import { demandStepDown } from "../leadership-demands";
-import { demandSuccessor } from "../room";
 import { addLearner } from "./growing";
 import { compact, leaveBehind } from "./lagging";
 import { type Mutant, rule } from "./mutant";
@@ -89,7 +89,7 @@ export const omissions: Readonly<Record<string, Noticed | string>> = {
   forgetLeader: shown("L no leader", (stage) => {
     const learner = addLearner(stage.kit);
     stage.kit.isolate(learner);
-    const hasForgotten = () => learner.running?.actor.raft.standing.leaderId === null;
+    const hasForgotten = () => learner.running?.actor.raft.roleStatus.leaderId === null;
     stage.demand("L no leader", hasForgotten, 5 * ELECTION_TIMEOUT_MS);
   }),
   grantVote: progress,

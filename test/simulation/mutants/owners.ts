@@ -1,10 +1,10 @@
 /** Bugs in the ownership of leases and idempotency keys. */
 
-import { accountOf, openCommandIn } from "../../../src/codec/entries";
+import { decodeEntryAccount, decodeStoredEntryCommand } from "../../../src/codec/entries";
 import { OWNER_LEVEL } from "../../../src/model/levels";
 import type { LogEntry } from "../../../src/model/types";
+import type { CachedResult } from "../../../src/store/kv/cached-result";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import type { RememberedAnswer } from "../../../src/store/kv/remembered-answer";
 import { type DeedKind, RIGHTS } from "../account-holders";
 import type { Mutant } from "./mutant";
 import type { Script } from "./script";
@@ -46,7 +46,7 @@ function replacing<Target extends object, Result>(
   }
 }
 
-type Answers = readonly RememberedAnswer[];
+type Answers = readonly CachedResult[];
 
 /** A state machine that sees the earlier uses of an idempotency key through `distort`. */
 const distortingAnswers =
@@ -56,7 +56,8 @@ const distortingAnswers =
       new (class extends KvProjection {
         override apply(entry: LogEntry) {
           const { answers } = this.state;
-          const account = entry.kind === "command" ? this.access.get(accountOf(entry)) : undefined;
+          const account =
+            entry.kind === "command" ? this.access.get(decodeEntryAccount(entry)) : undefined;
           const original = answers.get.bind(answers);
           const get = (key: string) => {
             if (original(key).length > 0) ran();
@@ -74,7 +75,7 @@ const ignoringOwner =
     makeProjection: (limits) =>
       new (class extends KvProjection {
         override apply(entry: LogEntry) {
-          const command = entry.kind === "command" ? openCommandIn(entry) : null;
+          const command = entry.kind === "command" ? decodeStoredEntryCommand(entry) : null;
           if (command?.op !== op) return super.apply(entry);
           const named = () => void ran();
           return replacing(this.access, { named }, () => super.apply(entry));

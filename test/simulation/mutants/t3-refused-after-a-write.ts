@@ -1,9 +1,9 @@
-import { decodeCommandIn } from "../../../src/codec/entries";
+import { decodeEntryCommand } from "../../../src/codec/entries";
 import type { CommandResult } from "../../../src/model/command";
 import { keyOfText } from "../../../src/model/key";
 import type { LogEntry } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { TxnFold } from "../../../src/store/kv/txn-fold";
+import { TxnApplier } from "../../../src/store/kv/txn-applier";
 import type { Mutant } from "./mutant";
 import { put, transact } from "./transacting";
 
@@ -17,11 +17,11 @@ export const refusedAfterAWrite: Mutant = {
       new (class extends KvProjection {
         override apply(entry: LogEntry): CommandResult | null {
           const result = super.apply(entry);
-          const command = result?.kind === "refused" ? decodeCommandIn(entry) : null;
+          const command = result?.kind === "refused" ? decodeEntryCommand(entry) : null;
           const [first] = command?.op === "txn" ? command.success : [];
           if (first?.op !== "put" || first.value === null) return result;
           ran();
-          new TxnFold(this.state).run({ compares: [], success: [first], failure: [] });
+          new TxnApplier(this.state).run({ compares: [], success: [first], failure: [] });
           return result;
         }
       })(limits),

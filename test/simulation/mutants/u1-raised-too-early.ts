@@ -12,9 +12,9 @@ export const raisedTooEarly: Mutant = {
       start: (handlers) =>
         transport.start({
           ...handlers,
-          onMet(hello) {
+          onHandshake(hello) {
             if (hello.levelMax === 0) ran();
-            handlers.onMet({ ...hello, levelMax: LEVEL_MAX });
+            handlers.onHandshake({ ...hello, levelMax: LEVEL_MAX });
           },
         }),
     }),

@@ -107,8 +107,8 @@ export const watchMutants: readonly Mutant[] = [
           restarts.delete(restart);
           begun.cancel();
         };
-        const tellProgress = () => begun.tellProgress();
-        return { resume: () => begun.resume(), tellProgress, cancel };
+        const requestProgress = () => begun.requestProgress();
+        return { resume: () => begun.resume(), requestProgress, cancel };
       };
       watches.onReplaced = () => {
         onReplaced();

@@ -3,10 +3,14 @@ import { crc32 } from "../../../src/base/crc32";
 import { RECORD_HEADER_BYTES } from "../../../src/codec/byte-writer";
 import { packFields } from "../../../src/codec/field-types";
 import { StartupError } from "../../../src/model/errors";
-import { clusterId, diskId, foundedBy, nodeId } from "../../../src/model/types";
+import { clusterId, diskId, initialConfiguration, nodeId } from "../../../src/model/types";
 import { PREAMBLE_BYTES } from "../../../src/store/directory/data-files";
 import { HARD_STATE_FILE } from "../../../src/store/directory/hard-state";
-import { IDENTITY_FILE, noteMove, writeIdentity } from "../../../src/store/directory/identity";
+import {
+  IDENTITY_FILE,
+  recordAddressChange,
+  writeIdentity,
+} from "../../../src/store/directory/identity";
 import type { StoreOptions } from "../../../src/store/directory/open-store";
 import { founders, StoreRig } from "../store-rig";
 
@@ -38,7 +42,7 @@ describe("the identity", () => {
     const later = rig.open({ clusterId: null, founders: null, drawDiskId: expect.unreachable });
     expect(later.identity).toEqual({ ...first.identity, incarnation: later.identity.incarnation });
     rig.close(later);
-    const reversed = foundedBy(founders.voters.toReversed());
+    const reversed = initialConfiguration(founders.voters.toReversed());
     expect(rig.open({ founders: reversed }).identity.founders).toEqual(founders);
   });
 
@@ -66,7 +70,9 @@ describe("the identity", () => {
 
   test("keeps the original founders when the flags change", () => {
     const clusterIdOf = () => clusterId("c");
-    const moved = foundedBy([{ id: nodeId(1), peerAddress: "moved:9081", diskId: null }]);
+    const moved = initialConfiguration([
+      { id: nodeId(1), peerAddress: "moved:9081", diskId: null },
+    ]);
     const claimed = { clusterId: clusterId("of the moved"), founders: moved, clusterIdOf };
     expect(founded().open(claimed).identity).toMatchObject({ clusterId: "c", founders });
   });
@@ -106,7 +112,7 @@ describe("the identity", () => {
     const rig = new StoreRig();
     const first = rig.open({ peerPort: { listen: "h:1", configured: "h:1" } });
     rig.close(first);
-    noteMove(rig.disk.mount(rig.clock), first.identity, "h:2");
+    recordAddressChange(rig.disk.mount(rig.clock), first.identity, "h:2");
     const { incarnation: _, ...stored } = first.identity;
     const later = rig.open().identity;
     expect(later).toMatchObject({ ...stored, listen: "h:2", configured: null });

@@ -1,16 +1,16 @@
 /** Builds consecutive committed entries for projection tests. */
 
-import { encodeCommandOf } from "../../../src/codec/commands";
+import { encodeCommandWithAccount } from "../../../src/codec/commands";
 import { encodeEntry } from "../../../src/codec/entries";
 import type { Command, CommandResult } from "../../../src/model/command";
 import { keyOfText } from "../../../src/model/key";
 import {
   type AccountId,
   type EntryDraft,
-  foundedBy,
+  initialConfiguration,
   type LogEntry,
   logIndex,
-  NOBODY,
+  NO_ACCOUNT,
   type Revision,
   revision,
   term,
@@ -71,7 +71,7 @@ export class AppliedLog {
   }
   /** Applies a command to all state machines and returns the first one's result. */
   command(command: Command, account?: AccountId): CommandResult {
-    const encoded = encodeCommandOf(account ?? NOBODY, command);
+    const encoded = encodeCommandWithAccount(account ?? NO_ACCOUNT, command);
     const result = this.append({ kind: "command", command: encoded });
     if (result === null) throw new Error("a command was answered with null");
     return result;
@@ -80,7 +80,7 @@ export class AppliedLog {
     return this.append({ kind: "noop" });
   }
   configuration(): CommandResult | null {
-    return this.append({ kind: "configuration", configuration: foundedBy([]) });
+    return this.append({ kind: "configuration", configuration: initialConfiguration([]) });
   }
   /** The decision of the entry just applied, at `atRevision`. */
   decided(atRevision: number) {

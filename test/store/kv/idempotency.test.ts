@@ -2,17 +2,17 @@ import { describe, expect, test } from "bun:test";
 import { decodeStored, encodeCommand } from "../../../src/codec/commands";
 import type { Command } from "../../../src/model/command";
 import { logIndex, revision, term } from "../../../src/model/types";
+import type { CachedResult } from "../../../src/store/kv/cached-result";
 import {
-  fingerprintOf as fingerprintInPlace,
+  computeFingerprint as fingerprintInPlace,
   IDEMPOTENCY_LIMITS,
   IdempotencyTable,
   sameFingerprint,
 } from "../../../src/store/kv/idempotency";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import type { RememberedAnswer } from "../../../src/store/kv/remembered-answer";
 import { AppliedLog, deleteCommand, keyIsAbsent, revisionIs, setCommand } from "./applied-log";
 
-const answer = (key: string, timeMs: number): RememberedAnswer => ({
+const answer = (key: string, timeMs: number): CachedResult => ({
   key,
   owner: null,
   fingerprint: { a: 1, b: 2, c: 3, d: 4 },

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { decodeCommandIn } from "../../../src/codec/entries";
+import { decodeEntryCommand } from "../../../src/codec/entries";
 import type { CommandResult } from "../../../src/model/command";
 import { keyOfText, textOfKey } from "../../../src/model/key";
 import {
@@ -34,7 +34,7 @@ class Model implements Fold {
       this.answers.shift();
     }
     if (entry.kind !== "command") return null;
-    const command = fromCommand(decodeCommandIn(entry));
+    const command = fromCommand(decodeEntryCommand(entry));
     const key = command.idempotencyKey;
     if (key === null) return this.execute(command, entry);
     const request = JSON.stringify({ ...command, idempotencyKey: "" });
@@ -200,7 +200,7 @@ describe("the state hash", () => {
     expect(rotten.digest).toBe(sound.digest);
     for (const state of [sound, rotten]) {
       state.put(id, newItem("a", "x", 2));
-      state.collectBehind(1, false);
+      state.freeCompacted(1, false);
     }
     expect(rotten.digest).not.toBe(sound.digest);
   });

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { keyOfText } from "../../../src/model/key";
 import type { KeyValue } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import type { StateCut } from "../../../src/store/kv/state-cut";
+import type { StateView } from "../../../src/store/kv/state-view";
 import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
 import { randomFrom, type SeededRandom, seededRandom } from "../../seeded-random";
 import { itemsOf, snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
@@ -57,7 +57,7 @@ test("the state and all its views match a Map under random writes", () => {
     const kv = new KvProjection();
     const log = new AppliedLog(kv);
     const model: Model = new Map();
-    const cuts: { cut: StateCut; items: ReturnType<typeof sorted> }[] = [];
+    const cuts: { cut: StateView; items: ReturnType<typeof sorted> }[] = [];
     const range = [40, 400, 4_000][round] ?? 0;
     for (let step = 0; step < STEPS; step++) {
       const text = below(6) === 0 ? pick(ODD_KEYS) : `key ${below(range)}`;

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { endOfPrefix, keyOfText } from "../../../src/model/key";
 import type { Compare, Operation } from "../../../src/model/txn";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { DELETED_KEYS_MAX } from "../../../src/store/kv/txn-fold";
+import { DELETED_KEYS_MAX } from "../../../src/store/kv/txn-applier";
 import { AppliedLog, text } from "./applied-log";
 
 const below = (prefix: string) => {

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { crc32 } from "../../../src/base/crc32";
 import { RECORD_HEADER_BYTES } from "../../../src/codec/byte-writer";
 import { NO_ACCESS } from "../../../src/model/access";
-import { diskId, foundedBy, logIndex, nodeId, revision } from "../../../src/model/types";
+import { diskId, initialConfiguration, logIndex, nodeId, revision } from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import {
   ANSWERS,
@@ -99,7 +99,7 @@ describe("a snapshot round trip", () => {
 describe("a snapshot file", () => {
   test("describes the state in its header", () => {
     const member = { id: nodeId(7), peerAddress: "h:1", diskId: diskId("disk") };
-    const configuration = { index: logIndex(3), configuration: foundedBy([member]) };
+    const configuration = { index: logIndex(3), configuration: initialConfiguration([member]) };
     const kv = foldOf(20);
     const { head } = load(snapshotOf(kv, { configuration }).bytes);
     const { answerCount, keyCount, stateHash, timeMs } = kv.cut().head;

@@ -1,7 +1,7 @@
 /** Any corruption of a snapshot must be detected and reported before its state is used. */
 import { describe, expect, test } from "bun:test";
 import { crc32 } from "../../../src/base/crc32";
-import { RECORD_HEADER_BYTES, recordOf } from "../../../src/codec/byte-writer";
+import { encodeRecordPayload, RECORD_HEADER_BYTES } from "../../../src/codec/byte-writer";
 import { StartupError } from "../../../src/model/errors";
 import { clusterId, logIndex, term } from "../../../src/model/types";
 import { encodePreamble, PREAMBLE_BYTES } from "../../../src/store/directory/data-files";
@@ -111,7 +111,7 @@ describe("a snapshot with valid record checksums", () => {
     expect(damage(fileOf())).toContain("a record is out of order");
     const unknown = head.slice();
     unknown[RECORD_HEADER_BYTES] = 9;
-    unknown.set(recordOf(unknown.slice(RECORD_HEADER_BYTES)));
+    unknown.set(encodeRecordPayload(unknown.slice(RECORD_HEADER_BYTES)));
     expect(damage(fileOf(unknown, ...blocks))).toContain("a record is out of order");
   });
 
@@ -142,10 +142,10 @@ describe("a snapshot with valid record checksums", () => {
     const lying = bomb.slice();
     const view = new DataView(lying.buffer, lying.byteOffset);
     view.setUint32(RECORD_HEADER_BYTES + 1, 100);
-    lying.set(recordOf(lying.slice(RECORD_HEADER_BYTES)));
+    lying.set(encodeRecordPayload(lying.slice(RECORD_HEADER_BYTES)));
     expect(damage(fileOf(head, lying))).toContain("cannot be decompressed");
     view.setUint32(RECORD_HEADER_BYTES + 1, BLOCK_BYTES_MAX + 1);
-    lying.set(recordOf(lying.slice(RECORD_HEADER_BYTES)));
+    lying.set(encodeRecordPayload(lying.slice(RECORD_HEADER_BYTES)));
     expect(damage(fileOf(head, lying))).toContain("a block is too long");
     const saying = (...bytes: number[]) =>
       damage(fileOf(head, encodeBlock(ITEMS, new Uint8Array(bytes))));

@@ -24,7 +24,7 @@ import {
 } from "../../../src/store/directory/open-store";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import type { SnapshotWriting } from "../../../src/store/snapshots/snapshot-files";
-import { encodeSnapshot, type SnapshotAbout } from "../../../src/store/snapshots/snapshot-format";
+import { encodeSnapshot, type SnapshotOrigin } from "../../../src/store/snapshots/snapshot-format";
 import { deleteCommand, setCommand, text } from "../kv/applied-log";
 import { pageOf } from "../kv/pages";
 import { MortalRig } from "../mortal-rig";
@@ -32,7 +32,7 @@ import { founders, ManualClock, tinyLimits } from "../store-rig";
 
 /** So small that a few items fill a block. */
 export const BLOCK_BYTES = 200;
-export const about: SnapshotAbout = {
+export const about: SnapshotOrigin = {
   clusterId: clusterId("c"),
   configuration: { index: logIndex(0), configuration: founders },
 };
@@ -40,7 +40,7 @@ export const about: SnapshotAbout = {
 /** A snapshot's bytes and its metadata. */
 export function snapshotOf(
   kv: KvProjection,
-  options: Partial<SnapshotAbout> = {},
+  options: Partial<SnapshotOrigin> = {},
   blockBytes = BLOCK_BYTES,
 ): { bytes: Uint8Array; pieces: Uint8Array[]; info: SnapshotInfo } {
   const cut = kv.cut();

@@ -1,0 +1,118 @@
+import { decodeCommand } from "../../codec/commands";
+import { quorumHasFreeSpace } from "../../machines/raft/context";
+import { outOfSpace, type RequestError } from "../../model/errors";
+import { commandRulesOf } from "../../model/request-kinds";
+import type { LogStore } from "../../store/ports";
+import type { Clock } from "../clock";
+import type { Logger } from "../logger";
+import { every, type Interval, type Module } from "../module";
+import type { RaftHost } from "../raft-host";
+import { DISK_FULL, DISK_ON_RESERVE, QUORUM_LOW_ON_SPACE } from "../status/phrases";
+import type { SyncLimits } from "./sync-watch";
+import { SyncWatch } from "./sync-watch";
+
+export const defaultDiskLimits = {
+  /** How often a node checks for free space and repeats the durable mark. */
+  diskCheckMs: 1000,
+  /** Entries that a completely full leader buffers before it rejects deletes too. */
+  keptDeletesMax: 16_384,
+};
+export type DiskLimits = Readonly<typeof defaultDiskLimits>;
+
+export interface DiskMonitorOptions {
+  readonly clock: Clock;
+  readonly limits: DiskLimits & SyncLimits;
+  readonly log: LogStore;
+  readonly logger: Logger;
+  readonly host: Pick<RaftHost, "context" | "step">;
+}
+
+/** Total size of the commands that a completely full leader buffers in memory. */
+export const BUFFERED_DELETE_BYTES_MAX = 32 * 1024 * 1024;
+
+/**
+ * Monitors free disk space (`docs/storage.md`, "Full disks"). The leader rejects writes that add
+ * data while no majority has free space, and accepts them again when space returns. Deletes keep
+ * working. The Raft machine is notified of a full disk, so that a leader can transfer leadership.
+ *
+ * The periodic check also rewrites the log's durable mark, so that a later truncation is detected.
+ */
+export class DiskMonitor implements Module {
+  /** Detects slow syncs. */
+  readonly syncs: SyncWatch;
+  readonly #options: DiskMonitorOptions;
+  readonly #interval: Interval;
+  #hadFreeSpace = true;
+  /** Whether the warning about a completely full disk was logged for the current shortage. */
+  #hasLoggedFull = false;
+  /** Size of the commands accepted since the disk became completely full. */
+  #bufferedBytes = 0;
+
+  constructor(options: DiskMonitorOptions) {
+    this.#options = options;
+    this.#interval = every(options.clock, options.limits.diskCheckMs, () => this.#check());
+    this.syncs = new SyncWatch(options);
+  }
+
+  /** Must be called after the Raft machine has started. */
+  start(): void {
+    this.checkSpace();
+    this.#interval.start();
+  }
+
+  stop(): void {
+    this.syncs.stop();
+    this.#interval.stop();
+  }
+
+  /** Returns an error if there is not enough disk space for the command, and null otherwise. */
+  refuse(command: Uint8Array): RequestError | null {
+    const { host, log } = this.#options;
+    if (host.context.fullDisks.size === 0) return null;
+    if (!log.isFull && quorumHasFreeSpace(host.context)) return null;
+    const decoded = decodeCommand(command);
+    const isGrowing = !commandRulesOf(decoded).isAllowedOnFullDisk(decoded);
+    if (!log.isFull)
+      return isGrowing ? outOfSpace(`${QUORUM_LOW_ON_SPACE}; deletes still work`) : null;
+    if (isGrowing || !this.#mayBufferDelete(command)) return outOfSpace(DISK_FULL);
+    this.#bufferedBytes += command.length;
+    return null;
+  }
+
+  /**
+   * Whether a leader with a completely full disk may buffer one more delete in memory. This
+   * requires that the followers are committing entries that the leader cannot store.
+   */
+  #mayBufferDelete(command: Uint8Array): boolean {
+    const { host, limits, log } = this.#options;
+    if (this.#bufferedBytes + command.length > BUFFERED_DELETE_BYTES_MAX) return false;
+    const waiting = log.lastIndex - log.durableIndex;
+    return host.context.commitIndex > log.durableIndex && waiting < limits.keptDeletesMax;
+  }
+
+  /** Logs changes in the disk's state and reports them to the Raft machine. */
+  checkSpace(): void {
+    const { log, logger } = this.#options;
+    if (!log.isFull) this.#bufferedBytes = 0;
+    if (log.hasRoom !== this.#hadFreeSpace) this.#onFreeSpaceChanged(log.hasRoom);
+    if (!log.isFull || this.#hasLoggedFull) return;
+    this.#hasLoggedFull = true;
+    logger("warn", `${DISK_FULL}: it stores nothing until there is space`);
+  }
+
+  #onFreeSpaceChanged(hasRoom: boolean): void {
+    const { host, logger } = this.#options;
+    this.#hadFreeSpace = hasRoom;
+    this.#hasLoggedFull = false;
+    if (hasRoom) logger("info", "the disk of this node has free space again");
+    else logger("warn", DISK_ON_RESERVE);
+    host.step({ type: hasRoom ? "disk.freed" : "disk.filled", node: host.context.id });
+  }
+
+  #check(): void {
+    const { log } = this.#options;
+    log.repeatMark();
+    if (!log.hasRoom) log.restoreReserve();
+    this.checkSpace();
+  }
+}

@@ -1,0 +1,123 @@
+/** Builds this node's hello message and validates those of its peers. */
+
+import { configurationOf, isRemoved, trustedDisk } from "../../machines/raft/context";
+import type { RaftContext } from "../../machines/raft/types";
+import { isSameCluster } from "../../model/cluster-id";
+import { LEVEL_MAX } from "../../model/levels";
+import type { Hello, Refusal } from "../../model/messages";
+import { type Address, type ClusterId, membersOf, type StartId } from "../../model/types";
+import type { Identity } from "../../store/ports";
+
+export const PROTOCOL_VERSION = 1;
+
+/** The details that this process advertises to its peers. */
+export interface AdvertisedInfo {
+  readonly startId: StartId;
+  readonly apiAddress: Address;
+  /** The advertised peer address, or null to use the one in the configuration. */
+  readonly peerAddress: Address | null;
+  /** URL of this node's etcd API, if it is enabled. */
+  readonly etcdUrl?: string | null | undefined;
+  /** The public key that verifies the session tokens that this process issues. */
+  readonly sessionKey?: string | undefined;
+}
+
+interface HandshakeState {
+  context(): RaftContext;
+  /** Returns the cluster's current command level. */
+  level(): number;
+  clusterId(): ClusterId;
+}
+
+export class Handshake {
+  readonly #identity: Identity;
+  readonly #introduction: AdvertisedInfo;
+  readonly #context: () => RaftContext;
+  readonly #level: () => number;
+  readonly #clusterId: () => ClusterId;
+
+  constructor(
+    identity: Identity,
+    introduction: AdvertisedInfo,
+    { clusterId, context, level }: HandshakeState,
+  ) {
+    this.#identity = identity;
+    this.#introduction = introduction;
+    this.#context = context;
+    this.#level = level;
+    this.#clusterId = clusterId;
+  }
+
+  hello(): Hello {
+    const { configured, diskId, incarnation, nodeId } = this.#identity;
+    const { apiAddress, etcdUrl = null, peerAddress, startId } = this.#introduction;
+    const { log } = this.#context();
+    const members = membersOf(configurationOf(this.#context()));
+    return {
+      protocolVersion: PROTOCOL_VERSION,
+      clusterId: this.#clusterId(),
+      nodeId,
+      diskId,
+      incarnation,
+      apiAddress,
+      lastLogIndex: log.lastIndex,
+      lastLogTerm: log.lastTerm,
+      peerAddress,
+      configuredAddress: members.find(({ id }) => id === nodeId)?.peerAddress ?? configured,
+      startId,
+      levelMax: LEVEL_MAX,
+      etcdUrl,
+      judgesOperators: true,
+      sessionKey: this.#introduction.sessionKey ?? null,
+    };
+  }
+
+  /**
+   * Returns a refusal, or null if the peer is accepted. The refusal names both nodes by id, because
+   * the peer logs it. The peer need not be in the local configuration, since it may have joined
+   * while this node was offline.
+   */
+  validateHello(hello: Hello): Refusal | null {
+    const { nodeId } = this.#identity;
+    const clusterId = this.#clusterId();
+    const peer = `node ${hello.nodeId}`;
+    if (hello.protocolVersion !== PROTOCOL_VERSION) {
+      const version = hello.protocolVersion;
+      const detail = `${peer} uses protocol ${version}, node ${nodeId} uses ${PROTOCOL_VERSION}`;
+      return { code: "protocol_version", detail };
+    }
+    if (!isSameCluster(hello.clusterId, clusterId)) {
+      const detail =
+        `${peer} belongs to cluster ${hello.clusterId}, node ${nodeId} to ${clusterId}: ` +
+        "they were not founded with the same --cluster, --cluster-token and backup";
+      return { code: "foreign_cluster", detail };
+    }
+    if (hello.nodeId === nodeId) {
+      const isThisProcess = hello.startId === this.#introduction.startId;
+      const detail = isThisProcess
+        ? `this address of another node leads back to node ${nodeId}`
+        : `two nodes run with the id ${nodeId}`;
+      return { code: "impostor", detail };
+    }
+    if (isRemoved(this.#context(), hello.nodeId)) {
+      const detail = `${peer} was removed from this cluster; an id is never used again`;
+      return { code: "removed", detail };
+    }
+    const level = this.#level();
+    if (hello.levelMax < level) {
+      const detail = `${peer} is too old for this cluster, which uses level ${level} of commands`;
+      return { code: "protocol_version", detail };
+    }
+    return this.validateDisk(hello);
+  }
+
+  /** Refuses a member whose disk differs from its bound one, since its votes and log are lost. */
+  validateDisk({ diskId, nodeId }: Hello): Refusal | null {
+    const trusted = trustedDisk(this.#context(), nodeId);
+    if (trusted === null || trusted === diskId) return null;
+    const detail =
+      `node ${nodeId} has another disk than the one that the cluster knows: ` +
+      "its votes and acknowledgements are lost";
+    return { code: "wiped", detail };
+  }
+}

@@ -1,0 +1,93 @@
+/** Collects a snapshot of a node's status for diagnostics and the dashboard. */
+import { quorumHasFreeSpace } from "../../machines/raft/context";
+import type { RaftContext, RaftTiming } from "../../machines/raft/types";
+import type { ClusterStatus } from "../../model/cluster-status";
+import type { LogIndex, NodeId, Revision, Role } from "../../model/types";
+import type { Comparison } from "../health/state-comparison";
+import { getReachability, type PeerReachability, quorumAmong } from "../members/peer-reach";
+import type { NodeSettings } from "../node-options";
+import type { NodeParts } from "../node-parts";
+
+export interface Diagnostics {
+  readonly id: NodeId;
+  readonly nowMs: number;
+  readonly wallMs: number;
+  readonly uptimeMs: number;
+  readonly role: Role;
+  readonly leaderId: NodeId | null;
+  readonly context: RaftContext;
+  readonly timing: RaftTiming;
+  readonly quorum: ClusterStatus["quorum"];
+  readonly peers: readonly PeerReachability[];
+  readonly appliedIndex: LogIndex;
+  /** Why the node is not ready, or null if it is. */
+  readonly unreadiness: string | null;
+  readonly isLeaving: boolean;
+  readonly isStopping: boolean;
+  /** The number of pending writes and its limit. */
+  readonly writes: { readonly underWay: number; readonly max: number };
+  readonly readsUnderWay: number;
+  readonly disk: {
+    readonly hasRoom: boolean;
+    readonly isFull: boolean;
+    /** Whether a majority of voters last reported free disk space. */
+    readonly quorumHasRoom: boolean;
+    readonly lastIndex: LogIndex;
+    readonly durableIndex: LogIndex;
+    readonly bytesWritten: number;
+    readonly syncs: number;
+    /** Sync latency if the disk is slow, and null otherwise. */
+    readonly slowSyncMs: number | null;
+  };
+  /** The latest state hash comparison, or null before the first. */
+  readonly comparison: Comparison | null;
+  /** Whether authentication is enabled. */
+  readonly needsAccounts: boolean;
+  readonly store: { readonly keys: number; readonly revision: Revision };
+}
+
+/** Status that comes from the node's handle rather than its modules. */
+interface HandleStatus {
+  readonly unreadiness: string | null;
+  readonly isLeaving: boolean;
+  readonly isStopping: boolean;
+}
+
+export function collectDiagnostics(
+  { clock, identity, limits, log, projection, timing }: NodeSettings,
+  parts: NodeParts,
+  handleStatus: HandleStatus,
+): Diagnostics {
+  const { applier, diskKeeper, host, proposals, reads } = parts;
+  const { context, role, roleStatus } = host;
+  const peers = getReachability(host, parts.view);
+  return {
+    ...handleStatus,
+    id: identity.nodeId,
+    nowMs: clock.nowMs(),
+    wallMs: clock.wallMs(),
+    uptimeMs: parts.view.uptimeMs,
+    role,
+    leaderId: roleStatus.leaderId,
+    context,
+    timing,
+    quorum: quorumAmong(peers, context),
+    peers,
+    appliedIndex: applier.appliedIndex,
+    writes: { underWay: proposals.underWay, max: limits.proposalsMax },
+    readsUnderWay: reads.underWay,
+    disk: {
+      hasRoom: log.hasRoom,
+      isFull: log.isFull,
+      quorumHasRoom: quorumHasFreeSpace(context),
+      lastIndex: log.lastIndex,
+      durableIndex: log.durableIndex,
+      bytesWritten: log.bytesWritten,
+      syncs: log.syncs,
+      slowSyncMs: diskKeeper.syncs.slowMs,
+    },
+    comparison: parts.comparison.latest,
+    needsAccounts: projection.access.isEnabled,
+    store: { keys: projection.size, revision: projection.revision },
+  };
+}

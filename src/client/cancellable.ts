@@ -1,0 +1,51 @@
+/** Helpers for async iterators that can be cancelled at any time. */
+import type { CallOptions } from "./call";
+import type { Calls } from "./calls";
+import type { StandardSchema } from "./schema";
+
+/** Returns an iterator that throws `error` on the first iteration. */
+async function* failing<Item>(error: unknown): AsyncGenerator<Item, void, undefined> {
+  yield await Promise.reject<Item>(error);
+}
+
+/** Passes each item through `convert`. Returns `items` itself if there is no `schema`. */
+export function withSchema<Item, Value>(
+  items: AsyncGenerator<Item, void, undefined>,
+  schema: StandardSchema<Value> | undefined,
+  convert: (item: Item, schema: StandardSchema<Value>) => Promise<unknown>,
+): AsyncGenerator<unknown, void, undefined> {
+  if (!schema) return items;
+  return (async function* () {
+    for await (const item of items) yield await convert(item, schema);
+  })();
+}
+
+/**
+ * Validates the options of `call` and starts its iterator with a separate endpoint rotation.
+ * Overrides `return` to abort immediately. A plain generator would handle `return` only after the
+ * next event, and keep its connection open until then.
+ */
+export function cancellable<Options extends CallOptions, Item>(
+  calls: Calls,
+  call: string,
+  options: Options,
+  begin: (calls: Calls, options: Options) => AsyncGenerator<Item, void, undefined>,
+): AsyncGenerator<Item, void, undefined> {
+  try {
+    calls.checkOptions(call, options);
+  } catch (error) {
+    return failing(error);
+  }
+  const cancelled = new AbortController();
+  const signals = options.signal === undefined ? [] : [options.signal];
+  const events = begin(calls.fork(), {
+    ...options,
+    signal: AbortSignal.any([cancelled.signal, ...signals]),
+  });
+  const finish = events.return.bind(events);
+  events.return = (value) => {
+    cancelled.abort();
+    return finish(value);
+  };
+  return events;
+}

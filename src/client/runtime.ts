@@ -1,0 +1,87 @@
+/** The client's runtime dependencies: network, time and randomness. Tests can replace them. */
+
+import { bun } from "../base/bun";
+import { findProxy, isLoopback } from "./proxy";
+
+/** The subset of `fetch` that the client uses. It must not retry requests. */
+export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
+
+export interface Timers {
+  /** Returns monotonic time in ms. */
+  nowMs(): number;
+  /** Wall time in ms since the epoch. */
+  wallMs(): number;
+  /** Runs `callback` once after `delayMs`. Returns a function that cancels the timer. */
+  after(delayMs: number, callback: () => void): () => void;
+  /**
+   * Returns a signal that aborts when a simulated process is discarded, so that pauses whose
+   * timers will never fire remove their listeners.
+   *
+   * @internal
+   */
+  discardSignal?(): AbortSignal;
+}
+
+export interface ClientRuntime extends Timers {
+  readonly fetch: Fetch;
+  /** Returns the HTTP proxy that `fetch` uses for an endpoint. Used only in error messages. */
+  readonly proxyOf?: (endpoint: string) => string | null;
+  /** The origin of the web page that the client runs in, if any. */
+  readonly pageOrigin?: string | null;
+  /** Returns a number from 0 (inclusive) to 1 (exclusive). */
+  random(): number;
+  /** Parses the JSON of a response. Default: `JSON.parse`. */
+  readonly readJson?: (json: string) => unknown;
+  /** Returns a globally unique idempotency key. */
+  drawIdempotencyKey(): string;
+}
+
+/** @deprecated Use `ClientRuntime`. */
+export type Surroundings = ClientRuntime;
+
+const { location } = globalThis as { readonly location?: { readonly origin: string } };
+
+/** An option of Bun's `fetch`, which others ignore. */
+const NO_PROXY = { proxy: false } as const;
+
+/** The default implementation for Bun, Node and browsers. */
+export const defaultRuntime: ClientRuntime = {
+  fetch: (url, init) => fetch(url, isLoopback(url) ? { ...init, ...NO_PROXY } : init),
+  // Bun's `fetch` uses the proxy environment variables. By default, Node's does not.
+  proxyOf: (endpoint) =>
+    bun === undefined || isLoopback(endpoint) ? null : findProxy(bun.env, endpoint),
+  pageOrigin: location?.origin ?? null,
+  nowMs: () => performance.now(),
+  wallMs: () => Date.now(),
+  after: (delayMs, callback) => {
+    const timer = setTimeout(callback, delayMs);
+    return () => clearTimeout(timer);
+  },
+  random: () => Math.random(),
+  // Avoids `randomUUID`, which browsers do not provide to pages served over plain HTTP.
+  drawIdempotencyKey: () =>
+    Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) =>
+      byte.toString(16).padStart(2, "0"),
+    ).join(""),
+};
+
+/** Resolves after `delayMs`, or at once when `signal` is aborted. */
+export function pause(timers: Timers, delayMs: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal?.aborted) {
+      resolve();
+      return;
+    }
+    const end = () => {
+      cancelTimer();
+      signal?.removeEventListener("abort", end);
+      resolve();
+    };
+    const cancelTimer = timers.after(delayMs, end);
+    signal?.addEventListener(
+      "abort",
+      end,
+      timers.discardSignal && { signal: timers.discardSignal() },
+    );
+  });
+}

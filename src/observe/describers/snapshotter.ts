@@ -1,0 +1,69 @@
+/** Describes the transitions of the machine that takes snapshots and truncates the log. */
+import { formatCount } from "../../actors/status/phrases";
+import type { CompactionContext, CompactionEvent } from "../../machines/snapshots/compaction-setup";
+import type { MachineDescriber, StateChange } from "../machine-tracker";
+
+type CompactionChange = StateChange<CompactionContext, CompactionEvent>;
+
+export const snapshotterDescriber: MachineDescriber<CompactionContext, CompactionEvent> = {
+  event,
+  reason,
+  index: ({ last }) => last.index,
+  facts: ({ appliedIndex, last, logBytes }) => ({
+    last_snapshot_index: last.index,
+    applied_index: appliedIndex,
+    log_bytes: logBytes,
+  }),
+};
+
+const timers: Readonly<Record<string, string>> = {
+  idle: "after interval",
+  resting: "after roomDelay",
+  "snapshotting.aligning": "after alignDelay",
+};
+
+function event({ cause, from }: CompactionChange): string {
+  if (cause === "the start") return "started";
+  if (cause === "a timer") return timers[from ?? ""] ?? "after interval";
+  return cause.type;
+}
+
+function reason({ after, cause, from, to }: CompactionChange): string {
+  const { appliedIndex, last } = after;
+  const applied = formatCount(appliedIndex - last.index, "entry", "entries");
+  switch (to) {
+    case "snapshotting.aligning":
+    case "snapshotting.writing":
+      if (from === "snapshotting.aligning")
+        return `the snapshot will contain everything up to index ${appliedIndex}`;
+      return `${whyDue(cause)}: ${applied} since the last snapshot`;
+    case "publishing.syncing":
+      return "the snapshot is written";
+    case "publishing.naming":
+      return "the snapshot and the log entries that it replaces are on disk";
+    case "truncating":
+      return `the snapshot up to index ${last.index} is complete`;
+    case "resting":
+      return "the disk has no space for a snapshot";
+    default:
+      return whyIdle(from, cause, last.index);
+  }
+}
+
+function whyDue(cause: CompactionChange["cause"]): string {
+  if (cause === "a timer") return "the snapshot interval has passed";
+  if (cause === "the start") return "the log has reached its size threshold";
+  return cause.type === "snapshot.requested"
+    ? "a snapshot was requested"
+    : "the log has reached its size threshold";
+}
+
+function whyIdle(from: string | null, cause: CompactionChange["cause"], index: number): string {
+  if (from === null) {
+    return index === 0 ? "there is no snapshot yet" : `the last snapshot ends at index ${index}`;
+  }
+  if (typeof cause !== "string" && cause.type === "snapshot.installed") {
+    return `the leader's snapshot up to index ${index} has replaced the state of this node`;
+  }
+  return from === "truncating" ? "old log entries are deleted" : "there is nothing new to snapshot";
+}

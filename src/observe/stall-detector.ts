@@ -1,0 +1,111 @@
+/**
+ * Samples the node periodically to detect what a single sample cannot show: stalled progress,
+ * process pauses and wall clock jumps.
+ */
+import type { Clock } from "../actors/clock";
+import type { Diagnostics } from "../actors/status/diagnostics";
+import type { NodeId } from "../model/types";
+
+/** Interval between samples. */
+export const STALL_SAMPLE_MS = 500;
+/** A sample that is this late means that the process was paused or starved of CPU. */
+export const STALL_MS_MIN = 1_000;
+/** A drift of this size from the monotonic clock means that the wall clock was changed. */
+export const WALL_JUMP_MS_MIN = 1_000;
+
+/** A process pause or a wall clock jump. */
+export interface ClockAnomaly {
+  readonly kind: "paused" | "jumped";
+  /** Length of the pause or size of the jump. Negative for a backward jump. */
+  readonly byMs: number;
+  /** Monotonic time of detection. */
+  readonly atMs: number;
+}
+
+interface LastAdvance {
+  readonly value: number;
+  readonly sinceMs: number;
+}
+
+/** An index that should advance while entries are pending. */
+export type TrackedIndex = "durable" | "commit" | `match/${number}`;
+
+export interface StallDetectorOptions {
+  readonly clock: Clock;
+  diagnostics(): Diagnostics;
+}
+
+export class StallDetector {
+  readonly #options: StallDetectorOptions;
+  readonly #lastAdvances = new Map<TrackedIndex, LastAdvance>();
+  #timer: unknown = null;
+  #last: { readonly nowMs: number; readonly wallMs: number } | null = null;
+  #anomaly: ClockAnomaly | null = null;
+
+  constructor(options: StallDetectorOptions) {
+    this.#options = options;
+  }
+
+  get clockAnomaly(): ClockAnomaly | null {
+    return this.#anomaly;
+  }
+
+  start(): void {
+    this.sample();
+    this.#timer = this.#options.clock.setTimeout(() => this.start(), STALL_SAMPLE_MS);
+  }
+
+  stop(): void {
+    this.#options.clock.clearTimeout(this.#timer);
+  }
+
+  /** Returns how long the index has been stalled, according to the samples so far. */
+  stalledForMs(index: TrackedIndex, nowMs: number): number {
+    const advance = this.#lastAdvances.get(index);
+    return advance === undefined ? 0 : nowMs - advance.sinceMs;
+  }
+
+  sample(): void {
+    const diagnostics = this.#options.diagnostics();
+    this.#checkClocks(diagnostics);
+    const { context, disk, nowMs } = diagnostics;
+    this.#trackIndex("durable", disk.durableIndex, {
+      nowMs,
+      isPending: disk.durableIndex < disk.lastIndex,
+    });
+    const { commitIndex, leadership, log } = context;
+    const isCommitPending = leadership !== null && commitIndex < log.lastIndex;
+    this.#trackIndex("commit", commitIndex, { nowMs, isPending: isCommitPending });
+    for (const { id } of diagnostics.peers) this.#trackMatchIndex(id, diagnostics);
+  }
+
+  #trackMatchIndex(peer: NodeId, { context, nowMs }: Diagnostics): void {
+    const match = context.leadership?.matchIndex.get(peer) ?? 0;
+    const isPending = context.leadership !== null && match < context.log.lastIndex;
+    this.#trackIndex(`match/${peer}`, match, { nowMs, isPending });
+  }
+
+  /** An index counts as stalled only while entries are pending. */
+  #trackIndex(
+    index: TrackedIndex,
+    value: number,
+    now: { nowMs: number; isPending: boolean },
+  ): void {
+    const advance = this.#lastAdvances.get(index);
+    if (!now.isPending) this.#lastAdvances.delete(index);
+    else if (advance?.value !== value) this.#lastAdvances.set(index, { value, sinceMs: now.nowMs });
+  }
+
+  #checkClocks({ nowMs, wallMs }: Diagnostics): void {
+    const last = this.#last;
+    this.#last = { nowMs, wallMs };
+    if (last === null) return;
+    const passedMs = nowMs - last.nowMs;
+    const lateMs = passedMs - STALL_SAMPLE_MS;
+    const jumpMs = wallMs - last.wallMs - passedMs;
+    if (lateMs >= STALL_MS_MIN) this.#anomaly = { kind: "paused", byMs: lateMs, atMs: nowMs };
+    else if (Math.abs(jumpMs) >= WALL_JUMP_MS_MIN) {
+      this.#anomaly = { kind: "jumped", byMs: jumpMs, atMs: nowMs };
+    }
+  }
+}

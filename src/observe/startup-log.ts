@@ -1,0 +1,35 @@
+/** Logs what recovery found in the data directory at startup. */
+import type { Logger } from "../actors/logger";
+import type { Identity, Recovered } from "../store/ports";
+
+export function logStartup(logger: Logger, identity: Identity, recovered: Recovered): void {
+  const {
+    commitIndex,
+    damagedSnapshots,
+    discarded,
+    entries,
+    forgottenUpTo,
+    hardState,
+    snapshot,
+    trimmed,
+  } = recovered;
+  if (discarded !== null) {
+    logger("warn", "discarded the state and log; they will be restored from the leader", {
+      because: discarded,
+    });
+  }
+  for (const damage of damagedSnapshots) logger("warn", damage);
+  if (trimmed !== null) logger("warn", trimmed);
+  if (forgottenUpTo !== null) {
+    const message = "the log lacks acknowledged entries; this node cannot vote until it catches up";
+    logger("warn", message, { upTo: forgottenUpTo });
+  }
+  logger("info", "starting", {
+    cluster: identity.clusterId,
+    start: identity.incarnation,
+    term: hardState.term,
+    snapshot: snapshot?.info.lastIndex ?? 0,
+    entries: entries.length,
+    committed: commitIndex,
+  });
+}

@@ -1,0 +1,76 @@
+/** Converts the results of rejected commands to errors. */
+import { AssertionError } from "../base/assert";
+import type { CommandResult, Rejection } from "../model/command";
+import {
+  compacted,
+  forbidden,
+  invalidRequest,
+  overloaded,
+  type RequestError,
+  refused,
+} from "../model/errors";
+import type { TxnRefusal } from "../model/txn";
+import type { Revision } from "../model/types";
+
+type ResultOf<Kind extends CommandResult["kind"]> = Extract<CommandResult, { kind: Kind }>;
+
+/** Returns the result if it has the expected kind, and throws if the command was rejected. */
+export function unwrapResult<Kind extends CommandResult["kind"]>(
+  kind: Kind,
+  result: CommandResult,
+): ResultOf<Kind> {
+  if (hasKind(kind, result)) return result;
+  if (result.kind === "refused" || result.kind === "idempotencyMismatch")
+    throw rejectionError(result);
+  throw new AssertionError(`a command has the unexpected result ${result.kind}`);
+}
+
+/** Returns the error for a command that the state machine rejected. */
+export function rejectionError(rejection: Rejection): RequestError {
+  if (rejection.kind === "refused") return errorForReason(rejection.reason);
+  const detail = "this Idempotency-Key was already used for a different request";
+  return refused("idempotency_mismatch", detail);
+}
+
+const hasKind = <Kind extends CommandResult["kind"]>(
+  kind: Kind,
+  result: CommandResult,
+): result is ResultOf<Kind> => result.kind === kind;
+
+/** `modRevision` is 0 for an absent key, and undefined if it is no longer known. */
+export function preconditionFailed(modRevision?: Revision): RequestError {
+  const state = modRevision === 0 ? "the key is absent" : `the key is at revision ${modRevision}`;
+  return modRevision === undefined
+    ? refused("precondition_failed", "the condition does not hold")
+    : refused("precondition_failed", `the condition does not hold: ${state}`, {
+        currentRevision: modRevision,
+      });
+}
+
+function errorForReason(reason: TxnRefusal): RequestError {
+  switch (reason) {
+    case "tooManyKeys":
+      return refused(
+        "too_large",
+        "the transaction's deletes or conditions cover too many keys; use longer prefixes",
+      );
+    case "compacted":
+      return compacted("the revision is compacted");
+    case "futureRevision":
+      return invalidRequest("there is no such revision yet");
+    case "leaseNotFound":
+      return refused("lease_not_found", "there is no such lease; it may have expired");
+    case "leaseExists":
+      return refused("precondition_failed", "a lease with this ID already exists");
+    case "leaseIsFull":
+      return refused("too_large", "the lease has the maximum number of keys");
+    case "tooManyLeases":
+      return overloaded("the cluster has the maximum number of leases");
+    case "forbidden":
+      return forbidden();
+    case "accessChanged":
+      return refused("access_conflict", "the accounts were changed concurrently; try again");
+    case "keyNotFound":
+      return refused("key_not_found", "an operation keeps the value or lease of an absent key");
+  }
+}

@@ -1,0 +1,184 @@
+/**
+ * A point-in-time view of the state, which stays readable while entries are applied. It pins a
+ * revision instead of copying keys, so creating it is cheap even for a large state.
+ */
+import { assert } from "../../base/assert";
+import type { ByteWriter } from "../../codec/byte-writer";
+import { type ClusterId, type KeyValue, type Revision, revision } from "../../model/types";
+import type { StateHead } from "../ports";
+import type { CachedResult } from "./cached-result";
+import { writeCachedResult } from "./idempotency";
+import type { ItemFields } from "./item-bytes";
+import { NO_SLOT, type Slot } from "./item-memory";
+import type { KeyId } from "./key-index";
+import type { KeyVersions, Pin } from "./key-versions";
+import type { KvState } from "./kv-state";
+import { type Lease, writeLease } from "./leases";
+import {
+  computeDigest,
+  HashSum,
+  hashAccess,
+  hashCachedResult,
+  hashItem,
+  hashLease,
+  type StateCounters,
+} from "./state-hash";
+
+/**
+ * Tag of a version whose event was compacted, but which a retained event replaced. An item follows.
+ */
+export const KEPT_VERSION = 0;
+/** Tag of an event that created a historical version. An item follows. */
+export const VERSION_EVENT = 1;
+/** Tag of the event that created a key's current version. Only the key follows. */
+export const KEY_EVENT = 2;
+
+export class StateView {
+  /** The state's metadata for the snapshot header. */
+  readonly head: StateHead;
+  /** See `KvState`. */
+  readonly clusterId: ClusterId | null;
+  readonly leases: readonly Lease[];
+  readonly #versions: KeyVersions;
+  readonly #pin: Pin;
+  readonly #events: Iterable<Slot>;
+  /** The revision of the oldest event. */
+  readonly #firstRevision: Revision;
+  /** The retained events of that revision. Its other events may already be freed. */
+  readonly #firstSlots = new Set<Slot>();
+  readonly #answers: Iterable<CachedResult>;
+  readonly #marks: StateCounters;
+  /** Hash of everything that was written so far. */
+  readonly #written = new HashSum();
+  #isReleased = false;
+
+  constructor(state: KvState) {
+    this.head = {
+      lastIndex: state.lastIndex,
+      lastTerm: state.lastTerm,
+      timeMs: state.lastTimeMs,
+      revision: state.currentRevision,
+      stateHash: state.digest,
+      keyCount: state.keyCount,
+      answerCount: state.answers.size,
+      level: state.level,
+      compactedRevision: state.compactedRevision,
+      eventsFrom: state.eventsFrom,
+      eventCount: state.events.length,
+      access: state.access,
+    };
+    if (state.access.index > 0) this.#written.add(hashAccess(state.access));
+    this.clusterId = state.clusterId;
+    this.leases = state.leases.all();
+    this.#marks = state.marks;
+    this.#versions = state.versions;
+    this.#events = state.events.range();
+    this.#answers = state.answers.cut();
+    // The oldest event needs the version that it replaced, too.
+    const { events, versions } = state;
+    const oldest =
+      events.length > 0 ? versions.revisionOf(events.at(events.first)) : this.head.revision;
+    this.#firstRevision = oldest;
+    for (let at = events.first; at < events.end; at++) {
+      const slot = events.at(at);
+      if (versions.revisionOf(slot) !== oldest) break;
+      this.#firstSlots.add(slot);
+    }
+    this.#pin = versions.pin(revision(Math.max(0, oldest - 1)), this.head.revision);
+  }
+
+  /** Yields all key IDs in key order. Some may belong to keys that do not exist in this view. */
+  *keys(): Generator<readonly KeyId[], void> {
+    for (const run of this.#versions.runs()) {
+      assert(!this.#isReleased, "a view is read before it is released");
+      yield run;
+    }
+  }
+
+  /** Writes the key's version in this view, or nothing if it has none. */
+  readonly writeItem = (writer: ByteWriter, id: KeyId): void => {
+    const slot = this.#versions.at(id, this.head.revision);
+    if (slot === NO_SLOT) return;
+    const item = this.#versions.open(slot);
+    if (!item.isTombstone) this.#copy(writer, item);
+  };
+
+  readonly writeCachedResult = (writer: ByteWriter, cached: CachedResult): void => {
+    writeCachedResult(writer, cached, this.head.level);
+    this.#written.add(hashCachedResult(cached));
+  };
+
+  readonly writeLease = (writer: ByteWriter, lease: Lease): void => {
+    writeLease(writer, lease, this.head.level);
+    this.#written.add(hashLease(lease));
+  };
+
+  /** All retained changes, oldest first. */
+  events(): Iterable<Slot> {
+    return this.#events;
+  }
+
+  /** Writes an event. If `writeItem` already writes its version, only the key is written. */
+  readonly writeEvent = (writer: ByteWriter, slot: Slot): void => {
+    const versions = this.#versions;
+    const replaced = versions.before(slot);
+    if (replaced !== NO_SLOT && !this.#hasEvent(replaced)) {
+      const item = versions.open(replaced);
+      if (!item.isTombstone) this.#copy(writer.u8(KEPT_VERSION), item);
+    }
+    const item = versions.open(slot);
+    const newer = versions.after(slot);
+    const isPresent = newer === NO_SLOT || versions.revisionOf(newer) > this.head.revision;
+    if (isPresent && !item.isTombstone) {
+      const { bytes, keyEnd: end, keyStart: start } = item;
+      writer
+        .u8(KEY_EVENT)
+        .varint(end - start)
+        .copy({ bytes, start, end });
+    } else {
+      this.#copy(writer.u8(VERSION_EVENT), item);
+    }
+  };
+
+  #copy(writer: ByteWriter, item: ItemFields): void {
+    writer.copy(item);
+    this.#written.add(hashItem(item));
+  }
+
+  /**
+   * Whether the written data matches the state hash. If not, memory is corrupt and the snapshot
+   * could not be loaded.
+   */
+  get matchesStateHash(): boolean {
+    return computeDigest(this.#written, this.#marks) === this.head.stateHash;
+  }
+
+  /** Whether the event that created a version is retained. */
+  #hasEvent(slot: Slot): boolean {
+    const createdAt = this.#versions.revisionOf(slot);
+    return createdAt > this.#firstRevision || this.#firstSlots.has(slot);
+  }
+
+  /** Yields the items in key order. Call it before `release`. */
+  *items(): Generator<KeyValue, void> {
+    for (const run of this.keys()) {
+      for (const id of run) {
+        const slot = this.#versions.at(id, this.head.revision);
+        if (slot === NO_SLOT) continue;
+        const item = this.#versions.open(slot);
+        if (!item.isTombstone) yield item.toKeyValue();
+      }
+    }
+  }
+
+  /** The cached results, oldest first. */
+  answers(): Iterable<CachedResult> {
+    return this.#answers;
+  }
+
+  /** Releases the pinned revision. */
+  release(): void {
+    this.#isReleased = true;
+    this.#pin.release();
+  }
+}

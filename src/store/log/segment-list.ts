@@ -1,0 +1,163 @@
+/**
+ * The consecutively numbered segments of the log, oldest first. The list grows at the end, loses
+ * its prefix after a snapshot, and is replaced entirely when a snapshot is installed.
+ *
+ * A segment is removed only once its successors are durable. A crash can therefore leave any subset
+ * of the obsolete segments behind, but never loses a needed one.
+ */
+import { assert } from "../../base/assert";
+import type { LogIndex } from "../../model/types";
+import { syncFailed, temporaryName, writeFailed, writeZeros } from "../directory/data-files";
+import { type FileSystem, NoSpaceError } from "../ports";
+import { Segment } from "./segment";
+import { FIRST_BATCH_OFFSET, type SegmentHead } from "./segment-format";
+
+/** Reserves the space for a segment header. It is renamed to become that segment. */
+const SPARE_FILE = temporaryName("spare.balsa");
+
+/** The segments of the log, and obsolete segments whose removal a crash undid. */
+interface FoundSegments {
+  readonly run: SegmentList;
+  readonly obsolete: readonly Segment[];
+}
+
+export class SegmentList {
+  /** Oldest first. */
+  readonly segments: Segment[];
+  /** True if the next batch starts a new segment. */
+  isRolling = false;
+
+  constructor(
+    private readonly fileSystem: FileSystem,
+    segments: readonly Segment[],
+  ) {
+    this.segments = [...segments];
+  }
+
+  /**
+   * Finds the consecutive segments that end with the newest one. They start at the earliest segment
+   * that connects to a snapshot at `snapshotIndex`. Segments before a gap are left over from an
+   * interrupted removal. Throws like `Segment.openAll`.
+   */
+  static open(fileSystem: FileSystem, snapshotIndex: number): FoundSegments {
+    const all = Segment.openAll(fileSystem);
+    const first = all.findLastIndex(
+      (segment, position) =>
+        segment.isReset || all[position - 1]?.sequence !== segment.sequence - 1,
+    );
+    const consecutive = all.slice(Math.max(0, first));
+    // A segment with a corrupt header might connect, so it is kept and the replay stops there.
+    const connected = consecutive.findIndex(
+      (segment) => !segment.hasHead || segment.head.previousIndex <= snapshotIndex,
+    );
+    const position = all.length - consecutive.length + Math.max(0, connected);
+    return {
+      run: new SegmentList(fileSystem, all.slice(position)),
+      obsolete: all.slice(0, position),
+    };
+  }
+
+  get first(): Segment | null {
+    return this.segments[0] ?? null;
+  }
+  get last(): Segment | null {
+    return this.segments.at(-1) ?? null;
+  }
+
+  get(sequence: number): Segment {
+    const segment = this.segments[sequence - (this.first?.sequence ?? 0)];
+    assert(segment?.sequence === sequence, "a segment of the run is open");
+    return segment;
+  }
+
+  /**
+   * Makes the next batch start a new segment, unless the current one has used less than half of its
+   * preallocated space. Rolling that one would waste the space, so it is removed later instead.
+   */
+  roll(preallocateBytes: number): void {
+    if (this.last && this.last.end * 2 >= preallocateBytes) this.isRolling = true;
+  }
+
+  /**
+   * Durably creates the next segment with `bytes` preallocated, reusing the file `spare` if given.
+   * Unless the log is being reset, the previous segment is synced first. Each segment thus proves
+   * that its predecessors are durable, and later syncs need to cover only one file. Throws like
+   * `Segment.create` and `Segment.sync`.
+   */
+  add(head: SegmentHead, bytes: number, spare: string | null = null): Segment {
+    if (!head.isReset) {
+      this.last?.erasePartialWrite();
+      this.last?.sync();
+    }
+    const sequence = (this.last?.sequence ?? 0) + 1;
+    const segment = Segment.create(this.fileSystem, { sequence, head, bytes, spare });
+    this.segments.push(segment);
+    this.isRolling = false;
+    return segment;
+  }
+
+  /**
+   * Durably removes the segments before the last one whose `previousIndex` is at most `baseIndex`.
+   * The remaining log then reaches back to `baseIndex`, whatever a crash loses of its tail. The
+   * newest segment is never removed. Throws `FatalError`.
+   */
+  cut(baseIndex: LogIndex): void {
+    const first = this.segments.findLastIndex(({ head }) => head.previousIndex <= baseIndex);
+    removeSegments(this.fileSystem, this.segments.splice(0, Math.max(0, first)));
+  }
+
+  /**
+   * Durably replaces all segments with a new one. Nothing is preallocated, because the disk may be
+   * nearly full. Throws `NoSpaceError` without changing anything, or `FatalError`.
+   */
+  reset(head: Omit<SegmentHead, "isReset">): void {
+    const segment = this.add({ ...head, isReset: true }, 0, SPARE_FILE);
+    removeSegments(this.fileSystem, this.segments.splice(0, this.segments.indexOf(segment)));
+  }
+
+  /** Reserves the disk space for `reset`. Throws `NoSpaceError`. */
+  prepareReset(): void {
+    const file = this.fileSystem.open(SPARE_FILE, { create: true });
+    try {
+      writeZeros(file, 0, FIRST_BATCH_OFFSET);
+      file.dataSync();
+    } catch (error) {
+      if (error instanceof NoSpaceError) this.fileSystem.remove(SPARE_FILE);
+      throw error;
+    } finally {
+      file.close();
+    }
+  }
+
+  /**
+   * Removes the newest segment, which is incomplete. The next directory sync makes this durable.
+   */
+  dropLast(): void {
+    const segment = this.segments.pop();
+    assert(segment !== undefined, "there is a segment to drop");
+    segment.close();
+    this.fileSystem.remove(segment.name);
+  }
+
+  close(): void {
+    for (const segment of this.segments) segment.close();
+  }
+}
+
+/** Durably removes segments, oldest first. Throws `FatalError` `write_failed` or `fsync_failed`. */
+export function removeSegments(fileSystem: FileSystem, segments: readonly Segment[]): void {
+  if (segments.length === 0) return;
+  for (const segment of segments) {
+    segment.close();
+    try {
+      fileSystem.remove(segment.name);
+    } catch (error) {
+      throw writeFailed(segment.path, error);
+    }
+  }
+  try {
+    fileSystem.syncDirectory();
+  } catch (error) {
+    throw syncFailed(fileSystem.describe(""), error);
+  }
+}

@@ -1,0 +1,33 @@
+/** Log messages while a disk fills up and is freed. */
+import { expect, test } from "bun:test";
+import { DiskMonitor, type DiskMonitorOptions } from "../../src/actors/health/disk-monitor";
+import { defaultLimits } from "../../src/actors/limits";
+import { StillClock } from "../still-clock";
+
+test("logs when the disk is full, when its reserve is exhausted, and when space is freed", () => {
+  const told: string[] = [];
+  const disk = { hasRoom: true, isFull: false };
+  const host = { context: { id: 1 }, step: () => {} };
+  const keeper = new DiskMonitor({
+    clock: new StillClock(),
+    limits: defaultLimits,
+    log: disk,
+    logger: (level, message) => told.push(`${level}: ${message}`),
+    host,
+  } as unknown as DiskMonitorOptions);
+  const after = (change: Partial<typeof disk>) => {
+    Object.assign(disk, change);
+    keeper.checkSpace();
+    keeper.checkSpace();
+    return told.splice(0);
+  };
+  const spent = "warn: the disk of this node is full: it uses its reserve";
+  const full =
+    "warn: the disk of this node is completely full: it stores nothing until there is space";
+  expect(after({})).toEqual([]);
+  expect(after({ hasRoom: false })).toEqual([spent]);
+  expect(after({ isFull: true })).toEqual([full]);
+  expect(after({ isFull: false })).toEqual([]);
+  expect(after({ hasRoom: true })).toEqual(["info: the disk of this node has free space again"]);
+  expect(after({ hasRoom: false, isFull: true })).toEqual([spent, full]);
+});

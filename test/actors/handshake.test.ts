@@ -1,0 +1,167 @@
+/** Handshake validation. */
+
+import { describe, expect, test } from "bun:test";
+import { Handshake, PROTOCOL_VERSION } from "../../src/actors/links/handshake";
+import { LEVEL_MAX } from "../../src/model/levels";
+import type { Hello } from "../../src/model/messages";
+import {
+  type Configuration,
+  clusterId,
+  diskId,
+  incarnation,
+  nodeId,
+  startId,
+} from "../../src/model/types";
+import { helloOf } from "../codec/greeting-fixture";
+import { MachineDriver } from "../machines/machine-driver";
+import {
+  appendEntries,
+  diskOf,
+  entryAt,
+  hardState,
+  logOf,
+  votersUpTo,
+} from "../machines/raft-fixtures";
+
+const unbound = votersUpTo(3, () => false);
+const replaced = diskId("replaced");
+
+const here = {
+  startId: startId(17),
+  apiAddress: "127.0.0.1:8081",
+  peerAddress: "127.0.0.1:9081",
+};
+
+/** Node 1's handshake validator and Raft machine. */
+function gateWith(voters: Configuration, level = 0) {
+  const node = new MachineDriver({ voters, hardState: hardState(3), log: logOf(1, 3) });
+  const identity = {
+    nodeId: nodeId(1),
+    clusterId: clusterId("c0ffee"),
+    diskId: diskOf(1),
+    incarnation: incarnation(7),
+    founders: voters,
+    restoredFrom: null,
+    listen: null,
+    configured: null,
+  };
+  const gate = new Handshake(identity, here, {
+    context: () => node.context,
+    level: () => level,
+    clusterId: () => identity.clusterId,
+  });
+  return { gate, node };
+}
+
+/** Node 2's hello, from its bound disk. */
+const greeting = (differences: Partial<Hello> = {}) =>
+  helloOf(2, { diskId: diskOf(2), ...differences });
+
+test("a hello carries the node's identity and current log position", () => {
+  const { gate, node } = gateWith(votersUpTo(3));
+  const configuredAddress = "node-1:9080";
+  const own = {
+    diskId: diskOf(1),
+    incarnation: incarnation(7),
+    configuredAddress,
+    ...here,
+    levelMax: LEVEL_MAX,
+  };
+  const hello = helloOf(1, own);
+  const last = { protocolVersion: PROTOCOL_VERSION, lastLogIndex: 2, lastLogTerm: 3 };
+  expect<object>(gate.hello()).toEqual({ ...hello, ...last });
+  node.receive(2, appendEntries({ term: 4, prev: [2, 3], entries: [entryAt([3, 4])] }));
+  expect<object>(gate.hello()).toMatchObject({ lastLogIndex: 3, lastLogTerm: 4 });
+});
+
+describe("hello validation", () => {
+  const { gate } = gateWith(votersUpTo(3));
+  const judged = (differences: Partial<Hello>) => gate.validateHello(greeting(differences));
+
+  test("accepts a member on its bound disk", () => expect(judged({})).toBeNull());
+
+  test("checks the protocol version first", () => {
+    expect(judged({ protocolVersion: 2, clusterId: clusterId("other") })).toEqual({
+      code: "protocol_version",
+      detail: "node 2 uses protocol 2, node 1 uses 1",
+    });
+  });
+
+  test("refuses another cluster and this node's own id", () => {
+    expect(judged({ clusterId: clusterId("other") })).toEqual({
+      code: "foreign_cluster",
+      detail:
+        "node 2 belongs to cluster other, node 1 to c0ffee: they were not founded with the same " +
+        "--cluster, --cluster-token and backup",
+    });
+    expect(judged({ nodeId: nodeId(1) })).toEqual({
+      code: "impostor",
+      detail: "two nodes run with the id 1",
+    });
+    expect(gate.validateHello(gate.hello())).toEqual({
+      code: "impostor",
+      detail: "this address of another node leads back to node 1",
+    });
+  });
+
+  test("accepts an unknown node, which may have joined recently", () => {
+    expect(gateWith(votersUpTo(3)).gate.validateHello(helloOf(4))).toBeNull();
+  });
+
+  test("refuses a removed node once its removal is committed", () => {
+    const removed = [{ id: nodeId(4), diskId: diskOf(4) }];
+    const { gate } = gateWith({ ...votersUpTo(3), removed });
+    expect(gate.validateHello(helloOf(4))).toEqual({
+      code: "removed",
+      detail: "node 4 was removed from this cluster; an id is never used again",
+    });
+  });
+
+  test("reports the removal to an outdated version before any other refusal", () => {
+    const { gate } = gateWith({ ...votersUpTo(3), removed: [{ id: nodeId(4), diskId: null }] }, 1);
+    expect(gate.validateHello(helloOf(4, { levelMax: 0 }))?.code).toBe("removed");
+    expect(gate.validateHello(greeting({ levelMax: 0 }))).toEqual({
+      code: "protocol_version",
+      detail: "node 2 is too old for this cluster, which uses level 1 of commands",
+    });
+  });
+
+  test("refuses a member on a different disk", () => {
+    expect(judged({ diskId: replaced })).toEqual({
+      code: "wiped",
+      detail:
+        "node 2 has another disk than the one that the cluster knows: " +
+        "its votes and acknowledgements are lost",
+    });
+  });
+});
+
+describe("disk validation", () => {
+  test("accepts any disk for an unbound member", () => {
+    const { gate } = gateWith(unbound);
+    // Incarnations are counted per disk, so a new disk starts again at a low number.
+    expect(gate.validateHello(greeting({ incarnation: incarnation(7) }))).toBeNull();
+    const anew = greeting({ diskId: replaced, incarnation: incarnation(1) });
+    expect(gate.validateHello(anew)).toBeNull();
+    expect(gate.validateHello(greeting({ incarnation: incarnation(6) }))).toBeNull();
+  });
+
+  test("refuses another disk only after the binding is committed", () => {
+    const { gate, node } = gateWith(unbound);
+    const entries = [entryAt([3, 4], votersUpTo(3))];
+    node.receive(2, appendEntries({ term: 4, prev: [2, 3], entries }));
+    const stranger = greeting({ diskId: replaced });
+    expect(gate.validateDisk(stranger)).toBeNull();
+    expect(gate.validateHello(stranger)).toBeNull();
+    node.receive(2, appendEntries({ term: 4, prev: [3, 4], commit: 3 }));
+    expect(gate.validateDisk(stranger)?.code).toBe("wiped");
+    expect(gate.validateHello(stranger)?.code).toBe("wiped");
+    expect(gate.validateDisk(greeting())).toBeNull();
+  });
+});
+
+test("a node that cannot apply the commands of this cluster is refused", () => {
+  const { gate } = gateWith(votersUpTo(3), 1);
+  expect(gate.validateHello(greeting({ levelMax: 0 }))).toMatchObject({ code: "protocol_version" });
+  expect(gate.validateHello(greeting({ levelMax: 1 }))).toBeNull();
+});

@@ -1,0 +1,147 @@
+/** Sends requests to nodes, checks their deadlines and counts their outcomes. */
+
+import type { Command } from "../../src/model/command";
+import { RequestError } from "../../src/model/errors";
+import type { LeaseId, LogIndex } from "../../src/model/types";
+import type { Watch, WatchRequest, WatchSink } from "../../src/model/watch";
+import type { SimulatedCluster } from "../../src/simulation/cluster";
+import type { SimulatedNode } from "../../src/simulation/node";
+import { trusted } from "../../src/simulation/pending-request";
+import type { WriteCall } from "../../src/simulation/write-call";
+import type { KvProjection } from "../../src/store/kv/kv-projection";
+import { ANSWERED, demandAnswer } from "./answered-in-time";
+import { wishOf } from "./log-order";
+import type { LogicalWrite } from "./logical-write";
+import type { Run } from "./run";
+import type { WrongCopies } from "./wrong-copies";
+
+/** What a node has applied, at some moment. */
+export interface Copy {
+  readonly projection: KvProjection;
+  readonly appliedIndex: LogIndex;
+}
+
+/** A pending request. */
+interface Question {
+  readonly node: SimulatedNode;
+  /** null for a read. */
+  readonly wish: LogicalWrite | null;
+}
+
+interface Asking<Answer> extends Question {
+  readonly timeoutMs: number;
+  readonly settle: (end: Answer | "refused" | "lost") => void;
+  readonly question: Parameters<typeof SimulatedNode.prototype.ask<Answer>>[1];
+}
+
+export class RequestTracker {
+  /** Number of reads and writes by outcome: "ok", "unknown" or the error code. */
+  readonly ends = new Map<string, number>();
+  readonly #cluster: SimulatedCluster;
+  readonly #wrongCopies: WrongCopies;
+  readonly #open = new Set<Question>();
+
+  constructor({ cluster, wrongCopies }: Pick<Run, "cluster" | "wrongCopies">) {
+    this.#cluster = cluster;
+    this.#wrongCopies = wrongCopies;
+  }
+
+  /** Checks that a node that stops gracefully has completed all its requests. */
+  demandAllTold(node: SimulatedNode): void {
+    if (node.life.isOver) return;
+    // Requests that the node has not read yet are exempt.
+    const asked = [...this.#open].filter((open) => open.node === node).length;
+    const left = asked - node.unheardCallers;
+    if (left > 0) this.#cluster.violate(ANSWERED, `node ${node.id} stops, ${left} wait`);
+  }
+
+  /**
+   * Whether a write that was appended and sent only once is still pending. A deposed leader must
+   * immediately report its outcome as unknown.
+   */
+  awaits(node: SimulatedNode, command: Command | WriteCall): boolean {
+    const wanted = wishOf(command);
+    // The leader proposes compactions too, so their origin is unknown.
+    if (wanted === null) return false;
+    return [...this.#open].some(
+      ({ node: asked, wish }) =>
+        asked === node && wish?.attempts === 1 && wishOf(wish.command) === wanted,
+    );
+  }
+
+  /** Waits until a linearizable read is safe, then calls `onReadable` in the same event. */
+  whenReadable(node: SimulatedNode, timeoutMs: number, onReadable: (copy: Copy) => void): void {
+    this.ask<RequestError | Copy>({
+      node,
+      wish: null,
+      timeoutMs,
+      settle: (end) => {
+        if (typeof end === "string") this.count(end);
+        else if (end instanceof RequestError) this.count(end.code);
+        else {
+          this.count("ok");
+          if (!this.#wrongCopies.has(node)) onReadable(end);
+        }
+      },
+      question: (actor, answer) =>
+        actor.handle.execute({ kind: "catchUp" }, trusted(timeoutMs), (error) => {
+          const { projection } = node.running ?? {};
+          if (error !== null) answer(error);
+          else if (projection) answer({ projection, appliedIndex: projection.appliedIndex });
+        }),
+    });
+  }
+
+  /** Starts a watch that sends its events to `sink`. */
+  watch(
+    node: SimulatedNode,
+    request: WatchRequest,
+    { sink, timeoutMs }: { readonly sink: WatchSink; readonly timeoutMs: number },
+    settle: (end: Watch | RequestError | "refused" | "lost") => void,
+  ): void {
+    this.ask<Watch | RequestError>({
+      node,
+      wish: null,
+      timeoutMs,
+      settle,
+      question: (actor, answer) => actor.handle.watch(request, timeoutMs, sink, answer),
+    });
+  }
+
+  /** Renews a lease. */
+  renew(
+    node: SimulatedNode,
+    lease: LeaseId,
+    timeoutMs: number,
+    settle: (end: readonly number[] | RequestError | "refused" | "lost") => void,
+  ): void {
+    this.ask<readonly number[] | RequestError>({
+      node,
+      wish: null,
+      timeoutMs,
+      settle,
+      question: (actor, answer) => actor.parts.renewals.renew([lease], { timeoutMs }, answer),
+    });
+  }
+
+  /** Sends a request and checks that it completes by its deadline. */
+  protected ask<Answer>({ node, wish, timeoutMs, settle, question }: Asking<Answer>): void {
+    const asking = { node, wish };
+    this.#open.add(asking);
+    const isAnswered = () => !this.#open.has(asking);
+    node.ask<Answer>(
+      (end) => {
+        this.#open.delete(asking);
+        settle(end);
+      },
+      (actor, answer) => {
+        demandAnswer(this.#cluster, { node, timeoutMs, isAnswered });
+        question(actor, answer);
+      },
+    );
+  }
+
+  count(end: string): void {
+    this.ends.set(end, (this.ends.get(end) ?? 0) + 1);
+  }
+}
