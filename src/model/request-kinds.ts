@@ -44,7 +44,7 @@ export interface RequestRules<Kind extends ServiceKind> {
 
 /**
  * Further rules for a request that becomes an entry of the log. Its right is checked again when the
- * entry is applied, by `isAllowed` in `store/kv/access-fold.ts`.
+ * entry is applied, by `isAllowed` in `store/kv/command-authorization.ts`.
  */
 export interface CommandRules<Op extends Command["op"]> {
   /** Whether the node may resend it without knowing if the previous leader applied it. */

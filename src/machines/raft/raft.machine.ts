@@ -8,7 +8,7 @@ import { raftSetup } from "./setup";
 
 /**
  * Marks a transition that runs for every batch. In the given state, the host calls its rule without
- * XState (`steps.ts`). The transition must have one action and no guard, and must keep the state.
+ * XState (`fast-path.ts`). The transition must have one action and no guard, and keep the state.
  */
 const fastIn = (state: "follower.leased" | "leader.serving") => ({ meta: { fastIn: state } });
 

@@ -57,7 +57,7 @@ export interface StoreOptions extends ClaimedIdentity {
   readonly peerPort?: PeerAddresses;
   /** A backup to restore on the first start. */
   readonly restoreFrom?: SnapshotSource | null;
-  /** Keeps a state that was marked as corrupt, for disaster recovery; see `distrust.ts`. */
+  /** Keeps a state marked as corrupt, for disaster recovery; see `corruption-marker.ts`. */
   readonly keepsDistrusted?: boolean;
   /** Creates an empty store, at startup and for each received snapshot. */
   readonly makeProjection?: () => KvProjection;
