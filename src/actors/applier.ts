@@ -144,28 +144,28 @@ export const OUTCOMES_KEPT = 2 ** 16;
 /** Records the outcomes of the entries that this node has applied since it started. */
 export class EntryOutcomes {
   /** Outcomes other than `effective`, which is the default. */
-  readonly #exceptions = new Map<LogIndex, EntryOutcome>();
+  readonly #noEffectOutcomes = new Map<LogIndex, EntryOutcome>();
   /** Outcomes before this index are unknown. */
   #firstIndex = logIndex(1);
 
   /** Discards all outcomes after loading a snapshot that ends at `index`. */
   resetAfter(index: LogIndex): void {
-    this.#exceptions.clear();
+    this.#noEffectOutcomes.clear();
     this.#firstIndex = indexPlus(index, 1);
   }
 
   note(index: LogIndex, result: CommandResult): void {
     const outcome = outcomeAt(index, result);
-    if (outcome !== "effective") this.#exceptions.set(index, outcome);
-    if (this.#exceptions.size <= OUTCOMES_KEPT) return;
-    const [oldest = index] = this.#exceptions.keys();
-    this.#exceptions.delete(oldest);
+    if (outcome !== "effective") this.#noEffectOutcomes.set(index, outcome);
+    if (this.#noEffectOutcomes.size <= OUTCOMES_KEPT) return;
+    const [oldest = index] = this.#noEffectOutcomes.keys();
+    this.#noEffectOutcomes.delete(oldest);
     this.#firstIndex = indexPlus(oldest, 1);
   }
 
   /** Returns an applied entry's outcome, or null if it predates the start or was evicted. */
   at(index: LogIndex): EntryOutcome | null {
-    return index < this.#firstIndex ? null : (this.#exceptions.get(index) ?? "effective");
+    return index < this.#firstIndex ? null : (this.#noEffectOutcomes.get(index) ?? "effective");
   }
 }
 

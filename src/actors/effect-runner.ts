@@ -28,7 +28,10 @@ import type { RoundClock } from "./requests/round-clock";
 import type { SnapshotInstaller } from "./snapshots/snapshot-installer";
 
 export const defaultOutboxLimits = {
-  /** Messages that wait for the hard state to be durable. Beyond this, the oldest are dropped. */
+  /**
+   * Maximum number of messages held until the hard state is durable. Beyond this, the oldest are
+   * dropped.
+   */
   heldMessagesMax: 1024,
 };
 export type OutboxLimits = Readonly<typeof defaultOutboxLimits>;
@@ -180,8 +183,9 @@ export class EffectRunner {
 }
 
 /**
- * If the disk hangs, the oldest messages beyond a limit are dropped. This is safe because Raft
- * retransmits lost messages, and a later vote supersedes an earlier one.
+ * Holds outgoing messages until the hard state is durable. If the disk hangs, the oldest messages
+ * beyond a limit are dropped. This is safe because Raft retransmits lost messages, and a later vote
+ * supersedes an earlier one.
  */
 export class Outbox {
   readonly #transport: Pick<Transport, "send">;

@@ -11,8 +11,8 @@ export const defaultCompactorLimits = {
   /** How often the leader checks the size and age of the history. */
   historyCheckMs: 1000,
   /** The check interval while compacted history still has to be freed. */
-  collectMs: 50,
-  /** Changes that one automatic compaction deletes at most. */
+  historyFreeIntervalMs: 50,
+  /** Maximum number of changes deleted per automatic compaction. */
   eventsCompactedMax: 50_000,
 };
 export type CompactorLimits = Readonly<typeof defaultCompactorLimits>;
@@ -39,24 +39,25 @@ export interface HistoryCompactorOptions {
 }
 
 /** How often the current revision is recorded with its time. */
-const MARK_MS = 60_000;
+const SAMPLE_INTERVAL_MS = 60_000;
 /** A compaction for size keeps this share of `historyBytes`. */
-const KEPT_PART = 0.9;
+const RETAINED_FRACTION = 0.9;
 const COMMAND_TIMEOUT_MS = 5000;
 
 export class HistoryCompactor implements Module {
   readonly #options: HistoryCompactorOptions;
   readonly #interval: Interval;
-  /** The revision at earlier times, oldest first. Followers record it too, since they may lead. */
-  #marks: { readonly revision: Revision; readonly atMs: number }[] = [];
+  /** Timestamped revisions, oldest first. Followers record them in case they become leader. */
+  #revisionSamples: { readonly revision: Revision; readonly atMs: number }[] = [];
   #isProposing = false;
 
   constructor(options: HistoryCompactorOptions) {
     this.#options = options;
     const { clock, limits, projection } = options;
-    const delayMs = () => (projection.isCollecting ? limits.collectMs : limits.historyCheckMs);
+    const delayMs = () =>
+      projection.hasHistoryToFree ? limits.historyFreeIntervalMs : limits.historyCheckMs;
     this.#interval = every(clock, delayMs, () => {
-      this.#mark();
+      this.#sampleRevision();
       this.#compact();
     });
   }
@@ -75,7 +76,7 @@ export class HistoryCompactor implements Module {
     if (projection.level < HISTORY_LEVEL || projection.isRestoring) return;
     const revision = this.#revisionToKeep();
     // Repeating the command frees what is already compacted, even if nothing else is written.
-    if (revision <= projection.compactedRevision && !projection.isCollecting) return;
+    if (revision <= projection.compactedRevision && !projection.hasHistoryToFree) return;
     this.#isProposing = true;
     const command = { op: "compact", idempotencyKey: null, revision } as const;
     proposals.proposeAsLeader(command, COMMAND_TIMEOUT_MS, () => {
@@ -88,21 +89,25 @@ export class HistoryCompactor implements Module {
     const { clock, history, limits, projection } = this.#options;
     let oldest = projection.compactedRevision;
     if (projection.historyBytes > history.historyBytes) {
-      const excess = projection.historyBytes - history.historyBytes * KEPT_PART;
+      const excess = projection.historyBytes - history.historyBytes * RETAINED_FRACTION;
       oldest = projection.revisionThatFrees(excess, limits.eventsCompactedMax);
     }
     if (history.historyAgeMs === 0) return oldest;
     const atMs = clock.nowMs() - history.historyAgeMs;
-    const old = this.#marks.findLast((mark) => mark.atMs <= atMs);
+    const old = this.#revisionSamples.findLast((sample) => sample.atMs <= atMs);
     return old !== undefined && old.revision > oldest ? old.revision : oldest;
   }
 
-  #mark(): void {
+  #sampleRevision(): void {
     const { clock, history, projection } = this.#options;
     const atMs = clock.nowMs();
-    const last = this.#marks.at(-1);
-    if (last !== undefined && atMs < last.atMs + MARK_MS) return;
-    const isRecent = (mark: { atMs: number }) => mark.atMs > atMs - history.historyAgeMs - MARK_MS;
-    this.#marks = [...this.#marks.filter(isRecent), { revision: projection.revision, atMs }];
+    const last = this.#revisionSamples.at(-1);
+    if (last !== undefined && atMs < last.atMs + SAMPLE_INTERVAL_MS) return;
+    const isRecent = (sample: { atMs: number }) =>
+      sample.atMs > atMs - history.historyAgeMs - SAMPLE_INTERVAL_MS;
+    this.#revisionSamples = [
+      ...this.#revisionSamples.filter(isRecent),
+      { revision: projection.revision, atMs },
+    ];
   }
 }

@@ -63,7 +63,7 @@ export class LevelWaiters implements Module {
   }
 
   /** The peer may be too old for the level. */
-  onPeerMet(): void {
+  onPeerHello(): void {
     this.#checkAll();
   }
 

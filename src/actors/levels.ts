@@ -72,7 +72,7 @@ export class Levels implements Module {
     if (projection.isRestoring) clock.defer(() => this.#prepareIfLeader());
   }
 
-  onPeerMet({ levelMax, nodeId }: Pick<Hello, "levelMax" | "nodeId">): void {
+  onPeerHello({ levelMax, nodeId }: Pick<Hello, "levelMax" | "nodeId">): void {
     this.#levels.set(nodeId, levelMax);
   }
 

@@ -14,7 +14,7 @@ export interface Module {
   /** This node's role, its term, the leader or the target of a leadership transfer has changed. */
   onRoleChanged?(status: RoleStatus): void;
   /** A peer has completed the handshake. */
-  onPeerMet?(hello: Hello): void;
+  onPeerHello?(hello: Hello): void;
   onPeerLost?(peer: NodeId): void;
 }
 

@@ -14,7 +14,7 @@ import type { RaftHost, RoleStatus } from "./raft-host";
 import { bytesAfterSnapshot, raftInput } from "./raft-input";
 import { collectDiagnostics, type Diagnostics } from "./status/diagnostics";
 import { describeNoLeader } from "./status/no-leader";
-import { leaderSentence, noLeaderSentence, transferSentence } from "./status/phrases";
+import { leaderMessage, noLeaderMessage, transferMessage } from "./status/phrases";
 
 export class NodeActor {
   readonly #options: NodeSettings;
@@ -90,7 +90,7 @@ export class NodeActor {
 
   /** Called by the log store when a sync starts. Returns a function to call when it completes. */
   onLogSyncing(): () => void {
-    return this.parts.diskKeeper.syncs.began();
+    return this.parts.diskKeeper.syncs.startSample();
   }
 
   /** Called by the log store when the disk is full and it starts to use the reserve. */
@@ -143,18 +143,18 @@ export class NodeActor {
   #describeRole({ leaderId, state, term, transferTo }: RoleStatus, before: RoleStatus): string {
     const id = this.#options.identity.nodeId;
     if (state === "leader") {
-      return transferTo === null ? leaderSentence(id, id, term) : transferSentence(transferTo);
+      return transferTo === null ? leaderMessage(id, id, term) : transferMessage(transferTo);
     }
-    if (state !== "follower") return noLeaderSentence(describeNoLeader(this.raft, this.parts.view));
+    if (state !== "follower") return noLeaderMessage(describeNoLeader(this.raft, this.parts.view));
     const current =
-      leaderId === null ? "this node waits for a leader" : leaderSentence(leaderId, id, term);
+      leaderId === null ? "this node waits for a leader" : leaderMessage(leaderId, id, term);
     return before.state === "leader" ? `this node is no longer the leader; ${current}` : current;
   }
 
   #onPeerConnected(hello: Hello): void {
     const { diskId, incarnation, lastLogIndex, lastLogTerm, nodeId: peer, peerAddress } = hello;
     const { host, modules } = this.parts;
-    for (const module of modules) module.onPeerMet?.(hello);
+    for (const module of modules) module.onPeerHello?.(hello);
     if (!this.#connectedPeers.has(peer)) this.#options.logger("info", `node ${peer} is reachable`);
     this.#connectedPeers.add(peer);
     this.#failIfDuplicate();

@@ -210,7 +210,7 @@ export class RaftHost {
 
   #readRoleStatus(): RoleStatus {
     const { value, context } = this.#state;
-    const state = typeof value === "string" ? value : stateOf(value);
+    const state = typeof value === "string" ? value : toRoleState(value);
     const { currentTerm: term, leaderId, leadership } = context;
     return { state, term, leaderId, transferTo: leadership?.transferTo ?? null };
   }
@@ -232,7 +232,7 @@ export class RaftHost {
   }
 }
 
-function stateOf(value: object): RoleStatus["state"] {
+function toRoleState(value: object): RoleStatus["state"] {
   return "leader" in value ? "leader" : "follower";
 }
 

@@ -130,7 +130,7 @@ function operationFields(operation: Operation): Field {
     case "put": {
       const { key, lease, value, wantsPrevious } = operation;
       const kind = value === null ? null : VALUE_KINDS.indexOf(value.kind);
-      return [PUT, bytesOfKey(key), kind, payloadOf(value), lease, wantsPrevious];
+      return [PUT, bytesOfKey(key), kind, toPayload(value), lease, wantsPrevious];
     }
     case "delete":
       return [DELETE, bytesOfKey(operation.key), endField(operation.end), operation.wantsPrevious];
@@ -141,7 +141,7 @@ function operationFields(operation: Operation): Field {
 
 const endField = (end: Key | null): Uint8Array | null => (end === null ? null : bytesOfKey(end));
 
-function payloadOf(value: Value | null): string | Uint8Array | null {
+function toPayload(value: Value | null): string | Uint8Array | null {
   if (value === null) return null;
   if (value.kind === "text") return value.text;
   return value.kind === "json" ? value.json : value.bytes;

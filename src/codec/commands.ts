@@ -142,13 +142,13 @@ export function decodeCommand(bytes: Uint8Array, start = 0): Command {
   }
   if (stored.op !== "set" && stored.op !== "delete") return stored;
   const { condition, idempotencyKey, key } = stored;
-  const when = preconditionOf(condition);
+  const when = toPrecondition(condition);
   const txn =
     stored.op === "set" ? setTxn(key, copyValue(stored.value), when) : deleteTxn(key, when);
   return { op: "txn", idempotencyKey, ...txn };
 }
 
-function preconditionOf(condition: BaseCondition): Precondition {
+function toPrecondition(condition: BaseCondition): Precondition {
   if (condition === null) return ALWAYS;
   return condition === "absent" ? IF_ABSENT : ifRevision(condition);
 }

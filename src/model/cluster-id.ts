@@ -7,17 +7,17 @@ import { type ClusterId, clusterId } from "./types";
 
 const PROVISIONAL_PREFIX = "0".repeat(16);
 
-const suffixOf = (id: ClusterId): string => id.slice(PROVISIONAL_PREFIX.length);
+const getSuffix = (id: ClusterId): string => id.slice(PROVISIONAL_PREFIX.length);
 
 export const isProvisional = (id: ClusterId): boolean => id.startsWith(PROVISIONAL_PREFIX);
 
 export const provisionalId = (id: ClusterId): ClusterId =>
-  clusterId(PROVISIONAL_PREFIX + suffixOf(id));
+  clusterId(PROVISIONAL_PREFIX + getSuffix(id));
 
 /** `randomHex` has at least 16 digits and does not start with a zero. */
 export const finalId = (provisional: ClusterId, randomHex: string): ClusterId =>
-  clusterId(randomHex.slice(0, PROVISIONAL_PREFIX.length) + suffixOf(provisional));
+  clusterId(randomHex.slice(0, PROVISIONAL_PREFIX.length) + getSuffix(provisional));
 
 /** A provisional id matches every id that can be made from it. Two final ids must be equal. */
 export const isSameCluster = (a: ClusterId, b: ClusterId): boolean =>
-  isProvisional(a) || isProvisional(b) ? suffixOf(a) === suffixOf(b) : a === b;
+  isProvisional(a) || isProvisional(b) ? getSuffix(a) === getSuffix(b) : a === b;

@@ -1,6 +1,6 @@
 /**
- * Every request that a node executes, and the response to each. `request-kinds.ts` has the rules
- * for each kind: its right, level, audit line, retries and behavior on a full disk.
+ * Every request that a node executes, and the response to each. `request-kinds.ts` defines each
+ * kind's required permission, cluster level, audit record, retries and behavior on a full disk.
  */
 import type { ReadAccess } from "./account";
 import type { ClusterStatus, Members, MembershipResult } from "./cluster-status";
@@ -39,7 +39,7 @@ export interface RequestContext {
 }
 
 /** Called exactly once, possibly before `execute` returns. */
-export type Done<Response> = (end: Response | RequestError) => void;
+export type Done<Response> = (result: Response | RequestError) => void;
 
 /** A `stale` read is served at once from this node's own copy. */
 export type Consistency = "linearizable" | "stale";
@@ -53,7 +53,7 @@ export interface ReadContext {
   readonly release?: (() => void) | undefined;
 }
 
-/** Every write of keys. A transaction that only reads is served without a log entry. */
+/** All key writes use this request. A read-only transaction is served without a log entry. */
 export interface TxnRequest {
   readonly kind: "txn";
   readonly command: TxnCommand;
@@ -64,7 +64,7 @@ export interface TxnRequest {
 }
 export type TxnResponse = (TxnResult | Rejection) & Pick<ReadContext, "release">;
 
-/** Every read of keys: one key, a page of a prefix, or a range. */
+/** All key reads use this request: one key, a page of a prefix, or a range. */
 export interface RangeRequest extends RangeQuery {
   readonly kind: "range";
   readonly consistency: Consistency;
@@ -97,7 +97,7 @@ export const NO_EFFECT_REASONS = [
   "repeated",
   /** An earlier entry has the same idempotency key and another request. */
   "idempotency_mismatch",
-  /** A transaction that only read, or of which a part was refused. */
+  /** The transaction changed nothing. */
   "no_change",
   "refused",
 ] as const;
@@ -131,8 +131,8 @@ export type CommandRequest =
   | { readonly kind: "grant"; readonly command: GrantCommand }
   | { readonly kind: "revoke"; readonly command: RevokeCommand }
   /**
-   * Renewals share an entry, unless one `isUrgent`. The log checks no rights for them, except that
-   * it refuses those of `ANONYMOUS` while authentication is on: the response is then empty.
+   * Renewals are batched unless `isUrgent` is set. They are not authorized when applied, but
+   * anonymous renewals get an empty response if authentication is on.
    */
   | { readonly kind: "renew"; readonly command: RenewCommand; readonly isUrgent: boolean }
   | { readonly kind: "access"; readonly command: AccessCommand };
@@ -153,7 +153,7 @@ export type NodeRequest =
   | { readonly kind: "accounts" }
   /** Completes once this node has applied everything that was acknowledged before the request. */
   | { readonly kind: "catchUp" }
-  /** These two complete within one second, whichever nodes are down. */
+  /** `clusterStatus` and `members` return within 1 s, even if nodes are down. */
   | { readonly kind: "clusterStatus" }
   | { readonly kind: "members" }
   /** Completes when the leader has committed the change. The leader checks the account's rights. */

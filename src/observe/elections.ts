@@ -1,6 +1,6 @@
 /** Records the most recent election and its cause, as observed by this node. */
 import type { Clock } from "../actors/clock";
-import { leaderSentence } from "../actors/status/phrases";
+import { leaderMessage } from "../actors/status/phrases";
 import type { RaftContext } from "../machines/raft/types";
 import type { NodeId, Term } from "../model/types";
 import type { Transition } from "./transitions";
@@ -51,7 +51,7 @@ export class Elections {
     const leads =
       leaderId === id
         ? `this node ${transition?.reason ?? `leads in term ${currentTerm}`}`
-        : leaderSentence(leaderId, id, currentTerm);
+        : leaderMessage(leaderId, id, currentTerm);
     this.last = {
       term: currentTerm,
       leaderId,

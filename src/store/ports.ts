@@ -205,7 +205,7 @@ export interface LogStore {
    * can detect a truncated log. Also retries syncs that failed on a full disk. The host calls it
    * about once a second.
    */
-  repeatMark(): void;
+  rewriteDurableMark(): void;
   /** Waits for pending writes, then closes the files and releases the lock. */
   close(done: () => void): void;
 }

@@ -94,7 +94,7 @@ describe("the cluster view", () => {
 
   test("uses the API address from a peer's latest handshake", () => {
     const { view } = viewing();
-    view.onPeerMet(helloOf(2, { apiAddress: "two:8080" }));
+    view.onPeerHello(helloOf(2, { apiAddress: "two:8080" }));
     expect([view.apiAddressOf(TWO), view.isHealthy(TWO)]).toEqual(["two:8080", true]);
   });
 });

@@ -62,7 +62,7 @@ test("an operator-supplied address is kept if the member was reached there", () 
 
 test("an advertised address overrides an operator-supplied one", () => {
   const { dialled, membership } = toldOfMoves();
-  membership.onPeerMet(helloOf(2, { peerAddress: "newer:2" }));
+  membership.onPeerHello(helloOf(2, { peerAddress: "newer:2" }));
   expect(dialled()).toEqual(["newer:2", "new:3"]);
   membership.onRoleChanged({ leaderId: nodeId(2) });
   expect(dialled()).toEqual(["newer:2", "node-3:9080"]);

@@ -67,14 +67,14 @@ describe("the command level is raised", () => {
   test("once every member is connected and supports it", () => {
     const { proposals, levels } = leading();
     expect(levels.heldBackBy()).toEqual([2, 3]);
-    levels.onPeerMet({ nodeId: 2, levelMax: LEVEL_MAX });
-    levels.onPeerMet({ nodeId: 3, levelMax: 0 });
+    levels.onPeerHello({ nodeId: 2, levelMax: LEVEL_MAX });
+    levels.onPeerHello({ nodeId: 3, levelMax: 0 });
     expect(levels.heldBackBy()).toEqual([3]);
-    levels.onPeerMet({ nodeId: 3, levelMax: LEVEL_MAX });
+    levels.onPeerHello({ nodeId: 3, levelMax: LEVEL_MAX });
     levels.onPeerLost(2);
     expect(levels.heldBackBy()).toEqual([2]);
     expect(proposals()).toEqual([]);
-    levels.onPeerMet({ nodeId: 2, levelMax: LEVEL_MAX });
+    levels.onPeerHello({ nodeId: 2, levelMax: LEVEL_MAX });
     expect(proposals()).toEqual([raised]);
     // The leader waits for the result.
     expect(proposals()).toEqual([raised]);
@@ -82,10 +82,10 @@ describe("the command level is raised", () => {
 
   test("in a new cluster despite absent members, unless a connected one is outdated", () => {
     const { log, proposals, levels } = leading({ isNew: true });
-    levels.onPeerMet({ nodeId: 2, levelMax: 0 });
+    levels.onPeerHello({ nodeId: 2, levelMax: 0 });
     expect(levels.heldBackBy()).toEqual([2]);
     expect(proposals()).toEqual([]);
-    levels.onPeerMet({ nodeId: 2, levelMax: LEVEL_MAX });
+    levels.onPeerHello({ nodeId: 2, levelMax: LEVEL_MAX });
     expect(levels.heldBackBy()).toEqual([]);
     // A cached result also counts as data.
     log.delete("absent", { idempotencyKey: "once" });
@@ -94,7 +94,7 @@ describe("the command level is raised", () => {
 
   test("permanently, even if members disconnect later", () => {
     const { decide, proposals, levels } = leading();
-    for (const peer of [2, 3]) levels.onPeerMet({ nodeId: peer, levelMax: LEVEL_MAX });
+    for (const peer of [2, 3]) levels.onPeerHello({ nodeId: peer, levelMax: LEVEL_MAX });
     proposals();
     decide();
     for (const peer of [2, 3]) levels.onPeerLost(peer);
@@ -104,15 +104,15 @@ describe("the command level is raised", () => {
 
   test("one level at a time while a member supports only level 4", () => {
     const { decide, levels, lines, proposals } = leading({ isNew: true });
-    levels.onPeerMet({ nodeId: 2, levelMax: LEVEL_MAX });
-    levels.onPeerMet({ nodeId: 3, levelMax: 4 });
+    levels.onPeerHello({ nodeId: 2, levelMax: LEVEL_MAX });
+    levels.onPeerHello({ nodeId: 3, levelMax: 4 });
     expect(levels.heldBackBy()).toEqual([]);
     expect(proposals()).toEqual([{ ...raised, level: 4 }]);
     decide();
     // The cluster has no data yet, but it must not shut out a member that is restarting.
     levels.onPeerLost(3);
     expect([proposals(), levels.heldBackBy(), lines]).toEqual([[], [3], []]);
-    levels.onPeerMet({ nodeId: 3, levelMax: LEVEL_MAX });
+    levels.onPeerHello({ nodeId: 3, levelMax: LEVEL_MAX });
     expect(proposals()).toEqual([raised]);
     decide();
     expect([proposals(), lines]).toEqual([[], [expect.stringContaining("level 5")]]);
@@ -120,7 +120,7 @@ describe("the command level is raised", () => {
 
   test("only by the leader", () => {
     const { clock, compactor, role, proposals, levels } = leading();
-    for (const peer of [2, 3]) levels.onPeerMet({ nodeId: peer, levelMax: LEVEL_MAX });
+    for (const peer of [2, 3]) levels.onPeerHello({ nodeId: peer, levelMax: LEVEL_MAX });
     role.isServing = false;
     expect(proposals()).toEqual([]);
     role.isServing = true;
@@ -188,11 +188,11 @@ describe("history", () => {
 
   test("is compacted again immediately if one entry was not enough", () => {
     const { clock, log, projection, proposals, proposed, levels } = keeping(defaultHistory);
-    for (const peer of [2, 3]) levels.onPeerMet({ nodeId: peer, levelMax: LEVEL_MAX });
+    for (const peer of [2, 3]) levels.onPeerHello({ nodeId: peer, levelMax: LEVEL_MAX });
     for (let count = 0; count < 10_100; count++) log.set("a", "x");
     const all = compactedTo(projection.revision);
     log.command(all);
-    expect(projection.isCollecting).toBe(true);
+    expect(projection.hasHistoryToFree).toBe(true);
     expect(proposals()).toEqual([all]);
     const { command, settle } = proposed.pop();
     settle(null);

@@ -36,7 +36,7 @@ test("a request continues with its remaining time as soon as the level is applie
 test("a request is rejected as soon as a member turns out to be too old", () => {
   const { ends, oldMembers, waiters } = waiting();
   oldMembers.push(2);
-  waiters.onPeerMet();
+  waiters.onPeerHello();
   expect(ends).toEqual(["not_enabled, not_applied"]);
 });
 

@@ -1,14 +1,14 @@
 import { describe, expect, test } from "bun:test";
-import { SyncWatch, type SyncWatchOptions } from "../../src/actors/health/sync-watch";
+import { SlowDiskDetector, type SlowDiskDetectorOptions } from "../../src/actors/health/sync-watch";
 import { defaultLimits } from "../../src/actors/limits";
 import { StillClock } from "../still-clock";
 
 /** A monitored disk and its log lines. */
-function watching(change: Partial<SyncWatchOptions["limits"]> = {}) {
+function watching(change: Partial<SlowDiskDetectorOptions["limits"]> = {}) {
   const clock = new StillClock();
   const told: string[] = [];
   const limits = { ...defaultLimits, ...change };
-  const watch = new SyncWatch({
+  const watch = new SlowDiskDetector({
     clock,
     limits,
     logger: (level, message) => told.push(`${level}: ${message}`),
@@ -16,7 +16,7 @@ function watching(change: Partial<SyncWatchOptions["limits"]> = {}) {
   /** Runs syncs far enough apart that each is sampled. */
   const sync = (count: number, ms: number) => {
     for (let done = 0; done < count; done += 1) {
-      const ended = watch.began();
+      const ended = watch.startSample();
       clock.advance(ms);
       ended();
       clock.advance(limits.syncSampleMs);
@@ -27,7 +27,7 @@ function watching(change: Partial<SyncWatchOptions["limits"]> = {}) {
 
 describe("slow disk detection", () => {
   test("logs once when the disk becomes slow, with its latency, and once when it recovers", () => {
-    const { sync, told, watch } = watching({ slowSyncsToTell: 5, quickSyncsToTell: 20 });
+    const { sync, told, watch } = watching({ slowSamplesToWarn: 5, fastSamplesToClear: 20 });
     sync(100, 9);
     expect([told, watch.slowMs]).toEqual([[], null]);
     sync(4, 30);
@@ -46,7 +46,7 @@ describe("slow disk detection", () => {
   });
 
   test("ignores occasional slow syncs on a fast disk, and fast syncs on a slow one", () => {
-    const { sync, told } = watching({ slowSyncsToTell: 5, quickSyncsToTell: 20 });
+    const { sync, told } = watching({ slowSamplesToWarn: 5, fastSamplesToClear: 20 });
     for (let round = 0; round < 50; round += 1) {
       sync(4, 50);
       sync(1, 1);
@@ -61,9 +61,9 @@ describe("slow disk detection", () => {
   });
 
   test("does not blame the disk for a busy event loop", () => {
-    const { clock, told, watch } = watching({ slowSyncsToTell: 1 });
+    const { clock, told, watch } = watching({ slowSamplesToWarn: 1 });
     for (let turn = 0; turn < 100; turn += 1) {
-      const ended = watch.began();
+      const ended = watch.startSample();
       // The timer fires in this turn, and the completion arrives in the next.
       clock.defer(() => clock.defer(ended));
       clock.advance(200);
@@ -75,7 +75,7 @@ describe("slow disk detection", () => {
     const { clock, watch } = watching({ syncSampleMs: 100 });
     const samples: number[] = [];
     for (let sync = 0; sync < 1_000; sync += 1) {
-      const ended = watch.began();
+      const ended = watch.startSample();
       if (clock.pending > 0) samples.push(clock.nowMs());
       ended();
       clock.advance(1);
@@ -84,10 +84,10 @@ describe("slow disk detection", () => {
   });
 
   test("samples only the first of two concurrent syncs", () => {
-    const { clock, told, watch } = watching({ slowSyncsToTell: 1, syncSampleMs: 1 });
-    const first = watch.began();
+    const { clock, told, watch } = watching({ slowSamplesToWarn: 1, syncSampleMs: 1 });
+    const first = watch.startSample();
     clock.advance(5);
-    const second = watch.began();
+    const second = watch.startSample();
     first();
     clock.advance(100);
     second();
@@ -95,7 +95,10 @@ describe("slow disk detection", () => {
   });
 
   test("stops reporting a slow disk when there is no recent sample", () => {
-    const { clock, sync, told, watch } = watching({ slowSyncsToTell: 1, syncMemoryMs: 10_000 });
+    const { clock, sync, told, watch } = watching({
+      slowSamplesToWarn: 1,
+      syncSampleTtlMs: 10_000,
+    });
     sync(1, 30);
     sync(1, 500);
     expect(watch.slowMs).toBe(500);
@@ -110,7 +113,7 @@ describe("slow disk detection", () => {
 
   test("cancels its timer when the node stops", () => {
     const { clock, watch } = watching();
-    watch.began();
+    watch.startSample();
     expect(clock.pending).toBe(1);
     watch.stop();
     expect(clock.pending).toBe(0);

@@ -115,9 +115,9 @@ describe("a session token", () => {
     const sim = simulate({ seed: 1, nodes: 3 });
     const { handle } = sim.leader().running.actor;
     const [older, newer] = sim.others(sim.leader());
-    handle.parts.view.onPeerMet({ nodeId: older.id, sessionKey: null });
-    handle.parts.view.onPeerMet({ nodeId: newer.id, sessionKey: "member" });
-    handle.parts.view.onPeerMet({ nodeId: 9, sessionKey: "not a member" });
+    handle.parts.view.onPeerHello({ nodeId: older.id, sessionKey: null });
+    handle.parts.view.onPeerHello({ nodeId: newer.id, sessionKey: "member" });
+    handle.parts.view.onPeerHello({ nodeId: 9, sessionKey: "not a member" });
     expect(new Set(handle.status.peerSessionKeys)).toEqual(new Set([null, "member"]));
   });
 

@@ -21,7 +21,7 @@ const crampedLimits = {
   readPageBytes: 500,
   historyCheckMs: 100,
   levelCheckMs: 100,
-  collectMs: 20,
+  historyFreeIntervalMs: 20,
   eventsCompactedMax: 10,
   watchMessageChanges: 2,
   watchMessageBytes: 100,

@@ -4,7 +4,7 @@ import { createMachine, transition } from "xstate";
 import { nothing, updated } from "../../src/machines/raft/context";
 import { FastPath } from "../../src/machines/raft/fast-path";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
-import { action, actionOn, ruleOf } from "../../src/machines/raft/setup";
+import { action, actionOn, findRule } from "../../src/machines/raft/setup";
 import { drawScenario } from "./draw-scenario";
 import { Run } from "./run";
 import { cutAt } from "./shrink";
@@ -128,8 +128,8 @@ describe("a machine with replaced rules", () => {
 
   test("never gets a rule for an event type that the rule does not accept", () => {
     const rule = () => nothing;
-    expect(ruleOf(actionOn(["log.durable"], rule), "log.durable")).toBe(rule);
-    expect(ruleOf(actionOn(["log.durable"], rule), "client.proposed")).toBeNull();
+    expect(findRule(actionOn(["log.durable"], rule), "log.durable")).toBe(rule);
+    expect(findRule(actionOn(["log.durable"], rule), "client.proposed")).toBeNull();
   });
 
   test("derives its fast path once", () => {

@@ -9,7 +9,7 @@ import { every, type Interval, type Module } from "../module";
 import type { RaftHost } from "../raft-host";
 import { DISK_FULL, DISK_ON_RESERVE, QUORUM_LOW_ON_SPACE } from "../status/phrases";
 import type { SyncLimits } from "./sync-watch";
-import { SyncWatch } from "./sync-watch";
+import { SlowDiskDetector } from "./sync-watch";
 
 export const defaultDiskLimits = {
   /** How often a node checks for free space and repeats the durable mark. */
@@ -39,7 +39,7 @@ export const BUFFERED_DELETE_BYTES_MAX = 32 * 1024 * 1024;
  */
 export class DiskMonitor implements Module {
   /** Detects slow syncs. */
-  readonly syncs: SyncWatch;
+  readonly syncs: SlowDiskDetector;
   readonly #options: DiskMonitorOptions;
   readonly #interval: Interval;
   #hadFreeSpace = true;
@@ -51,7 +51,7 @@ export class DiskMonitor implements Module {
   constructor(options: DiskMonitorOptions) {
     this.#options = options;
     this.#interval = every(options.clock, options.limits.diskCheckMs, () => this.#check());
-    this.syncs = new SyncWatch(options);
+    this.syncs = new SlowDiskDetector(options);
   }
 
   /** Must be called after the Raft machine has started. */
@@ -100,18 +100,18 @@ export class DiskMonitor implements Module {
     logger("warn", `${DISK_FULL}: it stores nothing until there is space`);
   }
 
-  #onFreeSpaceChanged(hasRoom: boolean): void {
+  #onFreeSpaceChanged(hasFreeSpace: boolean): void {
     const { host, logger } = this.#options;
-    this.#hadFreeSpace = hasRoom;
+    this.#hadFreeSpace = hasFreeSpace;
     this.#hasLoggedFull = false;
-    if (hasRoom) logger("info", "the disk of this node has free space again");
+    if (hasFreeSpace) logger("info", "the disk of this node has free space again");
     else logger("warn", DISK_ON_RESERVE);
-    host.step({ type: hasRoom ? "disk.freed" : "disk.filled", node: host.context.id });
+    host.step({ type: hasFreeSpace ? "disk.freed" : "disk.filled", node: host.context.id });
   }
 
   #check(): void {
     const { log } = this.#options;
-    log.repeatMark();
+    log.rewriteDurableMark();
     if (!log.hasRoom) log.restoreReserve();
     this.checkSpace();
   }

@@ -121,9 +121,9 @@ export class StateComparison implements Module {
         { type: "stateMarks" },
         {
           timeoutMs: limits.peerAnswerTimeoutMs,
-          end: (answer) => {
+          end: (response) => {
             pending--;
-            if (answer?.type === "stateMarks") marks.set(peer, answer.marks);
+            if (response?.type === "stateMarks") marks.set(peer, response.marks);
             if (pending === 0) this.#evaluate(marks.set(id, this.marks()));
           },
         },

@@ -5,23 +5,23 @@
  */
 import type { Clock } from "../clock";
 import type { Logger } from "../logger";
-import { slowDiskSentence } from "../status/phrases";
+import { slowDiskMessage } from "../status/phrases";
 
 export const defaultSyncLimits = {
   /** A data sync of the log that takes longer than this is slow. */
   slowSyncMs: 10,
-  /** The least time between two sampled syncs. */
+  /** Minimum interval between sampled syncs. */
   syncSampleMs: 100,
   /** Consecutive slow samples after which the disk is reported as slow. */
-  slowSyncsToTell: 5,
+  slowSamplesToWarn: 5,
   /** Consecutive fast samples after which it is reported as fast again. */
-  quickSyncsToTell: 20,
+  fastSamplesToClear: 20,
   /** How long the last sample stays valid. */
-  syncMemoryMs: 10_000,
+  syncSampleTtlMs: 10_000,
 };
 export type SyncLimits = Readonly<typeof defaultSyncLimits>;
 
-export interface SyncWatchOptions {
+export interface SlowDiskDetectorOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly limits: SyncLimits;
@@ -29,8 +29,8 @@ export interface SyncWatchOptions {
 
 const notSampled = () => {};
 
-export class SyncWatch {
-  readonly #options: SyncWatchOptions;
+export class SlowDiskDetector {
+  readonly #options: SlowDiskDetectorOptions;
   #timer: unknown = null;
   #isSampling = false;
   #nextSampleMs = Number.NEGATIVE_INFINITY;
@@ -43,18 +43,18 @@ export class SyncWatch {
   /** Monotonic time at which the last sample completed. */
   #sampledMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: SyncWatchOptions) {
+  constructor(options: SlowDiskDetectorOptions) {
     this.#options = options;
   }
 
   /** The sync latency if the disk is slow. Null if it is fast or there is no recent sample. */
   get slowMs(): number | null {
     const { clock, limits } = this.#options;
-    return clock.nowMs() - this.#sampledMs > limits.syncMemoryMs ? null : this.#slowMs;
+    return clock.nowMs() - this.#sampledMs > limits.syncSampleTtlMs ? null : this.#slowMs;
   }
 
   /** Records the start of a sync. Returns a function to call when the sync completes. */
-  began(): () => void {
+  startSample(): () => void {
     const { clock, limits } = this.#options;
     const beganMs = clock.nowMs();
     if (this.#isSampling || beganMs < this.#nextSampleMs) return notSampled;
@@ -88,10 +88,10 @@ export class SyncWatch {
     }
     this.#opposingSamples += 1;
     this.#shortestMs = Math.min(this.#shortestMs, syncMs);
-    if (this.#opposingSamples < limits.slowSyncsToTell) return;
+    if (this.#opposingSamples < limits.slowSamplesToWarn) return;
     this.#slowMs = this.#shortestMs;
     this.#opposingSamples = 0;
-    logger("warn", slowDiskSentence(this.#slowMs));
+    logger("warn", slowDiskMessage(this.#slowMs));
   }
 
   #onFast(): void {
@@ -102,7 +102,7 @@ export class SyncWatch {
       return;
     }
     this.#opposingSamples += 1;
-    if (this.#opposingSamples < limits.quickSyncsToTell) return;
+    if (this.#opposingSamples < limits.fastSamplesToClear) return;
     this.#slowMs = null;
     this.#opposingSamples = 0;
     logger("info", "the disk of this node is fast again");

@@ -14,11 +14,11 @@ import type { Proposals } from "../requests/proposals";
 import type { Settle } from "../requests/request-queue";
 
 export const defaultRenewalLimits = {
-  /** The least time between two entries of renewals. */
+  /** Minimum interval between batches. */
   renewalsEveryMs: 250,
   /** A batch with this many leases is proposed at once. */
   renewalBatchLeasesMax: 10_000,
-  /** How long that entry may take. */
+  /** Timeout for committing a batch. */
   renewalTimeoutMs: 5000,
 };
 export type RenewalLimits = Readonly<typeof defaultRenewalLimits>;
@@ -95,12 +95,13 @@ export class Renewals implements Module {
     this.#sentAtMs = clock.nowMs();
     const leases = [...new Set(callers.flatMap((caller) => caller.leases))];
     const command = { op: "renew", idempotencyKey: null, leases } as const;
-    const settle: Settle<CommandResult> = (end) => {
-      if (end instanceof RequestError || end.kind !== "renewed") {
-        for (const caller of callers) this.#settle(caller, end instanceof RequestError ? end : []);
+    const settle: Settle<CommandResult> = (result) => {
+      if (result instanceof RequestError || result.kind !== "renewed") {
+        for (const caller of callers)
+          this.#settle(caller, result instanceof RequestError ? result : []);
         return;
       }
-      const ttls = new Map(leases.map((lease, position) => [lease, end.ttlsMs[position] ?? 0]));
+      const ttls = new Map(leases.map((lease, position) => [lease, result.ttlsMs[position] ?? 0]));
       for (const caller of callers) {
         const callerTtls = caller.leases.map((lease) => ttls.get(lease) ?? 0);
         this.#settle(caller, callerTtls);
@@ -110,7 +111,7 @@ export class Renewals implements Module {
     proposals.propose(command, { account, timeoutMs: limits.renewalTimeoutMs }, settle);
   }
 
-  #settle({ deadline, settle }: Renewal, end: readonly number[] | RequestError): void {
-    if (this.#options.deadlines.cancel(deadline)) settle(end);
+  #settle({ deadline, settle }: Renewal, result: readonly number[] | RequestError): void {
+    if (this.#options.deadlines.cancel(deadline)) settle(result);
   }
 }

@@ -30,7 +30,7 @@ export class AcceptedLink implements FrameHandlers {
   /** The peer's hello, or null until the handshake succeeds. */
   private peer: Hello | null = null;
   /** Whether the machine has requested a `bytes.received` event. */
-  private listening = false;
+  private reportsNextBytes = false;
   /** When this side last sent a hello or pong, or null before the handshake. */
   private respondedMs: number | null = null;
 
@@ -68,8 +68,8 @@ export class AcceptedLink implements FrameHandlers {
 
   onBytes(): void {
     this.pongIfPingIsLate();
-    if (!this.listening) return;
-    this.listening = false;
+    if (!this.reportsNextBytes) return;
+    this.reportsNextBytes = false;
     this.machine.send({ type: "bytes.received" });
   }
 
@@ -138,7 +138,7 @@ export class AcceptedLink implements FrameHandlers {
         this.sendPong();
         break;
       case "listen":
-        this.listening = true;
+        this.reportsNextBytes = true;
         break;
       case "dropStream":
         this.stream.drop();

@@ -113,14 +113,14 @@ export class Inbox {
     { id, request, timeoutMs }: { id: number; request: PeerRequest; timeoutMs: number },
   ): void {
     const { changes, comparison, proposals, reads, transfers, view } = this.#options;
-    const answer = (response: PeerResponse) => this.#respond(from, id, response);
+    const respond = (response: PeerResponse) => this.#respond(from, id, response);
     const forwarded = <Result>(
       toAnswer: (result: Result) => PeerResponse,
     ): QueuedRequest<Result> => ({
       origin: "peer",
       timeoutMs,
       settle: (result) =>
-        answer(result instanceof RequestError ? failed(result) : toAnswer(result)),
+        respond(result instanceof RequestError ? failed(result) : toAnswer(result)),
     });
     switch (request.type) {
       case "propose": {
@@ -140,10 +140,10 @@ export class Inbox {
         reads.submit(forwarded((index) => ({ type: "readIndex", index })));
         break;
       case "report":
-        answer({ type: "report", report: view.ownReport() });
+        respond({ type: "report", report: view.ownReport() });
         break;
       case "stateMarks":
-        answer({ type: "stateMarks", marks: comparison.marks() });
+        respond({ type: "stateMarks", marks: comparison.marks() });
         break;
       case "changeMembers": {
         const caller = forwarded<MembershipResult>((done) => ({ type: "membersChanged", ...done }));

@@ -81,7 +81,7 @@ export class ClusterView implements Module {
     return nodeReport(this.#options.host, this.#options.projection.appliedIndex);
   }
 
-  onPeerMet(hello: Hello): void {
+  onPeerHello(hello: Hello): void {
     const { apiAddress, etcdUrl, judgesOperators, sessionKey } = hello;
     Object.assign(this.#contact(hello.nodeId), {
       apiAddress,
@@ -249,9 +249,9 @@ export class ClusterView implements Module {
     const timer = clock.setTimeout(() => {
       if (!this.#wasAliveAfter(peer, requestedMs)) done();
     }, limits.reportTimeoutMs);
-    const end = (answer: PeerResponse | null) => {
+    const end = (response: PeerResponse | null) => {
       clock.clearTimeout(timer);
-      if (answer?.type === "report") this.#contact(peer).report = answer.report;
+      if (response?.type === "report") this.#contact(peer).report = response.report;
       done();
     };
     const options = { timeoutMs: Math.min(limits.peerAnswerTimeoutMs, timeoutMs), end };

@@ -92,9 +92,9 @@ export class MemberChanges extends LeaderRequests<ChangeRequest, MembershipResul
     const { operators } = this.#options;
     return { type: "changeMembers", change, account: operators.accountFor(leader, account) };
   }
-  protected fromPeer(answer: PeerResponse): MembershipResult | undefined {
-    if (answer.type !== "membersChanged") return undefined;
-    return { index: answer.index, isPending: answer.isPending };
+  protected fromPeer(response: PeerResponse): MembershipResult | undefined {
+    if (response.type !== "membersChanged") return undefined;
+    return { index: response.index, isPending: response.isPending };
   }
   /** Address changes are retried, because moving the leader closes the link for the response. */
   protected isRepeatable({ change }: ChangeRequest): boolean {

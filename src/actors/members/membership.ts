@@ -38,7 +38,7 @@ export class Membership implements Module {
   readonly #options: MembershipOptions;
   /** Addresses that nodes advertise in their handshakes. They override all other sources. */
   readonly #announced = new Map<NodeId, Address>();
-  /** Each peer's address in its own configuration, used for nodes that the local log lacks. */
+  /** Self-reported addresses, used for peers missing from the local configuration. */
   readonly #selfConfigured = new Map<NodeId, Address>();
   /**
    * Addresses supplied by the operator, for when all members have moved at once. They override the
@@ -47,7 +47,7 @@ export class Membership implements Module {
    */
   readonly #overrides: Map<NodeId, Address>;
   readonly #waiters = new Set<Waiter>();
-  #dialled = "";
+  #lastPeersJson = "";
   #hasStarted = false;
   #isStopped = false;
 
@@ -81,9 +81,9 @@ export class Membership implements Module {
       .filter(([id]) => id !== own && !isRemoved(host.context, id))
       .map(([id, address]) => ({ id, address }))
       .sort((a, b) => a.id - b.id);
-    const dialled = JSON.stringify(peers);
-    if (dialled === this.#dialled) return;
-    this.#dialled = dialled;
+    const peersJson = JSON.stringify(peers);
+    if (peersJson === this.#lastPeersJson) return;
+    this.#lastPeersJson = peersJson;
     transport.setPeers(peers);
   }
 
@@ -98,13 +98,13 @@ export class Membership implements Module {
     return active.flatMap(({ configuration }) => membersOf(configuration));
   }
 
-  onPeerMet({ configuredAddress, nodeId, peerAddress }: Hello): void {
+  onPeerHello({ configuredAddress, nodeId, peerAddress }: Hello): void {
     put(this.#announced, nodeId, peerAddress);
     put(this.#selfConfigured, nodeId, configuredAddress);
     this.#dial();
   }
 
-  /** Once a leader is known, the log's addresses apply, unless a member was found elsewhere. */
+  /** Once a leader is known, drops every override whose address has no open link. */
   onRoleChanged({ leaderId }: Pick<RoleStatus, "leaderId">): void {
     if (leaderId === null || this.#overrides.size === 0) return;
     const links = this.#options.transport.links();
@@ -146,7 +146,8 @@ export class Membership implements Module {
   }
 
   /**
-   * Calls back with true once `id` is a voter or a bound permanent learner, or false on timeout.
+   * Calls back with true once `id` is a voter, or a permanent learner whose disk ID is recorded.
+   * Calls back with false on timeout.
    */
   whenJoined(id: NodeId, timeoutMs: number, settle: (hasJoined: boolean) => void): void {
     const { clock, deadlines } = this.#options;

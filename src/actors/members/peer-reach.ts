@@ -65,13 +65,13 @@ export function quorumAmong(
 }
 
 /** Example: "2 voters needed, 1 reachable; node 2 unreachable for 14 s: connection refused". */
-export function missingQuorumSentence(
+export function missingQuorumMessage(
   peers: readonly PeerReachability[],
   { needed, reachable }: Pick<ClusterStatus["quorum"], "needed" | "reachable">,
   uptimeMs: number,
 ): string {
   const missing = peers.filter(({ healthy, voter }) => voter && !healthy);
-  const sentences = missing.map((peer) => unreachableSentence(peer, uptimeMs));
+  const sentences = missing.map((peer) => unreachableMessage(peer, uptimeMs));
   return [`${needed} voters needed, ${reachable} reachable`, ...sentences].join("; ");
 }
 
@@ -80,7 +80,7 @@ const isUnresponsive = (reason: string | null): boolean =>
   reason !== null && /^(silent for|no greeting within)/.test(reason);
 
 /** Example: "node 2 unreachable for 14 s: connection refused". */
-export function unreachableSentence(
+export function unreachableMessage(
   { id, link, silenceMs }: PeerReachability,
   uptimeMs: number,
 ): string {

@@ -54,8 +54,8 @@ export class Transfers extends LeaderRequests<TransferRequest, NodeId> {
   protected toPeer({ account, to }: TransferRequest, leader: NodeId): PeerRequest {
     return { type: "transfer", to, account: this.#options.operators.accountFor(leader, account) };
   }
-  protected fromPeer(answer: PeerResponse): NodeId | undefined {
-    return answer.type === "transferred" ? answer.leaderId : undefined;
+  protected fromPeer(response: PeerResponse): NodeId | undefined {
+    return response.type === "transferred" ? response.leaderId : undefined;
   }
   /** A retry is safe, because the current leader handles it. */
   protected isRepeatable(): boolean {

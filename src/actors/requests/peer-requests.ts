@@ -17,7 +17,7 @@ export const defaultPeerRequestLimits = {
 export type PeerRequestLimits = Readonly<typeof defaultPeerRequestLimits>;
 
 /** Called once with the response, or with null if the request was sent but got no response. */
-export type OnPeerResponse = (answer: PeerResponse | null) => void;
+export type OnPeerResponse = (response: PeerResponse | null) => void;
 
 interface Pending {
   readonly to: NodeId;
@@ -77,8 +77,8 @@ export class PeerRequests implements Module {
     return true;
   }
 
-  onResponse(from: NodeId, id: number, answer: PeerResponse): void {
-    if (this.#pending.get(id)?.to === from) this.#finish(id, answer);
+  onResponse(from: NodeId, id: number, response: PeerResponse): void {
+    if (this.#pending.get(id)?.to === from) this.#finish(id, response);
   }
 
   /** Fails the peer's pending requests after its inbound or outbound link closes. */
@@ -109,11 +109,11 @@ export class PeerRequests implements Module {
     for (const id of this.#pending.keys()) this.#finish(id, null);
   }
 
-  #finish(id: number, answer: PeerResponse | null): void {
+  #finish(id: number, response: PeerResponse | null): void {
     const pending = this.#pending.get(id);
     if (!pending) return;
     this.#pending.delete(id);
     this.#deadlines.cancel(pending.deadline);
-    pending.end(answer);
+    pending.end(response);
   }
 }

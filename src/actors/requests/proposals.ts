@@ -164,8 +164,8 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
   protected toPeer({ command }: Proposal): PeerRequest {
     return { type: "propose", command };
   }
-  protected fromPeer(answer: PeerResponse): CommandResult | undefined {
-    return answer.type === "proposed" ? answer.result : undefined;
+  protected fromPeer(response: PeerResponse): CommandResult | undefined {
+    return response.type === "proposed" ? response.result : undefined;
   }
   protected isRepeatable({ isRepeatable }: Proposal): boolean {
     return isRepeatable;

@@ -140,7 +140,7 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
   }
 
   /** The leader may be reachable now. */
-  onPeerMet(): void {
+  onPeerHello(): void {
     this.flushSoon();
   }
 

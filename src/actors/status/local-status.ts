@@ -8,7 +8,7 @@ import type { NodeSettings } from "../node-options";
 import type { NodeParts } from "../node-parts";
 import { describeNoLeader } from "./no-leader";
 import { nodeMetrics } from "./node-facts";
-import { noLeaderSentence } from "./phrases";
+import { noLeaderMessage } from "./phrases";
 
 type Options = Pick<NodeSettings, "identity" | "log" | "projection" | "timing">;
 type Parts = Pick<NodeParts, "comparison" | "host" | "lag" | "proposals" | "view">;
@@ -75,7 +75,7 @@ export class LocalStatus {
     const { appliedIndex, isRestoring } = this.#options.projection;
     if (this.stopping) return "this node is shutting down";
     if (host.roleStatus.leaderId === null && !(lag.isCaughtUp && lag.hasRecentLeader)) {
-      return noLeaderSentence(describeNoLeader(host, view));
+      return noLeaderMessage(describeNoLeader(host, view));
     }
     if (isRestoring) return "this node has not finished its restore yet";
     if (lag.isCaughtUp) return null;

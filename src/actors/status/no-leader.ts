@@ -4,10 +4,10 @@ import type { RaftContext } from "../../machines/raft/types";
 import type { ClusterView } from "../members/cluster-view";
 import {
   getReachability,
-  missingQuorumSentence,
+  missingQuorumMessage,
   type PeerReachability,
   quorumAmong,
-  unreachableSentence,
+  unreachableMessage,
 } from "../members/peer-reach";
 import type { RaftHost } from "../raft-host";
 
@@ -23,7 +23,7 @@ export interface LeaderlessNode {
 export function explainNoLeader(node: LeaderlessNode): string {
   const { context, peers, state, uptimeMs } = node;
   const quorum = quorumAmong(peers, context);
-  if (quorum.reachable < quorum.needed) return missingQuorumSentence(peers, quorum, uptimeMs);
+  if (quorum.reachable < quorum.needed) return missingQuorumMessage(peers, quorum, uptimeMs);
   if (context.forgotten !== null) {
     return (
       "this node hears none, and does not vote: its log ends before index " +
@@ -42,7 +42,7 @@ export function explainNoLeader(node: LeaderlessNode): string {
       : "this node asks the voters whether they would elect it";
   const missing = peers
     .filter(({ healthy, voter }) => voter && !healthy)
-    .map((peer) => unreachableSentence(peer, uptimeMs));
+    .map((peer) => unreachableMessage(peer, uptimeMs));
   return [`${activity}: ${votes}`, ...missing].join("; ");
 }
 

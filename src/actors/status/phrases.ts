@@ -4,13 +4,13 @@
 import type { NodeId, Term } from "../../model/types";
 
 /** Example: "node 2 is the leader of term 3". `own` is this node's id. */
-export const leaderSentence = (leader: NodeId | null, own: NodeId, term: Term): string =>
+export const leaderMessage = (leader: NodeId | null, own: NodeId, term: Term): string =>
   `${leader === own ? "this node" : `node ${leader}`} is the leader of term ${term}`;
 
 /** `reason` comes from `explainNoLeader`. */
-export const noLeaderSentence = (reason: string): string => `no leader: ${reason}`;
+export const noLeaderMessage = (reason: string): string => `no leader: ${reason}`;
 
-export const transferSentence = (to: NodeId | null | undefined): string =>
+export const transferMessage = (to: NodeId | null | undefined): string =>
   `this node transfers leadership to node ${to}`;
 
 export const DISK_FULL = "the disk of this node is completely full";
@@ -18,7 +18,7 @@ export const DISK_FULL = "the disk of this node is completely full";
 export const QUORUM_LOW_ON_SPACE = "a majority of nodes is short of disk space";
 export const DISK_ON_RESERVE = "the disk of this node is full: it uses its reserve";
 
-export const slowDiskSentence = (syncMs: number): string =>
+export const slowDiskMessage = (syncMs: number): string =>
   `the disk of this node is slow: syncs take ${duration(syncMs)}`;
 
 const SECOND_MS = 1_000;

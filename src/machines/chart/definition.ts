@@ -99,7 +99,7 @@ export function groupBy<Item, Key>(
 }
 
 /** Returns the transitions declared directly on `source`, in evaluation order. */
-export function transitionsOf(source: AnyStateNode): readonly Transition[] {
+export function listTransitions(source: AnyStateNode): readonly Transition[] {
   const delays = groupBy(source.after, ({ delay }) => `after ${delay}`);
   const events = [...source.transitions].filter(([event]) => !event.startsWith("xstate."));
   const candidates: [string, readonly Definition[]][] = [
@@ -119,7 +119,7 @@ export function transitionsOf(source: AnyStateNode): readonly Transition[] {
 }
 
 export const allTransitions = (machine: AnyStateMachine): readonly Transition[] =>
-  [...statesOf(machine.root)].flatMap(transitionsOf);
+  [...statesOf(machine.root)].flatMap(listTransitions);
 
 /** Returns the action names in an `entry`, `exit` or `actions` property. */
 export const namesOf = (actions: unknown): readonly string[] =>

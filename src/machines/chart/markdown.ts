@@ -7,10 +7,10 @@ import type { AnyStateMachine, AnyStateNode } from "xstate";
 import {
   allTransitions,
   groupBy,
+  listTransitions,
   namesOf,
   statesOf,
   type Transition,
-  transitionsOf,
 } from "./definition";
 
 interface Arrow {
@@ -23,7 +23,7 @@ interface Arrow {
 
 /** Returns the Mermaid source, without a code fence. */
 export function drawChart(machine: AnyStateMachine): string {
-  const arrows = allTransitions(machine).flatMap(arrowsOf);
+  const arrows = allTransitions(machine).flatMap(buildArrows);
   return ["stateDiagram-v2", ...drawChildren(machine.root, arrows, "  ")].join("\n");
 }
 
@@ -41,24 +41,24 @@ function drawChildren(
   }
   const first = parent.initial?.target?.[0];
   return [
-    ...(first === undefined ? [] : [`${indent}[*] --> ${idOf(first)}`]),
+    ...(first === undefined ? [] : [`${indent}[*] --> ${diagramId(first)}`]),
     ...children.flatMap((child) => drawState(child, arrows, indent)),
     ...arrowsWithin(parent, arrows).map((line) => indent + line),
   ];
 }
 
 function drawState(state: AnyStateNode, arrows: readonly Arrow[], indent: string) {
-  const title = `${indent}${idOf(state)}: ${state.key}`;
-  const end = state.type === "final" ? [`${indent}${idOf(state)} --> [*]`] : [];
+  const title = `${indent}${diagramId(state)}: ${state.key}`;
+  const end = state.type === "final" ? [`${indent}${diagramId(state)} --> [*]`] : [];
   if (Object.keys(state.states).length === 0) return [title, ...end];
   const within = drawChildren(state, arrows, `${indent}  `);
-  return [title, `${indent}state ${idOf(state)} {`, ...within, `${indent}}`];
+  return [title, `${indent}state ${diagramId(state)} {`, ...within, `${indent}}`];
 }
 
 /** Returns one line per pair of states, combining the labels of all arrows between them. */
 function arrowsWithin(parent: AnyStateNode, arrows: readonly Arrow[]): readonly string[] {
   const here = arrows.filter(({ from }) => from.parent === parent);
-  const pairs = groupBy(here, ({ from, to }) => `${idOf(from)} --> ${idOf(to)}`);
+  const pairs = groupBy(here, ({ from, to }) => `${diagramId(from)} --> ${diagramId(to)}`);
   return [...pairs].map(([pair, siblingArrows]) => {
     const labels = new Set(siblingArrows.map((arrow) => formatLabel(arrow, siblingArrows)));
     return `${pair}: ${[...labels].join("<br>")}`;
@@ -66,7 +66,7 @@ function arrowsWithin(parent: AnyStateNode, arrows: readonly Arrow[]): readonly 
 }
 
 /** A targetless transition has no arrow. A transition to a descendant has one from each child. */
-function arrowsOf(transition: Transition): readonly Arrow[] {
+function buildArrows(transition: Transition): readonly Arrow[] {
   const { source, target } = transition;
   if (target === null) return [];
   const parent = commonAncestor(source, target);
@@ -81,7 +81,7 @@ function formatLabel(
 ): string {
   const { condition, source, trigger } = transition;
   // Omit the guards if every branch of the trigger has the same target.
-  const branches = transitionsOf(source).filter((branch) => branch.trigger === trigger);
+  const branches = listTransitions(source).filter((branch) => branch.trigger === trigger);
   const hasSingleTarget = branches.every((branch) =>
     siblingArrows.some((arrow) => arrow.target === target && isSame(arrow.transition, branch)),
   );
@@ -116,7 +116,7 @@ function childTowards(parent: AnyStateNode, state: AnyStateNode): AnyStateNode {
   return child;
 }
 
-const idOf = (state: AnyStateNode): string => state.path.join("_");
+const diagramId = (state: AnyStateNode): string => state.path.join("_");
 
 const relative = (state: AnyStateNode, parent: AnyStateNode): string =>
   state.path.slice(parent.path.length).join(".");
@@ -126,17 +126,17 @@ const codes = (texts: readonly string[]): string => texts.map(code).join(", ");
 
 /** Renders a Markdown table of each state's transitions, actions and ignored events. */
 export function tabulateChart(machine: AnyStateMachine): string {
-  const rows = [...statesOf(machine.root)].flatMap(rowsOf);
+  const rows = [...statesOf(machine.root)].flatMap(buildRows);
   const head = ["state", "on", "if", "does", "goes to"];
   return [head, head.map(() => "---"), ...rows]
     .map((cells) => `| ${cells.join(" | ")} |`)
     .join("\n");
 }
 
-function rowsOf(state: AnyStateNode): readonly (readonly string[])[] {
+function buildRows(state: AnyStateNode): readonly (readonly string[])[] {
   const name = code(state.path.join(".") || state.key);
   const { entry, exit } = state.config;
-  const transitions = transitionsOf(state);
+  const transitions = listTransitions(state);
   const ignored = transitions.filter(isIgnored).map(({ trigger }) => trigger);
   return [
     ...(entry === undefined ? [] : [[name, "*entry*", "", codes(namesOf(entry)), ""]]),

@@ -113,7 +113,7 @@ const othersAmong = ({ id: own }: RaftContext, members: readonly Member[]): read
 export const hasBindings = (configuration: Configuration): boolean =>
   configuration.voters.some((member) => member.diskId !== null);
 
-const memberIn = (configuration: Configuration, id: NodeId): Member | undefined =>
+const findMember = (configuration: Configuration, id: NodeId): Member | undefined =>
   membersOf(configuration).find((member) => member.id === id);
 
 /** Returns the latest committed configuration. Its disk bindings are final. */
@@ -124,11 +124,11 @@ export const trustedConfiguration = (context: RaftContext): Configuration =>
 
 /** Returns the member's committed disk binding, or null if it has none. */
 export const trustedDisk = (context: RaftContext, id: NodeId): DiskId | null =>
-  memberIn(trustedConfiguration(context), id)?.diskId ?? null;
+  findMember(trustedConfiguration(context), id)?.diskId ?? null;
 
 /** Whether the node is a voter or learner in the latest configuration. */
 export const isMember = (context: RaftContext, id: NodeId): boolean =>
-  memberIn(configurationOf(context), id) !== undefined;
+  findMember(configurationOf(context), id) !== undefined;
 
 /** Whether the member's removal is committed. Its messages are then ignored. */
 export const isRemoved = (context: RaftContext, id: NodeId): boolean =>
@@ -177,7 +177,7 @@ export function isFromMember(context: RaftContext, sender: Sender): boolean {
 
 /** Returns the member's latest disk binding, committed or not, or null if it has none. */
 const boundDisk = (context: RaftContext, id: NodeId): DiskId | null =>
-  memberIn(configurationOf(context), id)?.diskId ?? null;
+  findMember(configurationOf(context), id)?.diskId ?? null;
 
 /** Returns a voter's disk binding. Returns null for an unbound voter and for a learner. */
 export const voterDisk = (context: RaftContext, id: NodeId): DiskId | null =>

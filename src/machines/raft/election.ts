@@ -51,7 +51,7 @@ interface LastEntry {
   readonly lastLogTerm: Term;
 }
 
-const lastEntryOf = ({ log }: RaftContext): LastEntry => ({
+const getLastEntry = ({ log }: RaftContext): LastEntry => ({
   lastLogIndex: log.lastIndex,
   lastLogTerm: log.lastTerm,
 });
@@ -70,7 +70,7 @@ export function isAtLeastAsUpToDate(candidate: LastEntry, own: LastEntry): boole
 type Candidacy = Pick<RequestVote, "lastLogIndex" | "lastLogTerm" | "voterDisk">;
 
 const candidacyTo = (context: RaftContext, voter: NodeId): Candidacy => ({
-  ...lastEntryOf(context),
+  ...getLastEntry(context),
   voterDisk: voterDisk(context, voter),
 });
 
@@ -100,7 +100,7 @@ const isAheadOfPeers = (context: RaftContext, log: LastEntry): boolean =>
 export function wouldElect(context: RaftContext, candidate: Candidacy): boolean {
   const isVouched = isVouchedFor(context, candidate.voterDisk);
   if (!mayVote(context) && !isVouched) return false;
-  if (!isAtLeastAsUpToDate(candidate, lastEntryOf(context))) return false;
+  if (!isAtLeastAsUpToDate(candidate, getLastEntry(context))) return false;
   return isVouched || isAheadOfPeers(context, candidate);
 }
 
@@ -223,7 +223,7 @@ export function recordGrant({ election }: RaftContext, voter: NodeId): RaftUpdat
 /** "A candidate wins an election if it receives votes from a majority" (§5.2), its own included. */
 export function hasVoteQuorum(context: RaftContext): boolean {
   const granted = context.election?.granted;
-  if (!granted?.has(context.id) || !isAheadOfPeers(context, lastEntryOf(context))) return false;
+  if (!granted?.has(context.id) || !isAheadOfPeers(context, getLastEntry(context))) return false;
   const voters = votersOf(context);
   return voters.filter((voter) => granted.has(voter.id)).length >= majority(voters.length);
 }

@@ -5,10 +5,10 @@
  */
 import type { AnyStateNode } from "xstate";
 import { assert } from "../../base/assert";
-import { groupBy, namesOf, statesOf, transitionsOf } from "../chart/definition";
+import { groupBy, listTransitions, namesOf, statesOf } from "../chart/definition";
 import { isConfigurationPending, isFromMember } from "./context";
 import { raftMachine } from "./raft.machine";
-import { type Rule, ruleOf } from "./setup";
+import { findRule, type Rule } from "./setup";
 import { delivered } from "./terms";
 import type { RaftContext, RaftEvent, RaftUpdate } from "./types";
 
@@ -52,9 +52,9 @@ export class FastPath {
 
   private constructor(machine: Machine) {
     this.#states = [...markedByState(machine)]
-      .filter(([state]) => !lineageOf(state).some((node) => replacesRulesOf(machine, node, "")))
-      .map(([state, marked]) => stepsOf(machine, state, marked));
-    this.#admitsMessages = !replacesRulesOf(machine, machine.root, "received");
+      .filter(([state]) => !listLineage(state).some((node) => overridesRules(machine, node, "")))
+      .map(([state, marked]) => collectSteps(machine, state, marked));
+    this.#admitsMessages = !overridesRules(machine, machine.root, "received");
   }
 
   /** Returns the result of a marked transition, or null if the chart must handle the event. */
@@ -94,7 +94,11 @@ function markedByState(machine: Machine): ReadonlyMap<AnyStateNode, readonly Def
   return groupBy(marked, ({ meta }) => machine.getStateNodeById(`${machine.id}.${meta?.fastIn}`));
 }
 
-function stepsOf(machine: Machine, state: AnyStateNode, marked: readonly Definition[]): StateSteps {
+function collectSteps(
+  machine: Machine,
+  state: AnyStateNode,
+  marked: readonly Definition[],
+): StateSteps {
   const [outer, inner, ...deeper] = state.path;
   const isLeaf = state.type === "atomic" && deeper.length === 0;
   assert(outer !== undefined && inner !== undefined && isLeaf, "fastIn names a role's substate");
@@ -102,7 +106,7 @@ function stepsOf(machine: Machine, state: AnyStateNode, marked: readonly Definit
   for (const transition of marked) {
     assertSuitable(state, transition);
     const [name = ""] = namesOf(transition.actions);
-    const rule = ruleOf(machine.implementations.actions[name], transition.eventType);
+    const rule = findRule(machine.implementations.actions[name], transition.eventType);
     // Only XState can run an action that was not made from a rule for this event.
     if (rule === null) continue;
     steps.set(transition.eventType, { rule, reenters: transition.target !== undefined });
@@ -114,23 +118,23 @@ function stepsOf(machine: Machine, state: AnyStateNode, marked: readonly Definit
 function assertSuitable(state: AnyStateNode, transition: Definition): void {
   const { actions, eventType, guard, reenter, source, target } = transition;
   const subject = `the fast transition on ${eventType} in ${state.id}`;
-  const [first] = lineageOf(state).flatMap((node) => node.transitions.get(eventType) ?? []);
+  const [first] = listLineage(state).flatMap((node) => node.transitions.get(eventType) ?? []);
   assert(first === transition && guard === undefined, `${subject} must always be selected`);
   assert(actions.length === 1, `${subject} must have exactly one action`);
   if (target === undefined) return;
   const staysInState = target.length === 1 && target[0] === state;
   assert(staysInState && source === state.parent && !reenter, `${subject} must keep the state`);
   const hasActions = namesOf([state.entry, state.exit].flat()).length > 0;
-  const hasOuterTimers = lineageOf(source).some(({ after }) => after.length > 0);
+  const hasOuterTimers = listLineage(source).some(({ after }) => after.length > 0);
   assert(!hasActions && !hasOuterTimers, `${subject} may only restart the state's timers`);
 }
 
 /** The state and its ancestors, in the order in which XState searches them for a transition. */
-const lineageOf = (state: AnyStateNode): readonly AnyStateNode[] =>
-  state.parent ? [state, ...lineageOf(state.parent)] : [state];
+const listLineage = (state: AnyStateNode): readonly AnyStateNode[] =>
+  state.parent ? [state, ...listLineage(state.parent)] : [state];
 
 /** Whether the machine replaces a guard or an action of the state's transitions on `trigger`. */
-function replacesRulesOf(machine: Machine, state: AnyStateNode, trigger: string): boolean {
+function overridesRules(machine: Machine, state: AnyStateNode, trigger: string): boolean {
   const own = machine.implementations;
   const original = raftMachine.implementations;
   const replacesAction = (name: string) => own.actions[name] !== original.actions[name];
@@ -140,7 +144,7 @@ function replacesRulesOf(machine: Machine, state: AnyStateNode, trigger: string)
     // `and` and `or` list their operands.
     return guard !== undefined && "guards" in guard && namesOf(guard.guards).some(replacesGuard);
   };
-  return transitionsOf(state)
+  return listTransitions(state)
     .filter((transition) => transition.trigger === trigger)
     .some(
       ({ actions, condition }) => actions.some(replacesAction) || replacesGuard(condition ?? ""),

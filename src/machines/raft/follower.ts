@@ -85,7 +85,7 @@ function replaceTail(context: RaftContext, { message }: On<"AppendEntries">): Ra
   assert(firstIndex > context.commitIndex, "a committed entry is never replaced");
   assert(firstIndex <= lastIndex + 1, "the log has no holes");
   const kept = firstIndex <= lastIndex ? truncate(context, firstIndex) : context;
-  const log = append(kept.log, newEntries.map(sizeOf));
+  const log = append(kept.log, newEntries.map(toSizedEntry));
   const hasNoConfiguration = newEntries.every(({ configuration }) => configuration === null);
   const configurations = hasNoConfiguration
     ? kept.configurations
@@ -107,14 +107,17 @@ function truncate(context: RaftContext, firstIndex: LogIndex): RaftContext {
   };
 }
 
-const sizeOf = ({ record, term }: LogEntry): SizedEntry => ({ term, byteLength: record.length });
+const toSizedEntry = ({ record, term }: LogEntry): SizedEntry => ({
+  term,
+  byteLength: record.length,
+});
 
 /**
  * "If leaderCommit > commitIndex, set commitIndex = min(leaderCommit, index of last new entry)"
  * (figure 2). The commit index never passes the last entry verified against this leader.
  */
 function commit(context: RaftContext, event: On<"AppendEntries">): RaftUpdate {
-  const verifiedIndex = logIndex(Math.max(context.verifiedIndex, lastIndexOf(event.message)));
+  const verifiedIndex = logIndex(Math.max(context.verifiedIndex, getLastIndex(event.message)));
   const commitIndex = logIndex(Math.min(event.message.leaderCommit, verifiedIndex));
   if (commitIndex <= context.commitIndex) return { context: { verifiedIndex } };
   const effects = [{ type: "applyCommitted", commitIndex }] as const;
@@ -123,12 +126,12 @@ function commit(context: RaftContext, event: On<"AppendEntries">): RaftUpdate {
   return inOrder(context, event, () => committed, abandonOvertaken);
 }
 
-const lastIndexOf = ({ entries, prevLogIndex }: AppendEntries): LogIndex =>
+const getLastIndex = ({ entries, prevLogIndex }: AppendEntries): LogIndex =>
   indexPlus(prevLogIndex, entries.length);
 
 /** Acknowledges now if the entries are already durable. Otherwise `acknowledgeDurable` does. */
 function acknowledgeIfDurable(context: RaftContext, { message }: On<"AppendEntries">): RaftUpdate {
-  const isDurable = context.durableIndex >= lastIndexOf(message);
+  const isDurable = context.durableIndex >= getLastIndex(message);
   return isDurable || message.entries.length === 0 ? acknowledge(context) : nothing;
 }
 

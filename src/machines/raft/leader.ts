@@ -25,7 +25,7 @@ export function appendDrafts(context: RaftContext, drafts: readonly EntryDraft[]
   const { currentTerm: term, generation, leadership } = context;
   assert(leadership !== null, "only a leader appends entries of its own");
   const firstIndex = indexPlus(context.log.lastIndex, 1);
-  const sizes = drafts.map((draft) => ({ term, byteLength: sizeOf(draft) }));
+  const sizes = drafts.map((draft) => ({ term, byteLength: getDraftSize(draft) }));
   const log = append(context.log, sizes);
   const replication = stepReplicators({ ...context, log }, "log.grew", null);
   const appendEffect = { type: "appendDrafts", term, firstIndex, drafts, generation } as const;
@@ -35,7 +35,7 @@ export function appendDrafts(context: RaftContext, drafts: readonly EntryDraft[]
   };
 }
 
-const sizeOf = (draft: EntryDraft): number =>
+const getDraftSize = (draft: EntryDraft): number =>
   draft.kind === "command" ? RECORD_OVERHEAD_BYTES + draft.command.length : OTHER_ENTRY_BYTES;
 
 /** Rejects the commands without appending them, so the host can safely retry on another leader. */

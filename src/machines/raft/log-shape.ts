@@ -114,7 +114,7 @@ export function compact(shape: LogShape, baseIndex: LogIndex): LogShape {
   };
 }
 
-/** Drops the items before the first that satisfies `isLater`, except for the last of them. */
+/** Keeps the last item that does not satisfy `isLater`, and all items after it. */
 function trimPrefix<T>(ascending: readonly T[], isLater: (item: T) => boolean) {
   const first = ascending.findIndex(isLater);
   return ascending.slice(Math.max(0, (first < 0 ? ascending.length : first) - 1));

@@ -27,7 +27,7 @@ export type Rule = (context: RaftContext, event: RaftEvent) => RaftUpdate;
 const rules = new WeakMap<object, { rule: Rule; types: ReadonlySet<string> | null }>();
 
 /** Returns the function that an action calls for this event type, or null if there is none. */
-export function ruleOf(bound: object | undefined, eventType: string): Rule | null {
+export function findRule(bound: object | undefined, eventType: string): Rule | null {
   const source = bound && rules.get(bound);
   return source && (source.types?.has(eventType) ?? true) ? source.rule : null;
 }
@@ -50,7 +50,7 @@ export function actionOn<Type extends RaftEvent["type"]>(
     if (!isExpected(event)) throw new TypeError(`the chart binds an action to ${event.type}`);
     return rule(context, event);
   });
-  // `ruleOf` checks the event type once, so the fast path does not check it for each event.
+  // `findRule` checks the event type once, so the fast path does not check it for each event.
   rules.set(bound, { rule: rule as Rule, types: expected });
   return bound;
 }

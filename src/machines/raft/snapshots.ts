@@ -22,7 +22,7 @@ export function cutLog(context: RaftContext, event: On<"snapshot.published">): R
   assert(snapshot.lastIndex <= context.commitIndex, "a snapshot stands for committed entries only");
   const baseIndex = logIndex(Math.min(baseIndexFor(context, event), snapshot.lastIndex));
   const log = compact(context.log, baseIndex);
-  const configurations = configurationsFrom(context.configurations, log.baseIndex);
+  const configurations = selectConfigurations(context.configurations, log.baseIndex);
   return {
     context: { snapshot, log, configurations },
     effects: [{ type: "cutLog", baseIndex: log.baseIndex }],
@@ -51,7 +51,7 @@ function baseIndexFor(context: RaftContext, event: On<"snapshot.published">): Lo
 }
 
 /** Returns the configuration in effect at `index` and all later ones. */
-function configurationsFrom(
+function selectConfigurations(
   configurations: readonly ConfigurationEntry[],
   index: LogIndex,
 ): readonly ConfigurationEntry[] {

@@ -173,7 +173,7 @@ export function isDue(context: CompactionContext): boolean {
 export function initialContext({ input }: { input: CompactionInput }): CompactionContext {
   const { lastSnapshot, recoveredLogBytes, ...settings } = input;
   const { of, rank } = settings.phase;
-  assert(rank >= 0 && rank < of, "a node has its place among its cluster's nodes");
+  assert(rank >= 0 && rank < of, "the rank must be less than the number of nodes");
   const last = lastSnapshot ?? { index: logIndex(0), bytes: 0, parts: 0, stateBytes: 0 };
   const fraction = rank / of;
   const byteOffset = Math.floor(fraction * dueBytes(settings.snapshotBytesMin, last));

@@ -1,6 +1,6 @@
 /** Describes the transitions of the Raft machine and of the membership. */
 import type { Cause } from "../../actors/machine-watch";
-import { duration, formatNodes, leaderSentence } from "../../actors/status/phrases";
+import { duration, formatNodes, leaderMessage } from "../../actors/status/phrases";
 import { configurationOf, knownFullDisks, majority, votersOf } from "../../machines/raft/context";
 import { isLoneVoter } from "../../machines/raft/election";
 import { isOwnDiskStuck } from "../../machines/raft/leadership";
@@ -132,7 +132,7 @@ function whyPreCandidate({ from, timeInStateMs }: RaftChange, before: RaftContex
 }
 
 function whyFollowing(after: RaftContext, before: RaftContext): string {
-  const leads = leaderSentence(after.leaderId, after.id, after.currentTerm);
+  const leads = leaderMessage(after.leaderId, after.id, after.currentTerm);
   return after.currentTerm > before.currentTerm && before.leadership !== null
     ? `${leads}, which is newer than term ${before.currentTerm} of this node`
     : leads;

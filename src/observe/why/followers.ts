@@ -1,6 +1,6 @@
 /** Explains, from the leader's point of view, why each follower is lagging. */
 
-import { type PeerReachability, unreachableSentence } from "../../actors/members/peer-reach";
+import { type PeerReachability, unreachableMessage } from "../../actors/members/peer-reach";
 import { duration, formatCount } from "../../actors/status/phrases";
 import type { NodeId } from "../../model/types";
 import { formatTransferProgress } from "../describers/replicator";
@@ -65,9 +65,9 @@ function describe(evidence: Evidence, peer: PeerReachability, { behind, isKnown 
   const { diagnostics } = evidence;
   const lag = behind === 0 ? "" : `; ${formatLag(behind, isKnown)} behind`;
   if (peer.link?.state !== "open") {
-    return ["link_down", `${unreachableSentence(peer, diagnostics.uptimeMs)}${lag}`];
+    return ["link_down", `${unreachableMessage(peer, diagnostics.uptimeMs)}${lag}`];
   }
-  if (!peer.healthy) return ["silent", `${unreachableSentence(peer, diagnostics.uptimeMs)}${lag}`];
+  if (!peer.healthy) return ["silent", `${unreachableMessage(peer, diagnostics.uptimeMs)}${lag}`];
   if (!peer.hasRoom) return ["disk_full", `the disk of node ${peer.id} is full${lag}`];
   return describeReplication(evidence, peer.id, lag) ?? describeProgress(evidence, peer.id, behind);
 }

@@ -2,9 +2,9 @@
 
 import { describeComparison } from "../../actors/health/state-comparison";
 import {
-  missingQuorumSentence,
+  missingQuorumMessage,
   type PeerReachability,
-  unreachableSentence,
+  unreachableMessage,
 } from "../../actors/members/peer-reach";
 import { explainNoLeader } from "../../actors/status/no-leader";
 import {
@@ -12,9 +12,9 @@ import {
   DISK_ON_RESERVE,
   duration,
   formatNodes,
-  leaderSentence,
-  noLeaderSentence,
-  slowDiskSentence,
+  leaderMessage,
+  noLeaderMessage,
+  slowDiskMessage,
 } from "../../actors/status/phrases";
 import { describeExpiry, isExpiring } from "../../base/certificates";
 import { isConfigurationPending } from "../../machines/raft/context";
@@ -111,7 +111,7 @@ function explainDisk(evidence: Evidence): Fact {
       : stalledMs >= INDEX_STALL_MS_MIN
         ? `the disk of this node has not completed a write for ${duration(stalledMs)}`
         : disk.slowSyncMs !== null
-          ? slowDiskSentence(disk.slowSyncMs)
+          ? slowDiskMessage(disk.slowSyncMs)
           : null;
   return {
     about: "disk",
@@ -170,7 +170,7 @@ const explainPeers = ({ diagnostics }: Evidence): readonly Fact[] =>
 
 /** Followers exchange no Raft messages, so the inbound link is checked separately. */
 const describePeerProblem = (peer: PeerReachability, uptimeMs: number): string | null =>
-  peer.healthy && peer.link?.isHeard !== false ? null : unreachableSentence(peer, uptimeMs);
+  peer.healthy && peer.link?.isHeard !== false ? null : unreachableMessage(peer, uptimeMs);
 
 function explainMembership({ diagnostics }: Evidence): readonly Fact[] {
   const { context } = diagnostics;
@@ -213,10 +213,10 @@ function describe(evidence: Evidence): Diagnosis {
   const { context, id, leaderId, peers, quorum } = evidence.diagnostics;
   if (leaderId === id) return describeOwnLeadership(evidence);
   if (leaderId === null) return { ok: false, says: describeMissingLeader(evidence) };
-  const leads = leaderSentence(leaderId, id, context.currentTerm);
+  const leads = leaderMessage(leaderId, id, context.currentTerm);
   const leader = peers.find((peer) => peer.id === leaderId);
   if (leader !== undefined && !leader.healthy) {
-    const last = unreachableSentence(leader, evidence.diagnostics.uptimeMs);
+    const last = unreachableMessage(leader, evidence.diagnostics.uptimeMs);
     return { ok: false, says: `${leads}, as far as this node knows; ${last}` };
   }
   const lastContact =
@@ -227,11 +227,11 @@ function describe(evidence: Evidence): Diagnosis {
 
 function describeOwnLeadership({ inStateMs, diagnostics }: Evidence): Diagnosis {
   const { context, id, peers, quorum, uptimeMs } = diagnostics;
-  const leads = leaderSentence(id, id, context.currentTerm);
+  const leads = leaderMessage(id, id, context.currentTerm);
   if (quorum.reachable < quorum.needed) {
     return {
       ok: false,
-      says: `${leads}, but will step down: ${missingQuorumSentence(peers, quorum, uptimeMs)}`,
+      says: `${leads}, but will step down: ${missingQuorumMessage(peers, quorum, uptimeMs)}`,
     };
   }
   const reachable = `${quorum.reachable} of ${quorum.voters} voters reachable`;
@@ -242,7 +242,7 @@ function describeOwnLeadership({ inStateMs, diagnostics }: Evidence): Diagnosis 
 }
 
 function describeMissingLeader({ diagnostics, state }: Evidence): string {
-  const says = noLeaderSentence(explainNoLeader({ ...diagnostics, state: outermost(state) }));
+  const says = noLeaderMessage(explainNoLeader({ ...diagnostics, state: outermost(state) }));
   const { context, peers, quorum } = diagnostics;
   if (context.election === null || quorum.reachable < quorum.needed) return says;
   const { granted } = context.election;

@@ -1,12 +1,12 @@
 /** Explains whether writes through this node succeed, wait or are rejected, and why. */
 
-import { unreachableSentence } from "../../actors/members/peer-reach";
+import { unreachableMessage } from "../../actors/members/peer-reach";
 import {
   DISK_FULL,
   duration,
   formatCount,
   QUORUM_LOW_ON_SPACE,
-  transferSentence,
+  transferMessage,
 } from "../../actors/status/phrases";
 import type { Evidence, Fact } from "./evidence";
 
@@ -85,7 +85,7 @@ function describeUnavailableLeader({ inStateMs, diagnostics, state }: Evidence):
     const to = context.leadership?.transferTo;
     const since = duration(inStateMs);
     const why = disk.hasRoom ? "" : ", because its disk is full";
-    return ["transferring", `${transferSentence(to)}, for ${since}${why}: writes wait`];
+    return ["transferring", `${transferMessage(to)}, for ${since}${why}: writes wait`];
   }
   if (state === "leader.leaving") {
     return [
@@ -101,7 +101,7 @@ function describeUnavailableLeader({ inStateMs, diagnostics, state }: Evidence):
   }
   const leader = peers.find((peer) => peer.id === leaderId);
   if (leader !== undefined && leader.link?.state !== "open") {
-    return ["no_leader", `writes wait for the leader: ${unreachableSentence(leader, uptimeMs)}`];
+    return ["no_leader", `writes wait for the leader: ${unreachableMessage(leader, uptimeMs)}`];
   }
   return null;
 }

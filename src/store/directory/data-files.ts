@@ -22,15 +22,15 @@ export const temporaryName = (name: string): string => name + TEMPORARY_SUFFIX;
 export function replaceFile(
   fileSystem: FileSystem,
   name: string,
-  pieces: Iterable<Uint8Array>,
+  chunks: Iterable<Uint8Array>,
 ): void {
   const temporary = temporaryName(name);
   const file = fileSystem.open(temporary, { create: true });
   try {
     let length = 0;
-    for (const piece of pieces) {
-      file.write(length, piece);
-      length += piece.length;
+    for (const chunk of chunks) {
+      file.write(length, chunk);
+      length += chunk.length;
     }
     file.dataSync();
   } finally {

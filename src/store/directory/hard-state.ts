@@ -36,7 +36,7 @@ export const HARD_STATE_FILE = "hard-state.balsa";
 
 /** Each slot has its own page, because a torn write can corrupt a whole page. */
 const PAGE_BYTES = 4096;
-export const slotOffset = (place: number): number => PAGE_BYTES * (1 + place);
+export const slotOffset = (slotIndex: number): number => PAGE_BYTES * (1 + slotIndex);
 export const MARK_OFFSET = slotOffset(2);
 const FILE_BYTES = slotOffset(3);
 
@@ -59,7 +59,7 @@ export class HardStateFile {
     private readonly path: string,
     slot: Slot,
     /** The slot (0 or 1) that holds the durable state. The next write goes to the other one. */
-    private place: number,
+    private slotIndex: number,
     private readonly onFatal: (error: FatalError) => void,
     private readonly releaseReserve: () => boolean,
   ) {
@@ -84,7 +84,9 @@ export class HardStateFile {
     const path = fileSystem.describe(HARD_STATE_FILE);
     if (!fileSystem.exists(HARD_STATE_FILE)) throw unreadable(path, "the file is missing");
     const file = fileSystem.open(HARD_STATE_FILE, { create: false });
-    const slots = [0, 1].map((place) => decodeSlot(file.read(slotOffset(place), PAGE_BYTES)));
+    const slots = [0, 1].map((slotIndex) =>
+      decodeSlot(file.read(slotOffset(slotIndex), PAGE_BYTES)),
+    );
     const newest = (slots[1]?.sequence ?? 0) > (slots[0]?.sequence ?? 0) ? 1 : 0;
     const slot = slots[newest];
     if (!slot || !hasPreamble(file.read(0, PREAMBLE_BYTES), FORMAT, path)) {
@@ -137,11 +139,11 @@ export class HardStateFile {
   clearForgotten(): void {
     if (this.#next.forgottenUpTo === null) return;
     this.#next = { ...this.#next, forgottenUpTo: null };
-    this.repeatMark();
+    this.rewriteDurableMark();
   }
 
   /** Starts writing the latest mark to a slot. */
-  repeatMark(): void {
+  rewriteDurableMark(): void {
     this.#waiting ??= [];
     this.#write();
   }
@@ -161,15 +163,15 @@ export class HardStateFile {
     const bytes = this.#encodeNext();
     try {
       for (let slots = 0; slots < 2; slots++) {
-        this.file.write(slotOffset(1 - this.place), bytes);
+        this.file.write(slotOffset(1 - this.slotIndex), bytes);
         this.file.dataSync();
         this.syncs++;
-        this.place = 1 - this.place;
+        this.slotIndex = 1 - this.slotIndex;
       }
     } catch (error) {
       throw error instanceof NoSpaceError ? error : syncFailed(this.path, error);
     }
-    this.place = 1 - this.place;
+    this.slotIndex = 1 - this.slotIndex;
     // This extends a file from an earlier version now, before the disk can fill up.
     this.#writeMark();
   }
@@ -207,7 +209,7 @@ export class HardStateFile {
       const bytes = this.#encodeNext();
       this.#writeSlot(bytes, {
         done: () => {
-          this.place = 1 - this.place;
+          this.slotIndex = 1 - this.slotIndex;
           this.#pendingCopy = waiting.length > 0 ? bytes : null;
           for (const done of waiting) done();
         },
@@ -236,7 +238,7 @@ export class HardStateFile {
 
   /** Writes the slot that does not hold the durable state; `undo` is called on a full disk. */
   #writeSlot(bytes: Uint8Array, then: { readonly done: () => void; readonly undo: () => void }) {
-    const write = () => this.file.write(slotOffset(1 - this.place), bytes);
+    const write = () => this.file.write(slotOffset(1 - this.slotIndex), bytes);
     try {
       withReserve(this.releaseReserve, write);
     } catch (error) {

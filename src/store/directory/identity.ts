@@ -70,7 +70,7 @@ export function readIdentity(fileSystem: FileSystem): StoredIdentity {
   try {
     return decodeIdentity(readRecordFile(fileSystem, FILE));
   } catch (error) {
-    if (error instanceof MalformedError) throw corrupted(path, error.message);
+    if (error instanceof MalformedError) throw corruptionError(path, error.message);
     throw error;
   }
 }
@@ -114,7 +114,7 @@ function claimedClusterId(
 }
 
 export function missingIdentity(path: string): FatalError {
-  return corrupted(path, "the file is missing although a log or vote exists");
+  return corruptionError(path, "the file is missing although a log or vote exists");
 }
 
 function decodeIdentity(payload: Uint8Array): StoredIdentity {
@@ -136,7 +136,7 @@ function decodeIdentity(payload: Uint8Array): StoredIdentity {
   return { ...identity, founders: initialConfiguration(voters), restoredFrom, listen, configured };
 }
 
-function corrupted(path: string, reason: string): FatalError {
+function corruptionError(path: string, reason: string): FatalError {
   return new FatalError("identity_corrupted", `${path}: ${reason}`, {
     file: path,
     nextStep: REPLACE_THIS_NODE,

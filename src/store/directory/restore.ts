@@ -89,8 +89,8 @@ export function restoreSnapshot(fileSystem: FileSystem, options: RestoreOptions)
   });
   const configuration = { index: logIndex(0), configuration: founders };
   const cut = state.cut();
-  const pieces = encodeSnapshot(cut, { clusterId, configuration }, snapshotBlockBytes);
-  replaceFile(fileSystem, snapshotName(cut.head), pieces);
+  const chunks = encodeSnapshot(cut, { clusterId, configuration }, snapshotBlockBytes);
+  replaceFile(fileSystem, snapshotName(cut.head), chunks);
   const hardState = HardStateFile.open(fileSystem, () => {});
   hardState.writeNow({ hardState: { term: RESTORED_TERM, votedFor: null } });
   hardState.close();

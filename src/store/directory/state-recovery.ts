@@ -103,7 +103,8 @@ function findUsable(
     const usable = load(fileSystem, snapshot, options, damages);
     if (usable) return usable;
   }
-  if (neededIndex > 0 && damages.length > 0) throw corrupted(fileSystem, damages, neededIndex);
+  if (neededIndex > 0 && damages.length > 0)
+    throw corruptionError(fileSystem, damages, neededIndex);
   return null;
 }
 
@@ -153,7 +154,7 @@ function infoOrDamage(
   return null;
 }
 
-function corrupted(
+function corruptionError(
   fileSystem: FileSystem,
   damages: readonly DamagedSnapshot[],
   neededIndex: number,

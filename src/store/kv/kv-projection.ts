@@ -114,8 +114,8 @@ export class KvProjection {
     return this.state.historyBytes;
   }
   /** Whether compacted history is still waiting to be freed by later entries. */
-  get isCollecting(): boolean {
-    return this.state.isCollecting;
+  get hasHistoryToFree(): boolean {
+    return this.state.hasHistoryToFree;
   }
   get appliedIndex(): LogIndex {
     return this.state.lastIndex;
@@ -210,7 +210,8 @@ export class KvProjection {
     }
     const { end } = state.events;
     const result = command === null ? null : this.#applyCommand(command, entry);
-    if (state.isCollecting) state.freeCompacted(state.events.end - end, command?.op === "compact");
+    if (state.hasHistoryToFree)
+      state.freeCompacted(state.events.end - end, command?.op === "compact");
     return result;
   }
 
@@ -260,7 +261,7 @@ export class KvProjection {
     }
     // The history lacks the old cluster's writes after the backup, so it must not be served.
     state.beginHistory();
-    while (state.isCollecting) state.freeCompacted(0, true);
+    while (state.hasHistoryToFree) state.freeCompacted(0, true);
   }
 
   #applyCommand(command: StoredCommand, entry: LogEntry): CommandResult {

@@ -190,7 +190,7 @@ export class KvState {
   }
 
   /** Whether compacted events are still waiting for `freeCompacted`. */
-  get isCollecting(): boolean {
+  get hasHistoryToFree(): boolean {
     const { end, first } = this.events;
     return end > first && this.versions.revisionOf(this.events.at(first)) < this.eventsFrom;
   }
@@ -203,7 +203,7 @@ export class KvState {
   freeCompacted(added: number, isCompaction: boolean): void {
     const { events } = this;
     const count = isCompaction ? EVENTS_FREED_MAX : EVENTS_FREED_MIN + 2 * added;
-    for (let left = Math.min(count, EVENTS_FREED_MAX); left > 0 && this.isCollecting; left--) {
+    for (let left = Math.min(count, EVENTS_FREED_MAX); left > 0 && this.hasHistoryToFree; left--) {
       const slot = events.at(events.first);
       events.shift();
       this.#freeReplaced(slot);

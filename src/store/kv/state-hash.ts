@@ -137,7 +137,7 @@ export class StateHash {
     return this.#next;
   }
   /** Whether all items have been read. */
-  get isRead(): boolean {
+  get isScrubComplete(): boolean {
     return this.#next > this.#last;
   }
   /** Whether the scrubbed items match the incremental hash. */

@@ -11,7 +11,7 @@ import type { CachedResult } from "./cached-result";
 import type { KvState } from "./kv-state";
 import { HashSum, hashCachedResult } from "./state-hash";
 
-/** The fixed cost of an item, a free slot and a cached result, as an equivalent of hashed bytes. */
+/** Fixed costs, in bytes, charged to each step's budget. */
 const ITEM_COST = 1024;
 const FREE_SLOT_COST = 16;
 const RESULT_COST = 1024;
@@ -28,9 +28,9 @@ export type ScrubResult = "more" | "end" | "damaged";
 
 /** The second phase of a scrub, which checks the results that were cached when it began. */
 interface ResultsPhase {
-  readonly answers: Iterator<CachedResult>;
+  readonly cachedResults: Iterator<CachedResult>;
   readonly expected: HashSum;
-  readonly read: HashSum;
+  readonly actual: HashSum;
 }
 
 export class StateScrub {
@@ -38,7 +38,7 @@ export class StateScrub {
 
   constructor(readonly state: KvState) {}
 
-  /** Checks about `bytes` more. After "end", the next call starts a new scrub. */
+  /** Checks roughly the next `bytes` bytes. After "end", the next call starts a new scrub. */
   read(bytes: number): ScrubResult {
     try {
       return this.#resultsPhase === null
@@ -52,8 +52,8 @@ export class StateScrub {
 
   #readItems(bytes: number): ScrubResult {
     const { answers, hash, versions } = this.state;
-    if (hash.isRead) hash.startScrub(versions.lastSlot);
-    for (let left = bytes; left > 0 && !hash.isRead; ) {
+    if (hash.isScrubComplete) hash.startScrub(versions.lastSlot);
+    for (let left = bytes; left > 0 && !hash.isScrubComplete; ) {
       const slot = hash.nextToRead;
       if (!versions.isKept(slot)) {
         hash.pass();
@@ -65,25 +65,25 @@ export class StateScrub {
       hash.read(item);
       if (!versions.isConsistent(slot, item)) return "damaged";
     }
-    if (!hash.isRead) return "more";
+    if (!hash.isScrubComplete) return "more";
     if (!hash.isScrubConsistent) return "damaged";
     const expected = hash.answers.copy();
     this.#resultsPhase = {
-      answers: answers.cut()[Symbol.iterator](),
+      cachedResults: answers.cut()[Symbol.iterator](),
       expected,
-      read: new HashSum(),
+      actual: new HashSum(),
     };
     return "more";
   }
 
-  #readResults(bytes: number, { answers, expected, read }: ResultsPhase): ScrubResult {
+  #readResults(bytes: number, { cachedResults, expected, actual }: ResultsPhase): ScrubResult {
     for (let left = bytes; left > 0; left -= RESULT_COST) {
-      const next = answers.next();
+      const next = cachedResults.next();
       if (next.done) {
         this.#resultsPhase = null;
-        return read.equals(expected) ? "end" : "damaged";
+        return actual.equals(expected) ? "end" : "damaged";
       }
-      read.add(hashCachedResult(next.value));
+      actual.add(hashCachedResult(next.value));
     }
     return "more";
   }

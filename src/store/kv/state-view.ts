@@ -46,7 +46,7 @@ export class StateView {
   readonly #firstRevision: Revision;
   /** The retained events of that revision. Its other events may already be freed. */
   readonly #firstSlots = new Set<Slot>();
-  readonly #answers: Iterable<CachedResult>;
+  readonly #cachedResults: Iterable<CachedResult>;
   readonly #marks: StateCounters;
   /** Hash of everything that was written so far. */
   readonly #written = new HashSum();
@@ -73,7 +73,7 @@ export class StateView {
     this.#marks = state.marks;
     this.#versions = state.versions;
     this.#events = state.events.range();
-    this.#answers = state.answers.cut();
+    this.#cachedResults = state.answers.cut();
     // The oldest event needs the version that it replaced, too.
     const { events, versions } = state;
     const oldest =
@@ -173,7 +173,7 @@ export class StateView {
 
   /** The cached results, oldest first. */
   answers(): Iterable<CachedResult> {
-    return this.#answers;
+    return this.#cachedResults;
   }
 
   /** Releases the pinned revision. */

@@ -64,8 +64,8 @@ export class BufferingLog implements LogStore {
     if (first >= start)
       return this.#recentBytes > bytesMax ? takeUpToBytes(recent, bytesMax) : recent;
     const older = this.#log.read(first, logIndex(Math.min(last, start - 1)), bytesMax);
-    const isPage = first + older.length < start;
-    return isPage ? older : takeUpToBytes([...older, ...recent], bytesMax);
+    const reachedByteLimit = first + older.length < start;
+    return reachedByteLimit ? older : takeUpToBytes([...older, ...recent], bytesMax);
   }
 
   get baseIndex(): LogIndex {
@@ -89,8 +89,8 @@ export class BufferingLog implements LogStore {
   persistHardState(hardState: HardState, done: () => void): void {
     this.#log.persistHardState(hardState, done);
   }
-  repeatMark(): void {
-    this.#log.repeatMark();
+  rewriteDurableMark(): void {
+    this.#log.rewriteDurableMark();
   }
   clearForgotten(): void {
     this.#log.clearForgotten();

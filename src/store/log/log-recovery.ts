@@ -1,6 +1,8 @@
 /**
  * Recovers the log at startup and classifies any corruption.
  *
+ * A durable mark records the last batch known to be synced.
+ *
  * An unsynced batch can reach the disk partially and out of order, so a bad record followed by good
  * ones may be a harmless torn write. A bad record that was acknowledged is data loss. Recovery
  * distinguishes them by the highest durable mark in any batch header or in the hard state file:
@@ -61,12 +63,12 @@ export function recoverLog(
   checkConnected(run, snapshot);
   const log = new ReplayedLog();
   const end = replay(run, log);
-  const marks = Math.max(mark.batch, log.durableBatch);
+  const durableBatch = Math.max(mark.batch, log.durableBatch);
   const isDamaged = end !== null && end.how !== "end";
-  const trimmed = isDamaged ? repairTail({ run, log, damage: end, marks }) : null;
+  const trimmed = isDamaged ? repairTail({ run, log, damage: end, durableBatch }) : null;
   if (log.incomplete) end?.segment.closeBatch(log.incomplete);
   const forgottenUpTo = findLostUpTo(log, mark, snapshot);
-  makeDurable(fileSystem, run, log, marks);
+  makeDurable(fileSystem, run, log, durableBatch);
   // Remove obsolete segments only now, so that a failed start leaves them in place.
   removeSegments(fileSystem, obsolete);
   if (snapshot === null || log.continues(snapshot)) log.endReplay(snapshot);
@@ -93,7 +95,7 @@ function checkConnected({ first }: SegmentList, snapshot: SnapshotEnd | null): v
   if (previousIndex <= lastIndex) return;
   const file = first.path;
   const message =
-    `${file}: the log starts after entry ${previousIndex}, yet no snapshot reaches beyond ` +
+    `${file}: the log starts after entry ${previousIndex}, but no snapshot extends beyond ` +
     `entry ${lastIndex}; the entries in between are missing`;
   throw new FatalError("log_corrupted", message, { file, nextStep: REPLACE_THIS_NODE });
 }
@@ -124,11 +126,11 @@ function makeDurable(
   fileSystem: FileSystem,
   run: SegmentList,
   log: ReplayedLog,
-  marks: number,
+  durableBatch: number,
 ): void {
   const { last } = run;
   try {
-    last?.rewrite(last.isEmpty ? 0 : (log.offsetAfter(marks) ?? last.end));
+    last?.rewrite(last.isEmpty ? 0 : (log.offsetAfter(durableBatch) ?? last.end));
     fileSystem.syncDirectory();
   } catch (error) {
     // Nothing was changed, so the caller may free space and retry.
@@ -139,9 +141,9 @@ function makeDurable(
 }
 
 /**
- * Resets the log to the snapshot. The reset counts as a batch, as in `SegmentedLog.reset`, unless
- * entries were lost. Then the batch number is kept, so that recovery detects the loss again after a
- * crash at this point.
+ * Resets the log to the snapshot and increments the batch number, as `SegmentedLog.reset` does. If
+ * entries were lost, it keeps the number, so that recovery detects the loss again after a crash at
+ * this point.
  */
 function resetToSnapshot(
   run: SegmentList,
@@ -165,20 +167,21 @@ interface RepairInput {
   readonly log: ReplayedLog;
   readonly damage: ReplayEnd;
   /** The highest durable mark from the hard state and the records before the corruption. */
-  readonly marks: number;
+  readonly durableBatch: number;
 }
 
 /** Trims a torn tail and returns a line to log. Throws `FatalError` `log_corrupted` otherwise. */
-export function repairTail({ run, log, damage, marks }: RepairInput): string | null {
+export function repairTail({ run, log, damage, durableBatch }: RepairInput): string | null {
   const { path } = damage.segment;
   const laterMark = findLaterMark(run, damage);
   const isCutShort = damage.how === "cut" && laterMark === null;
-  const isDurable = damage.batch <= Math.max(marks, laterMark ?? 0);
-  if (damage.how === "foreign" || (isDurable && !isCutShort)) throw corrupted(log, damage);
+  const isDurable = damage.batch <= Math.max(durableBatch, laterMark ?? 0);
+  if (damage.how === "foreign" || (isDurable && !isCutShort)) throw corruptionError(log, damage);
 
   if (damage.offset === 0) {
     // A segment is complete before its predecessors are removed, so this is not a torn write.
-    if (run.segments.length === 1 && damage.segment.sequence > 1) throw corrupted(log, damage);
+    if (run.segments.length === 1 && damage.segment.sequence > 1)
+      throw corruptionError(log, damage);
     run.dropLast();
     return null;
   }
@@ -203,7 +206,7 @@ function findLaterMark(run: SegmentList, damage: ReplayEnd): number | null {
   return highest;
 }
 
-function corrupted(log: ReplayedLog, damage: ReplayEnd): FatalError {
+function corruptionError(log: ReplayedLog, damage: ReplayEnd): FatalError {
   const { path } = damage.segment;
   const message =
     `${path}: damaged at byte ${damage.badOffset} (${damage.detail}), after entry ` +

@@ -14,7 +14,7 @@ export interface Position {
   readonly offset: number;
 }
 
-const chunkOf = (index: LogIndex): number => Math.floor((index - 1) / CHUNK_ENTRIES);
+const getChunkNumber = (index: LogIndex): number => Math.floor((index - 1) / CHUNK_ENTRIES);
 
 /**
  * Stores one number per entry in fixed-size chunks. A million entries take 8 MB, growing never
@@ -26,7 +26,7 @@ export class Positions {
 
   set(index: LogIndex, segment: number, offset: number): void {
     assert(offset < OFFSET_LIMIT, "an offset within a segment is below 4 GiB");
-    const number = chunkOf(index);
+    const number = getChunkNumber(index);
     let chunk = this.#chunks.get(number);
     if (!chunk) {
       chunk = new Float64Array(CHUNK_ENTRIES);
@@ -36,7 +36,7 @@ export class Positions {
   }
 
   get(index: LogIndex): Position {
-    const packed = this.#chunks.get(chunkOf(index))?.[(index - 1) % CHUNK_ENTRIES];
+    const packed = this.#chunks.get(getChunkNumber(index))?.[(index - 1) % CHUNK_ENTRIES];
     assert(packed !== undefined && packed > 0, "an entry of the log has a position");
     return { segment: Math.floor(packed / OFFSET_LIMIT), offset: packed % OFFSET_LIMIT };
   }

@@ -133,7 +133,7 @@ export class ReplayedLog {
    * Adds an intact entry of the batch. Only then does the batch's commit index apply to its index,
    * because a lost entry would leave a different, uncommitted entry at that index.
    */
-  place(entry: LogEntry, segment: number, offset: number): void {
+  addEntry(entry: LogEntry, segment: number, offset: number): void {
     const { index, term, kind, configuration } = entry;
     this.positions.set(index, segment, offset);
     this.#entries.push({ index, term, kind, byteLength: entry.record.length, configuration });
@@ -247,7 +247,7 @@ export function scanSegment(segment: Segment, bytes: Uint8Array, log: ReplayedLo
       return stop(batch, offset, log, "foreign", "an intact record is not the expected entry");
     }
     if (batch.taken === 0) log.beginBatch(batch.header, batch.offset);
-    log.place(entry, segment.sequence, offset);
+    log.addEntry(entry, segment.sequence, offset);
     batch.taken++;
   }
 }

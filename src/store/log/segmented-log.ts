@@ -145,7 +145,7 @@ export class SegmentedLog implements LogStore {
     this.#commit.reset(mark);
     hardState.note(mark);
     this.#isMarkPersisted = false;
-    this.repeatMark();
+    this.rewriteDurableMark();
   }
 
   prepareReset(): boolean {
@@ -163,14 +163,14 @@ export class SegmentedLog implements LogStore {
     if (!this.#fault) this.#parts.hardState.persist(hardState, done);
   }
 
-  repeatMark(): void {
+  rewriteDurableMark(): void {
     if (this.#fault) return;
     this.#commit.retry();
     this.#parts.hardState.retry();
     if (this.#isMarkPersisted) return;
     this.#isMarkPersisted = true;
     this.#bytesSinceMark = 0;
-    this.#parts.hardState.repeatMark();
+    this.#parts.hardState.rewriteDurableMark();
   }
 
   clearForgotten(): void {
@@ -244,14 +244,14 @@ export class SegmentedLog implements LogStore {
     const segment = segments.add(head, limits.preallocateBytes);
     this.#commit.syncedBefore(mark);
     if (last) this.#noteMark();
-    this.repeatMark();
+    this.rewriteDurableMark();
     return segment;
   }
 
   #noteMark(): void {
     this.#parts.hardState.note(this.#commit.durable);
     this.#isMarkPersisted = false;
-    if (this.#bytesSinceMark >= this.#parts.limits.markEveryBytes) this.repeatMark();
+    if (this.#bytesSinceMark >= this.#parts.limits.markEveryBytes) this.rewriteDurableMark();
   }
 
   #setFault(fault: FatalError | AssertionError): void {

@@ -188,7 +188,7 @@ function encodeRecord(kind: number, body: Uint8Array): Uint8Array {
 export type SnapshotOrigin = Pick<SnapshotHead, "clusterId" | "configuration">;
 
 /**
- * Yields the bytes of a snapshot file in pieces, and returns its `SnapshotInfo`. Each piece holds
+ * Yields the bytes of a snapshot file in chunks, and returns its `SnapshotInfo`. Each chunk holds
  * about `blockBytes` of state, or one larger item. The output is deterministic, and backups use it
  * too. The caller releases the view. If the state does not match its hash, this throws `FatalError`
  * `memory_corrupted` before the last record.
@@ -202,10 +202,10 @@ export function* encodeSnapshot(
   let checksum = 0;
   let byteLength = 0;
   let records = 0;
-  const count = (piece: Uint8Array): Uint8Array => {
-    checksum = crc32(piece, checksum);
-    byteLength += piece.length;
-    return piece;
+  const count = (chunk: Uint8Array): Uint8Array => {
+    checksum = crc32(chunk, checksum);
+    byteLength += chunk.length;
+    return chunk;
   };
   yield count(encodePreamble(formatOf(level)));
   try {

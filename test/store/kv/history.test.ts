@@ -130,7 +130,7 @@ describe("a state with history", () => {
     for (let step = 0; step < 10_500; step++) log.set(`${step % 7}`, `${step}`);
     log.command(compactTo(kv.revision - 3));
     let cuts = 0;
-    for (; kv.isCollecting; log.noop()) {
+    for (; kv.hasHistoryToFree; log.noop()) {
       expect(restored(snapshotOf(kv).bytes).stateHash).toBe(kv.stateHash);
       cuts++;
     }
@@ -146,7 +146,7 @@ describe("a state with history", () => {
     log.command({ op: "txn", idempotencyKey: null, compares: [], success, failure: [] });
     for (const name of names) log.set(name, "again");
     log.command(compactTo(kv.revision));
-    expect(kv.isCollecting).toBe(true);
+    expect(kv.hasHistoryToFree).toBe(true);
     expect(restored(snapshotOf(kv).bytes).stateHash).toBe(kv.stateHash);
   });
 
@@ -207,7 +207,7 @@ describe("a state with history", () => {
       for (let at = 0; at < count; at++) log.set(`${at % 50}`, "x".repeat(100));
       log.command(compactTo(kv.revision));
       // Each entry frees part of the backlog.
-      while (kv.isCollecting) log.noop();
+      while (kv.hasHistoryToFree) log.noop();
     };
     write(5_000);
     const { historyBytes } = kv;

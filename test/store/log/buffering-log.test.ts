@@ -263,11 +263,11 @@ describe("BufferingLog when disk space returns", () => {
 });
 
 describe("BufferingLog delegation", () => {
-  test("forwards repeatMark and clearForgotten to the hard state", () => {
+  test("forwards rewriteDurableMark and clearForgotten to the hard state", () => {
     const rig = new BufferingRig();
     rig.bring(1, 4);
     rig.clock.run();
-    rig.log.repeatMark();
+    rig.log.rewriteDurableMark();
     rig.clock.run();
     rig.disk.kill();
     const segment = rig.disk.list().find((name) => name.startsWith("log-")) ?? "";

@@ -68,11 +68,11 @@ describe("a full disk on which overwrites and syncs fail", () => {
     rig.append(opened, 1);
     rig.clock.run();
     expect(refused(() => rig.append(opened, 1))).toBe(true);
-    opened.store.repeatMark();
+    opened.store.rewriteDurableMark();
     rig.clock.run();
     expect([Number(opened.store.durableIndex), rig.fatal]).toEqual([1, []]);
     rig.disk.onOperation = () => null;
-    opened.store.repeatMark();
+    opened.store.rewriteDurableMark();
     rig.clock.run();
     expect(Number(opened.store.durableIndex)).toBe(4);
     rig.append(opened, 1);
@@ -89,7 +89,7 @@ describe("a full disk on which overwrites and syncs fail", () => {
     rig.clock.run();
     expect(rig.fatal).toEqual([]);
     rig.disk.onOperation = () => null;
-    opened.store.repeatMark();
+    opened.store.rewriteDurableMark();
     rig.clock.run();
     rig.disk.crash(() => 0);
     expect(Number(rig.open().recovered.hardState.votedFor)).toBe(2);

@@ -156,7 +156,7 @@ function follow({ rig, committed, below, pick }: World): void {
       append(makeEntries(first, 1 + below(3), below(700)));
     },
     () => rig.clock.step(),
-    () => store.repeatMark(),
+    () => store.rewriteDurableMark(),
   ];
   for (let work = 0; work < 12; work++) pick(works)();
 }

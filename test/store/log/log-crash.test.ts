@@ -18,7 +18,7 @@ const script: readonly ((rig: StoreRig, store: OpenedStore) => void)[] = [
   (rig, store) => rig.vote(store, 3),
   (rig, store) => rig.append(store, 4, { bytes: 600 }),
   (rig) => rig.clock.run(),
-  (_, { store }) => store.repeatMark(),
+  (_, { store }) => store.rewriteDurableMark(),
   (rig, store) => rig.append(store, 1, { first: 3, bytes: 5000 }),
   (rig, store) => rig.vote(store, 2),
   (rig, store) => rig.append(store, 6, { bytes: 300 }),

@@ -22,7 +22,7 @@ const script: readonly ((rig: CutLogRig) => void)[] = [
   (rig) => rig.append(5, { bytes: 100 }),
   (rig) => rig.clock.step(),
   (rig) => compact(rig, 4),
-  (rig) => rig.store.repeatMark(),
+  (rig) => rig.store.rewriteDurableMark(),
   (rig) => rig.append(1, { bytes: 5000 }),
   (rig) => rig.clock.run(),
   (rig) => rig.store.roll(),
@@ -141,7 +141,7 @@ function live(rig: CutLogRig, { below, pick }: SeededRandom): void {
     () => compact(rig, below(6)),
     () => rig.clock.step(),
     () => rig.clock.step(),
-    () => store.repeatMark(),
+    () => store.rewriteDurableMark(),
     () => {
       // Install a snapshot only rarely, so that the log can grow.
       if (below(4) === 0) rig.install(rig.committed + 1 + below(store.lastIndex + 8));

@@ -67,7 +67,7 @@ describe("a log that ends below its durable mark", () => {
 
   test("is detected after a kill once the mark was synced", () => {
     const rig = fourBatches((cut, { store }) => {
-      store.repeatMark();
+      store.rewriteDurableMark();
       cut.clock.run();
     });
     rig.disk.cut(SEGMENT, 532);
@@ -115,7 +115,7 @@ describe("a log that ends below its durable mark", () => {
     }
   });
 
-  test("is detected without repeatMark once enough bytes were appended", () => {
+  test("is detected without rewriteDurableMark once enough bytes were appended", () => {
     const rig = new StoreRig({ ...roomy, markEveryBytes: 300 });
     rig.isDamaged = true;
     const opened = rig.open();
@@ -149,7 +149,7 @@ describe("a log that ends below its durable mark", () => {
     rig.append(opened, 4);
     rig.append(opened, 2, { first: 2 });
     rig.clock.run();
-    opened.store.repeatMark();
+    opened.store.rewriteDurableMark();
     rig.clock.run();
     rig.disk.crash(loseNothing);
     const [, second] = rig.disk.list().filter((name) => name.startsWith("log-"));
@@ -212,7 +212,7 @@ describe("a log that ends below its durable mark", () => {
     const opened = rig.open();
     rig.append(opened, 5);
     rig.clock.run();
-    opened.store.repeatMark();
+    opened.store.rewriteDurableMark();
     rig.clock.run();
     rig.append(opened, 1, { first: 2 });
     rig.clock.run();

@@ -27,7 +27,7 @@ function live(rig: StoreRig, { below, pick }: SeededRandom): void {
     () => rig.append(store, 1 + below(4), { bytes: below(600) }),
     () => rig.append(store, 1, { first: 1 + below(log.lastIndex + 1), bytes: below(400) }),
     () => rig.vote(store, 1 + below(3)),
-    () => log.repeatMark(),
+    () => log.rewriteDurableMark(),
     () => rig.clock.step(),
     () => rig.clock.step(),
     () => {
