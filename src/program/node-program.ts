@@ -156,12 +156,7 @@ function createNode(config: Config, dependencies: NodeDependencies): WatchedNode
     certificates,
     diagnostics: () => node.diagnostics(),
   });
-  // Records why the process exited, so that the next start can report it.
-  process.on("exit", () => {
-    const reason = exitReason();
-    if (reason === null) observatory.end("stopped", "this node shut down cleanly");
-    else observatory.end("failed", reason);
-  });
+  process.on("exit", () => recordExit(observatory));
   const { watch } = observatory;
   const limits = linkLimitsFor(config.electionTimeoutMs);
   const node = new NodeActor({
@@ -188,6 +183,13 @@ function createNode(config: Config, dependencies: NodeDependencies): WatchedNode
     onRemoved,
   });
   return { node, observatory };
+}
+
+/** Records why the process exited, so that the next start can report it. */
+function recordExit(observatory: Observatory): void {
+  const reason = exitReason();
+  if (reason === null) observatory.end("stopped", "this node shut down cleanly");
+  else observatory.end("failed", reason);
 }
 
 /** Creates the peer links. The node supplies the peer addresses later. */

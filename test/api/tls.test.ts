@@ -34,7 +34,11 @@ describe("a node with a certificate", () => {
   });
 
   const wrong: readonly (readonly [what: string, credentials: Credentials, reason: string])[] = [
-    ["another authority", credentialsOf({ hosts: [HOST], authority: theirs }), "no authority"],
+    [
+      "another authority",
+      credentialsOf({ hosts: [HOST], authority: theirs }),
+      "not signed by a trusted CA",
+    ],
     ["another host", credentialsOf({ hosts: ["elsewhere"] }), "for another host"],
     ["the past", credentialsOf({ hosts: [HOST], notAfter: PAST }), "has expired"],
   ];
@@ -61,8 +65,8 @@ describe("a node with a certificate", () => {
     renew();
     await underWay;
     // The old certificate may appear briefly, because both servers accept connections.
-    let outcome = "no authority";
-    while (outcome.includes("no authority")) {
+    let outcome = "not signed by a trusted CA";
+    while (outcome.includes("not signed by a trusted CA")) {
       outcome = await outcomeOf(server.address, { ca: theirs.certificate });
     }
     expect(outcome).toStartWith("revision");

@@ -57,9 +57,11 @@ describe("inspect", () => {
     expect(code).toBe(0);
     expect(out).toBe(
       [
-        `${formatTimeOfDay(1_000)}  1  raft          preCandidate in term 7: heard no leader for 612 ms`,
+        `${formatTimeOfDay(1_000)}  1  raft          preCandidate in term 7: ` +
+          "heard no leader for 612 ms",
         `${formatTimeOfDay(2_000)}  2  link/1        gone: heard no leader for 612 ms`,
-        `${formatTimeOfDay(3_000)}  1  raft          leader.serving in term 7: won term 7 with 2 of 3 votes`,
+        `${formatTimeOfDay(3_000)}  1  raft          leader.serving in term 7: ` +
+          "won term 7 with 2 of 3 votes",
         "",
       ].join("\n"),
     );

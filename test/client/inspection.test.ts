@@ -39,7 +39,8 @@ function inWords(followed: Followed): string {
 describe("inspection.follow", () => {
   test("parses events regardless of chunk boundaries", async () => {
     const network = new FakeNetwork();
-    const text = `: beat\n\n${transitionEvent(transition(1, 5, 10))}${transitionEvent(transition(1, 6, 11))}`;
+    const events = [transition(1, 5, 10), transition(1, 6, 11)].map((one) => transitionEvent(one));
+    const text = `: beat\n\n${events.join("")}`;
     network.script(A, streaming(1, [...text], "is silent"));
     expect(await hear(network, 3)).toEqual(["opened 1", "1:5", "1:6"]);
     expect(network.headersSent[0]).toMatchObject({ accept: "text/event-stream" });

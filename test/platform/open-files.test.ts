@@ -11,7 +11,8 @@ const source = (name: string) => JSON.stringify(join(import.meta.dir, "../../src
 const script = (folder: string) => `
 import { openSync } from "node:fs";
 import { DataDirectory } from ${source("platform/files")};
-import { isShortOfFiles, reserveFileDescriptors, retryWithReservedFiles } from ${source("platform/open-files")};
+import { isShortOfFiles, reserveFileDescriptors, retryWithReservedFiles }
+  from ${source("platform/open-files")};
 import { bunTcp } from ${source("net/tcp")};
 import { readPem } from ${source("base/pem")};
 const directory = new DataDirectory(${JSON.stringify(folder)});

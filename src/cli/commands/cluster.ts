@@ -38,7 +38,8 @@ export function addClusterCommands(program: CommandUnknownOpts, run: Run): void 
           context,
           result,
           () =>
-            `node ${node} has a snapshot of ${formatSize(bytes)} at entry ${index} of term ${term}\n`,
+            `node ${node} has a snapshot of ${formatSize(bytes)} ` +
+            `at entry ${index} of term ${term}\n`,
         );
       }),
     );
