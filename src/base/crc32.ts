@@ -24,7 +24,7 @@ export function crc32ByTable(bytes: Uint8Array, before = 0): number {
 }
 
 /**
- * Returns the checksum of `bytes` as an unsigned 32-bit integer. To checksum data in pieces, pass
+ * Returns the checksum of `bytes` as an unsigned 32-bit integer. To checksum data in chunks, pass
  * the checksum of the preceding bytes as `before`.
  *
  * Pass the result to a `DataView` as a signed number (`| 0`), which has the same bytes. Large

@@ -79,10 +79,10 @@ export const isSignedBy = (certificate: X509Certificate, issuer: X509Certificate
 
 /** Whether `chain` leads from its first certificate to any in `ca`, all of them unexpired. */
 export function isIssuedBy({ ca, chain }: Record<"ca" | "chain", string>, nowMs: number): boolean {
-  const unexpiredIn = (text: string) =>
+  const listUnexpired = (text: string) =>
     parseCertificates(text).filter((one) => certificateExpiryMs(one) > nowMs);
-  const trusted = unexpiredIn(ca);
-  const unused = new Set([...trusted, ...unexpiredIn(chain)]);
+  const trusted = listUnexpired(ca);
+  const unused = new Set([...trusted, ...listUnexpired(chain)]);
   const reachesAnchor = (last: X509Certificate): boolean => {
     if (trusted.some(({ raw }) => raw.equals(last.raw))) return true;
     const issuers = [...unused].filter((one) => isSignedBy(last, one));

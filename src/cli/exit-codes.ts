@@ -12,7 +12,7 @@ export const EXIT = {
 
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
-export function exitCodeOf({ code, facts }: ClientError): ExitCode {
+export function errorToExitCode({ code, facts }: ClientError): ExitCode {
   if (facts.outcome === "unknown") return EXIT.unknownOutcome;
   if (code === "invalid_request" || code === "too_large") return EXIT.usage;
   return /(^|_)not_found$/.test(code) ? EXIT.notFound : EXIT.failed;

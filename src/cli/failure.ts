@@ -3,7 +3,7 @@ import { CommanderError } from "@commander-js/extra-typings";
 import { escapeControls } from "../base/control-characters";
 import { type ClientError, isClientError } from "../client/index";
 import { withOptionHint } from "./aliases";
-import { EXIT, type ExitCode, exitCodeOf, UsageError } from "./exit-codes";
+import { EXIT, type ExitCode, errorToExitCode, UsageError } from "./exit-codes";
 import type { Terminal } from "./terminal";
 
 /** Prints `error` to standard error, as JSON with `--json`, and returns the exit code. */
@@ -21,7 +21,7 @@ export function reportFailure(error: unknown, isJson: boolean, terminal: Termina
         ? JSON.stringify(errorToJson(error))
         : `balsa: ${escapeControls(describeClientError(error))}`,
     );
-    return exitCodeOf(error);
+    return errorToExitCode(error);
   }
   const detail = error instanceof Error ? error.message : String(error);
   const isUsage = error instanceof UsageError || error instanceof RangeError;

@@ -70,7 +70,7 @@ export function isDetached({ pid }: Process): boolean {
   return other.session !== own.session || (other.ignoresHangup && !own.ignoresHangup);
 }
 
-const identityOf = ({ pid, startedAt }: Process): string => `${pid} ${startedAt}`;
+const processIdentity = ({ pid, startedAt }: Process): string => `${pid} ${startedAt}`;
 
 /** The children that this process starts from now on, and their descendants. */
 export class ProcessTree {
@@ -90,13 +90,13 @@ export class ProcessTree {
     const found = new Set(
       all.filter(
         (one) =>
-          this.#known.has(identityOf(one)) ||
+          this.#known.has(processIdentity(one)) ||
           (one.parent === process.pid && this.includesChild(one.pid)),
       ),
     );
     const childrenOf = Map.groupBy(all, ({ parent }) => parent);
     for (const { pid } of found) for (const child of childrenOf.get(pid) ?? []) found.add(child);
-    this.#known = new Set([...found].map(identityOf));
+    this.#known = new Set([...found].map(processIdentity));
     return [...found];
   }
 }

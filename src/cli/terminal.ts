@@ -45,7 +45,7 @@ const OWN_SEQUENCE = new RegExp(`(${ESCAPE}\\[(?:(?:[012]|22|3[1-79])m|[HJK]|2J)
  * all other text, such as JSON and names.
  */
 export function withControlsEscaped(terminal: Terminal): Terminal {
-  const escaped = (text: string) =>
+  const escapeText = (text: string) =>
     text
       .split(OWN_SEQUENCE)
       .map((part, index) => (index % 2 === 0 ? escapeControlsInLines(part) : part))
@@ -60,8 +60,8 @@ export function withControlsEscaped(terminal: Terminal): Terminal {
       return terminal.rows;
     },
     write: (data) =>
-      terminal.write(terminal.isInteractive && typeof data === "string" ? escaped(data) : data),
-    printError: (line) => terminal.printError(escaped(line)),
+      terminal.write(terminal.isInteractive && typeof data === "string" ? escapeText(data) : data),
+    printError: (line) => terminal.printError(escapeText(line)),
     readInput: () => terminal.readInput(),
     promptHidden: (question) => terminal.promptHidden(escapeControlsInLines(question)),
   };

@@ -215,7 +215,7 @@ export class Calls {
     const { cluster, runtime } = this;
     const { endpoint } = tried;
     const { endsAtMs, signal } = deadline;
-    if (signal?.aborted) return aborted(tried, false);
+    if (signal?.aborted) return abortedError(tried, false);
     const remainingMs = Math.max(1, endsAtMs - runtime.nowMs());
     const attemptMs = call.isLong ? remainingMs : this.attemptTimeoutMs(remainingMs);
     const attemptTimeout = new AbortController();
@@ -232,7 +232,7 @@ export class Calls {
       signal: AbortSignal.any(signals),
     });
     const toClientError = (thrown: unknown): ClientError => {
-      if (signal?.aborted) return aborted(tried, exchange.isSent);
+      if (signal?.aborted) return abortedError(tried, exchange.isSent);
       if (attemptTimeout.signal.aborted)
         return noAnswer(tried, `nothing for ${Math.round(attemptMs)} ms`);
       if (exchange.isSent) return errorFromException(thrown, tried);
@@ -316,7 +316,7 @@ export class Calls {
 }
 
 /** Builds the error for an aborted call. A write that was already sent has an unknown outcome. */
-function aborted(tried: AttemptContext, isSent: boolean): ClientError {
+function abortedError(tried: AttemptContext, isSent: boolean): ClientError {
   const outcome = isSent ? "unknown" : "not_applied";
   const detail = "the caller aborted the call";
   return clientError("aborted", tried, { detail, outcome, retryable: false });

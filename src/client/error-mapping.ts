@@ -160,9 +160,10 @@ const NOT_TRUSTED: readonly (readonly [code: RegExp, description: string])[] = [
 /** Converts an exception from `fetch` or from reading the response. */
 export function errorFromException(thrown: unknown, attempt: AttemptContext): ClientError {
   if (thrown instanceof UnexpectedServerError)
-    return unexpected(attempt, thrown.message, thrown.status);
+    return unexpectedResponseError(attempt, thrown.message, thrown.status);
   if (thrown instanceof CorsError) return corsError(attempt, thrown.origin);
-  if (thrown instanceof SyntaxError) return unexpected(attempt, "200 with malformed JSON", 200);
+  if (thrown instanceof SyntaxError)
+    return unexpectedResponseError(attempt, "200 with malformed JSON", 200);
   const { code, syscall } = findSystemError(thrown);
   const [, problem] = NOT_TRUSTED.find(([pattern]) => pattern.test(code)) ?? [];
   if (problem !== undefined) {
@@ -172,7 +173,7 @@ export function errorFromException(thrown: unknown, attempt: AttemptContext): Cl
     return clientError("unexpected_answer", attempt, facts);
   }
   const [, garbled] = NOT_UNDERSTOOD.find(([pattern]) => pattern.test(code)) ?? [];
-  if (garbled !== undefined) return unexpected(attempt, `${garbled} (${code})`);
+  if (garbled !== undefined) return unexpectedResponseError(attempt, `${garbled} (${code})`);
   const reason = NOT_SENT[code];
   // An established connection can fail with the same codes, so check Node's system call name.
   const isConnecting = syscall === null || syscall === "connect" || syscall === "getaddrinfo";
@@ -256,7 +257,11 @@ function corsError(attempt: AttemptContext, origin: string): ClientError {
 }
 
 /** Builds an `unexpected_answer` error. Reads are retryable, because another endpoint may work. */
-function unexpected(attempt: AttemptContext, description: string, status?: number): ClientError {
+function unexpectedResponseError(
+  attempt: AttemptContext,
+  description: string,
+  status?: number,
+): ClientError {
   const server = describeEndpoint(attempt);
   const detail = `${server} did not respond like a Balsa node: ${description}`;
   const retryable = attempt.isRead;
@@ -272,7 +277,11 @@ const unexpectedJson = (
   { status }: Response,
   value: unknown,
 ): ClientError =>
-  unexpected(attempt, `${status} with ${quotable(JSON.stringify(value) ?? "nothing")}`, status);
+  unexpectedResponseError(
+    attempt,
+    `${status} with ${quotable(JSON.stringify(value) ?? "nothing")}`,
+    status,
+  );
 
 /** A node reports a null outcome for an unknown route, which means that nothing was applied. */
 function parseOutcome(value: unknown): Outcome {

@@ -67,7 +67,7 @@ export async function openEvents(
   buildRequest: (attempt: Attempt) => EventsRequest,
 ): Promise<EventStream | ClientError> {
   const { runtime } = calls;
-  const idleTimer = new IdleTimer((end) => runtime.after(STREAM_IDLE_MS_MAX, end));
+  const idleTimer = new IdleTimer((onIdle) => runtime.after(STREAM_IDLE_MS_MAX, onIdle));
   const signals = options.signal === undefined ? [] : [options.signal];
   const send = (attempt: Attempt) => {
     const { headers, path } = buildRequest(attempt);
@@ -143,7 +143,7 @@ class IdleTimer {
   /** Whether the idle timeout closed the stream. */
   hasExpired = false;
 
-  constructor(private readonly after: (end: () => void) => () => void) {}
+  constructor(private readonly after: (onIdle: () => void) => () => void) {}
 
   get signal(): AbortSignal {
     return this.aborter.signal;

@@ -69,7 +69,7 @@ export class Lease {
   /** @internal */
   noteDeleted(key: string): void {
     this.isGone = true;
-    this.lost.abort(deleted(key));
+    this.lost.abort(keyDeletedError(key));
   }
 
   /** @internal */
@@ -126,7 +126,7 @@ export class Lease {
     if (count === null && signal?.aborted) await this.abandon();
     // If the response was slow, the lease may have expired after the work had finished.
     const hadTime = this.msUntilFraction(LOST_AFTER) >= 1;
-    if (count === 0 && hadTime) throw deleted(key);
+    if (count === 0 && hadTime) throw keyDeletedError(key);
   }
 
   /**
@@ -202,7 +202,7 @@ export class Lease {
   }
 }
 
-const deleted = (key: string): ClientError =>
+const keyDeletedError = (key: string): ClientError =>
   leaseLostError(`the key ${key} was deleted or overwritten, or its lease was revoked`);
 
 function leaseLostError(reason: string): ClientError {

@@ -189,14 +189,14 @@ export function checkFields(
 
 /** False also for a signal, a promise or a map, which have no fields that could be checked. */
 const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  ["Object", "Module", "AbortController"].includes(tagOf(value));
+  ["Object", "Module", "AbortController"].includes(typeTag(value));
 
-const tagOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
+const typeTag = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
 
 /** Never includes the value itself, which may be a secret. */
 function describeType(value: unknown): string {
   if (value === null || value === undefined || Number.isNaN(value)) return `${value}`;
-  const kind = typeof value === "object" && !isRecord(value) ? tagOf(value) : typeof value;
+  const kind = typeof value === "object" && !isRecord(value) ? typeTag(value) : typeof value;
   return `${/^[aeiou]/i.test(kind) ? "an" : "a"} ${kind}`;
 }
 

@@ -17,10 +17,10 @@ export function storable(value: unknown): JsonValue | Uint8Array<ArrayBuffer> | 
 }
 
 /** Returns the built-in tag, such as `Map` or `Object`. Works across realms. */
-const kindOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
+const typeTag = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
 
 const isBytes = (value: unknown): value is Uint8Array =>
-  ArrayBuffer.isView(value) && kindOf(value) === "Uint8Array";
+  ArrayBuffer.isView(value) && typeTag(value) === "Uint8Array";
 
 /** Classes whose content is not in their properties, even if they have some. */
 const CONTAINERS: readonly string[] = ["Map", "Set", "WeakMap", "WeakSet", "Promise"];
@@ -79,20 +79,20 @@ class JsonCopy {
   private copyObject(value: object): JsonValue {
     if (Array.isArray(value) && !hasToJson(value)) return this.copyArray(value);
     if (isPlain(value) && !hasToJson(value)) return this.copyProperties(value);
-    if (ArrayBuffer.isView(value) || /ArrayBuffer$/.test(kindOf(value))) {
+    if (ArrayBuffer.isView(value) || /ArrayBuffer$/.test(typeTag(value))) {
       // Byte order differs between machines, so the caller must convert multi-byte arrays.
       const advice = isBytes(value) ? "store it as a value of its own" : "pass a Uint8Array";
-      throw this.error(`is of the class ${kindOf(value)}, which JSON lacks; ${advice}`);
+      throw this.error(`is of the class ${typeTag(value)}, which JSON lacks; ${advice}`);
     }
     if (value instanceof Date && Number.isNaN(value.getTime())) {
       throw this.error("is an invalid Date, which JSON would turn into null");
     }
     if (hasToJson(value)) return this.copy(value.toJSON());
-    if (/^(String|Number|Boolean)$/.test(kindOf(value))) return this.copy(value.valueOf());
+    if (/^(String|Number|Boolean)$/.test(typeTag(value))) return this.copy(value.valueOf());
     // A class instance is stored as its properties. One without any probably has hidden state.
-    const isContainer = value instanceof Error || CONTAINERS.includes(kindOf(value));
+    const isContainer = value instanceof Error || CONTAINERS.includes(typeTag(value));
     if (isContainer || Object.keys(value).length === 0) {
-      const name = value.constructor?.name || kindOf(value);
+      const name = value.constructor?.name || typeTag(value);
       throw this.error(`is of the class ${name}, whose content JSON would leave out`);
     }
     return this.copyProperties(value);

@@ -9,7 +9,7 @@ import type { METHODS, MethodPath } from "./protocol/methods";
 
 type Methods = typeof METHODS;
 type RequestOf<M extends MethodPath> = Message<Methods[M]["request"]>;
-type ResponseOf<M extends MethodPath> = Draft<Methods[M]["answer"]>;
+type ResponseOf<M extends MethodPath> = Draft<Methods[M]["response"]>;
 
 /** The methods that gRPC and the gateway serve. A missing one responds with UNIMPLEMENTED. */
 export type Calls = {

@@ -96,7 +96,7 @@ export class Gateway {
 
   async #call(path: MethodPath, request: Request): Promise<Response> {
     const call = this.calls[path];
-    if (call === undefined) throw unimplemented(path);
+    if (call === undefined) throw unimplementedError(path);
     const method = METHODS[path];
     const client = new AbortController();
     const onSent: (() => void)[] = [];
@@ -117,7 +117,7 @@ export class Gateway {
         for (const callback of onSent) callback();
       };
       try {
-        const body = toJson(method.answer, await (call as AnyUnary)(message, context));
+        const body = toJson(method.response, await (call as AnyUnary)(message, context));
         return onSent.length === 0 ? json(200, body) : largeJson(body, release);
       } catch (error) {
         release();
@@ -125,15 +125,15 @@ export class Gateway {
       }
     }
     const responses = (call as AnyStreaming)(singleItem(message), context);
-    const toLine = (answer: object) => ({ result: toJson(method.answer, answer) });
-    const body = this.#streamLines(responses, { lineOf: toLine, client });
+    const toLine = (response: object) => ({ result: toJson(method.response, response) });
+    const body = this.#streamLines(responses, { toLine, client });
     return new Response(body, { headers: JSON_TYPE });
   }
 
   /** Writes each response in its own turn of the event loop, so that it becomes its own chunk. */
   #streamLines(
     responses: AsyncIterable<object>,
-    { client, lineOf: toLine }: { lineOf(answer: object): JsonObject; client: AbortController },
+    { client, toLine }: { toLine(response: object): JsonObject; client: AbortController },
   ): ReadableStream<Uint8Array> {
     const iterator = responses[Symbol.asyncIterator]();
     const next = async (): Promise<JsonObject | null> => {
@@ -220,16 +220,16 @@ function largeJson(body: JsonObject, release: () => void): Response {
     bufferBytes: 1,
     pull() {
       if (rest.length === 0) return writer.end();
-      const piece = rest.subarray(0, PIECE_LENGTH);
+      const chunk = rest.subarray(0, PIECE_LENGTH);
       rest = rest.subarray(PIECE_LENGTH);
-      writer.write(piece);
+      writer.write(chunk);
     },
     release,
   });
   return new Response(writer.body, { headers: JSON_TYPE });
 }
 
-const unimplemented = (path: string) =>
+const unimplementedError = (path: string) =>
   new GrpcError(STATUS.UNIMPLEMENTED, `unknown method ${path}`);
 
 /** Older clients read the message from `error`, and newer ones from `message`. */

@@ -6,7 +6,7 @@ import type { Txn } from "../model/txn";
 import { summarize } from "../model/txn-summary";
 import type { Call, Handlers } from "./calls";
 import { etcdError, withErrors } from "./errors";
-import { fromEtcd, fromEtcdLease, NO_KEYS, toKeySpan, valueFrom } from "./mapping";
+import { bytesToValue, fromEtcdLease, fromEtcdRevision, NO_KEYS, toKeySpan } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
 import { assertRange, rangeReadOptions, toRangeResponse } from "./range";
 import { assertPut, fromEtcdTxn, toEtcdResponses } from "./txn";
@@ -39,7 +39,7 @@ async function range(
   assertRange(request);
   const { end, key } = toKeySpan(request.key, request.range_end);
   const { keysOnly, limit } = rangeReadOptions(request);
-  const revision = request.revision > 0 ? fromEtcd(request.revision) : null;
+  const revision = request.revision > 0 ? fromEtcdRevision(request.revision) : null;
   const consistency = request.serializable ? "stale" : "linearizable";
   const found = await withErrors(
     call.send({ kind: "range", key, end, revision, limit, keysOnly, countsAll: true, consistency }),
@@ -58,7 +58,7 @@ async function put(request: Message<"PutRequest">, call: Call): Promise<Draft<"P
     const { header, responses } = await transactOne({ request_put: request }, call);
     return { header, prev_kv: responses?.[0]?.response_put?.prev_kv };
   }
-  const txn = setTxn(keyOfBytes(key), valueFrom(value), undefined, fromEtcdLease(lease));
+  const txn = setTxn(keyOfBytes(key), bytesToValue(value), undefined, fromEtcdLease(lease));
   const { revision } = await commit(txn, value.length, call);
   return { header: call.headers.at(revision) };
 }
@@ -118,10 +118,10 @@ async function compact(
   request: Message<"CompactionRequest">,
   call: Call,
 ): Promise<Draft<"CompactionResponse">> {
-  const revision = fromEtcd(Math.max(1, request.revision));
+  const revision = fromEtcdRevision(Math.max(1, request.revision));
   if (revision > 0) {
     // Unlike Balsa, etcd refuses to repeat a compaction: the previous revision must still exist.
-    const previous = { ...NO_KEYS, revision: fromEtcd(request.revision - 1) };
+    const previous = { ...NO_KEYS, revision: fromEtcdRevision(request.revision - 1) };
     const read = call.send({ kind: "range", consistency: "linearizable", ...previous });
     await withErrors(read, FUTURE_REVISION);
   }

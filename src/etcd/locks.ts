@@ -13,14 +13,14 @@ import type { Watch } from "../model/watch";
 import type { Call, Handlers } from "./calls";
 import { type EtcdErrorName, etcdError, nullIfMissing } from "./errors";
 import {
-  bytesOfValue,
-  fromEtcd,
+  bytesToValue,
   fromEtcdLease,
+  fromEtcdRevision,
   keyToBytes,
-  toEtcd,
   toEtcdKeyValue,
   toEtcdLease,
-  valueFrom,
+  toEtcdRevision,
+  valueToBytes,
 } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
 
@@ -68,7 +68,7 @@ async function campaign(
   call: Call,
 ): Promise<Draft<"CampaignResponse">> {
   const name = keyOfBytes(request.name);
-  const value = valueFrom(request.value);
+  const value = bytesToValue(request.value);
   const before = call.headers.revision;
   const { key, lease, token } = await acquire(name, request.lease, value, call);
   // The header has the revision at which the client became a candidate, not the current one.
@@ -76,7 +76,7 @@ async function campaign(
   // The client's lease may have campaigned before, with another value.
   if (request.lease !== 0n) {
     const [holder] = await call.send({ kind: "lockQueue", name });
-    if (holder?.token === token && compareBytes(bytesOfValue(holder.value), request.value) !== 0) {
+    if (holder?.token === token && compareBytes(valueToBytes(holder.value), request.value) !== 0) {
       await call.send({ kind: "proclaim", name, token, value });
     }
   }
@@ -85,7 +85,7 @@ async function campaign(
     leader: {
       name: request.name,
       key: keyToBytes(key),
-      rev: toEtcd(token),
+      rev: toEtcdRevision(token),
       lease: toEtcdLease(lease.id),
     },
   };
@@ -96,7 +96,7 @@ async function proclaim(
   call: Call,
 ): Promise<Draft<"ProclaimResponse">> {
   const at = await nullIfMissing(
-    call.send({ kind: "proclaim", ...parseLeaderKey(leader), value: valueFrom(value) }),
+    call.send({ kind: "proclaim", ...parseLeaderKey(leader), value: bytesToValue(value) }),
   );
   if (at === null) throw new GrpcError(STATUS.UNKNOWN, "election: not leader");
   return { header: call.headers.at(at) };
@@ -176,5 +176,5 @@ const headerAtLeast = (at: Revision, { headers }: Call): Draft<"ResponseHeader">
 function parseLeaderKey(leader: Message<"LeaderKey"> | null): { name: Key; token: Revision } {
   if (leader === null) throw new GrpcError(STATUS.UNKNOWN, '"leader" field must be provided');
   const key = keyOfBytes(leader.key);
-  return { name: key.slice(0, key.lastIndexOf("/")) as Key, token: fromEtcd(leader.rev) };
+  return { name: key.slice(0, key.lastIndexOf("/")) as Key, token: fromEtcdRevision(leader.rev) };
 }

@@ -6,7 +6,7 @@ import type { PublicNodeState } from "../service/service";
 import type { Call, Handlers } from "./calls";
 import { LOCAL_VIEW } from "./cluster";
 import { etcdError, withErrors } from "./errors";
-import { toEtcd } from "./mapping";
+import { toEtcdRevision } from "./mapping";
 import type { Draft } from "./protocol/messages";
 
 /**
@@ -45,7 +45,7 @@ export const maintenanceHandlers = {
   "/etcdserverpb.Maintenance/Hash": (_, call) => hash(call),
 
   "/etcdserverpb.Maintenance/HashKV": async ({ revision }, call) => {
-    const current = toEtcd(call.headers.revision);
+    const current = toEtcdRevision(call.headers.revision);
     if (revision > current) throw etcdError("futureRevision");
     if (revision > 0 && revision < current) throw etcdError("hashInThePast");
     return { ...(await hash(call)), hash_revision: current };

@@ -16,9 +16,9 @@ import type { PublicNodeState } from "../service/service";
 import type { Draft } from "./protocol/messages";
 
 /** An empty store is at revision 1 for etcd, and at 0 here. */
-export const toEtcd = (at: Revision): number => at + 1;
+export const toEtcdRevision = (at: Revision): number => at + 1;
 /** Clamps a revision above 2^53 to the largest safe integer, which is still in the future. */
-export const fromEtcd = (at: number): Revision =>
+export const fromEtcdRevision = (at: number): Revision =>
   revision(Math.min(at - 1, Number.MAX_SAFE_INTEGER));
 
 /** An empty `rangeEnd` selects one key. A single zero byte selects all keys from `key` on. */
@@ -34,24 +34,24 @@ export const NO_KEYS: KeySpan = { key: "\0" as Key, end: "\0" as Key };
 export const keyToBytes = (key: Key): Uint8Array => latin1Bytes(key);
 
 /** Stores valid UTF-8 as text, so that REST clients can read it, and anything else as bytes. */
-export function valueFrom(bytes: Uint8Array): Value {
+export function bytesToValue(bytes: Uint8Array): Value {
   const text = readUtf8(bytes, 0, bytes.length);
   // Invalid bytes decode to the replacement character, but valid text may contain it too.
   const isText = !text.includes("\ufffd") || compareBytes(utf8Bytes(text), bytes) === 0;
   return isText ? { kind: "text", text } : { kind: "bytes", bytes };
 }
 
-export function bytesOfValue(value: Value): Uint8Array {
+export function valueToBytes(value: Value): Uint8Array {
   if (value.kind === "bytes") return value.bytes;
   return utf8Bytes(value.kind === "text" ? value.text : value.json);
 }
 
 export const toEtcdKeyValue = (item: KeyValue): Draft<"KeyValue"> => ({
   key: keyToBytes(item.key),
-  create_revision: toEtcd(item.createRevision),
-  mod_revision: toEtcd(item.modRevision),
+  create_revision: toEtcdRevision(item.createRevision),
+  mod_revision: toEtcdRevision(item.modRevision),
   version: item.version,
-  value: bytesOfValue(item.value),
+  value: valueToBytes(item.value),
   lease: toEtcdLease(item.lease ?? NO_LEASE),
 });
 
@@ -91,7 +91,7 @@ export class Headers {
     return {
       cluster_id: this.#cluster.number,
       member_id: this.#memberId,
-      revision: toEtcd(at ?? current),
+      revision: toEtcdRevision(at ?? current),
       raft_term: term,
     };
   }

@@ -4,7 +4,7 @@ import { compareBytes } from "../base/bytes";
 import { UNRECOGNIZED } from "../grpc/schema";
 import type { KeyValue } from "../model/types";
 import { etcdError } from "./errors";
-import { bytesOfValue, toEtcd, toEtcdKeyValue } from "./mapping";
+import { toEtcdKeyValue, toEtcdRevision, valueToBytes } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
 
 type Request = Message<"RangeRequest">;
@@ -38,7 +38,7 @@ export function toRangeResponse(
   const { count_only, keys_only, limit } = request;
   if (count_only) return { count };
   const isTruncated = items.length < count;
-  const matching = sorted(
+  const matching = sortItems(
     request,
     hasFilters(request) ? items.filter(revisionFilter(request)) : items,
   );
@@ -60,7 +60,7 @@ const hasFilters = (request: Request): boolean =>
 const revisionFilter =
   (request: Request) =>
   ({ createRevision, modRevision }: KeyValue): boolean => {
-    const [created, modified] = [toEtcd(createRevision), toEtcd(modRevision)];
+    const [created, modified] = [toEtcdRevision(createRevision), toEtcdRevision(modRevision)];
     const { max_create_revision: createdMax, max_mod_revision: modifiedMax } = request;
     return (
       created >= request.min_create_revision &&
@@ -71,7 +71,7 @@ const revisionFilter =
   };
 
 /** The sort is stable, so equal items stay in key order. */
-function sorted({ sort_order, sort_target }: Request, items: readonly KeyValue[]) {
+function sortItems({ sort_order, sort_target }: Request, items: readonly KeyValue[]) {
   const isDescending = sort_order === "DESCEND";
   if (sort_target === "KEY" || sort_target === UNRECOGNIZED) {
     return isDescending ? items.toReversed() : items;
@@ -85,5 +85,5 @@ const ORDERS: Readonly<Record<"VERSION" | "CREATE" | "MOD" | "VALUE", Order>> = 
   VERSION: (one, other) => one.version - other.version,
   CREATE: (one, other) => one.createRevision - other.createRevision,
   MOD: (one, other) => one.modRevision - other.modRevision,
-  VALUE: (one, other) => compareBytes(bytesOfValue(one.value), bytesOfValue(other.value)),
+  VALUE: (one, other) => compareBytes(valueToBytes(one.value), valueToBytes(other.value)),
 };

@@ -17,13 +17,13 @@ import type { Revision } from "../model/types";
 import { assertWrittenOnce } from "../service/validation";
 import { etcdError } from "./errors";
 import {
-  fromEtcd,
+  bytesToValue,
   fromEtcdLease,
+  fromEtcdRevision,
   NO_KEYS,
-  toEtcd,
   toEtcdKeyValue,
+  toEtcdRevision,
   toKeySpan,
-  valueFrom,
 } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
 import { assertRange, rangeReadOptions, toRangeResponse } from "./range";
@@ -76,7 +76,7 @@ function translateRange(request: Message<"RangeRequest">): RangeOperation {
     limit: Number.isSafeInteger(limit) ? limit : 0,
     keysOnly,
     countOnly: request.count_only,
-    revision: request.revision > 0 ? fromEtcd(request.revision) : 0,
+    revision: request.revision > 0 ? fromEtcdRevision(request.revision) : 0,
   };
   return { op: "range", ...span, options };
 }
@@ -94,7 +94,7 @@ function translatePut(request: Message<"PutRequest">): PutOperation {
   return {
     op: "put",
     key: keyOfBytes(request.key),
-    value: ignore_value ? null : valueFrom(value),
+    value: ignore_value ? null : bytesToValue(value),
     lease: ignore_lease ? null : fromEtcdLease(request.lease),
     wantsPrevious,
   };
@@ -148,7 +148,7 @@ function numberCompare(target: Compare["target"], relation: Relation, operand: n
 
 /** An absent key has revision 0 in both systems, and no key has etcd's revision 1. */
 function revisionCompare(target: "create" | "mod", relation: Relation, at: number): Comparison {
-  if (at !== 1) return numberCompare(target, relation, at > 1 ? fromEtcd(at) : at);
+  if (at !== 1) return numberCompare(target, relation, at > 1 ? fromEtcdRevision(at) : at);
   if (relation === "greater") return { target: "version", relation, operand: 0 };
   if (relation === "less") return { target: "version", relation: "equal", operand: 0 };
   return always(relation === "notEqual");
@@ -161,7 +161,7 @@ export function toEtcdResponses(
   at: Revision,
 ): readonly Draft<"ResponseOp">[] {
   // Reads before the first write report the revision before the transaction.
-  const header = { revision: toEtcd(at) - (results.some(hasChanged) ? 1 : 0) };
+  const header = { revision: toEtcdRevision(at) - (results.some(hasChanged) ? 1 : 0) };
   const toResponses = (
     branchRequests: typeof requests,
     branchResults: typeof results,
@@ -171,7 +171,7 @@ export function toEtcdResponses(
     request: Message<"RequestOp"> | undefined,
     result: OperationResult,
   ): Draft<"ResponseOp"> => {
-    if (result.op !== "txn" && hasChanged(result)) header.revision = toEtcd(at);
+    if (result.op !== "txn" && hasChanged(result)) header.revision = toEtcdRevision(at);
     const currentHeader = { ...header };
     switch (result.op) {
       case "range": {

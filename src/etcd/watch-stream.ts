@@ -10,7 +10,7 @@ import { type Revision, revision } from "../model/types";
 import type { WatchMessage } from "../model/watch";
 import type { Call } from "./calls";
 import { etcdError, toEtcdError } from "./errors";
-import { fromEtcd, type Headers, toEtcd } from "./mapping";
+import { fromEtcdRevision, type Headers, toEtcdRevision } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
 import { revisionAfter, valueBytes, WatchedKeys, watchedSpan } from "./watched-keys";
 
@@ -133,7 +133,7 @@ export class WatchStream {
     const current = this.#headers.revision;
     const { start_revision: start } = request;
     // etcd's revision 1 is the empty store, so changes start at 2.
-    const from = start > 0 ? fromEtcd(Math.max(2, start)) : revisionAfter(current);
+    const from = start > 0 ? fromEtcdRevision(Math.max(2, start)) : revisionAfter(current);
     const watched = new WatchedKeys(id, request, from);
     this.#watches.set(id, watched);
     // After a disconnect, a client resumes after the revision in this header. It must therefore not
@@ -259,7 +259,12 @@ export class WatchStream {
   #endCompacted(watched: WatchedKeys, oldest = revision(0)): void {
     this.#remove(watched);
     const header = this.#headers.withoutRevision();
-    this.#send({ header, watch_id: watched.id, canceled: true, compact_revision: toEtcd(oldest) });
+    this.#send({
+      header,
+      watch_id: watched.id,
+      canceled: true,
+      compact_revision: toEtcdRevision(oldest),
+    });
   }
 
   #cancel(id: number): void {

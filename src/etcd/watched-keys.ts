@@ -2,7 +2,7 @@
 import type { KeySpan } from "../model/txn";
 import { type Key, type Revision, revision } from "../model/types";
 import type { Watch, WatchedChange, WatchMessage } from "../model/watch";
-import { keyToBytes, toEtcd, toEtcdKeyValue, toKeySpan } from "./mapping";
+import { keyToBytes, toEtcdKeyValue, toEtcdRevision, toKeySpan } from "./mapping";
 import type { Draft, Message } from "./protocol/messages";
 
 export type ChangesMessage = Extract<WatchMessage, { kind: "changes" }>;
@@ -78,7 +78,7 @@ const toEvent = ({ item, key, previous }: WatchedChange, at: Revision): Event =>
 
 const tombstone = (key: Key, at: Revision): Draft<"KeyValue"> => ({
   key: keyToBytes(key),
-  mod_revision: toEtcd(at),
+  mod_revision: toEtcdRevision(at),
 });
 
 /** Returns the total size of the values in a response. */

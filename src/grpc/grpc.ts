@@ -36,7 +36,7 @@ export const NESTED_MESSAGES_MAX = 16_384;
 export interface MethodSignature {
   readonly kind: "unary" | "streaming";
   readonly request: string;
-  readonly answer: string;
+  readonly response: string;
 }
 
 /** What a gRPC server offers. */
@@ -44,7 +44,7 @@ export interface GrpcService {
   readonly protobuf: Protobuf;
   /** By path, such as `/package.Service/Method`. */
   readonly methods: Readonly<Record<string, MethodSignature>>;
-  /** The handlers by path. A method without one is answered with UNIMPLEMENTED. */
+  /** The handlers by path. A method without one returns UNIMPLEMENTED. */
   readonly calls: Readonly<Record<string, Unary<never, object> | Streaming<never, object>>>;
   /** Runs before the messages of a call are decoded. */
   readonly admit: Admit;
@@ -98,7 +98,7 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
     readonly metadata: RequestFields,
     readonly certificateName: string | null,
   ) {
-    this.reader = new MessageReader(encodingOf(metadata));
+    this.reader = new MessageReader(readEncoding(metadata));
     const timeoutMs = parseGrpcTimeout(metadata.get("grpc-timeout") ?? "");
     this.deadlineMs = timeoutMs === null ? null : performance.now() + timeoutMs;
     this.timer =
@@ -167,7 +167,11 @@ abstract class GrpcCall<M extends Method> implements StreamHandler, CallContext 
     if (this.isFinished) return;
     if (!this.hasResponded) this.stream.headers(RESPONSE_HEADERS);
     this.hasResponded = true;
-    const message = this.method.service.protobuf.encode(this.method.answer, response, PREFIX_BYTES);
+    const message = this.method.service.protobuf.encode(
+      this.method.response,
+      response,
+      PREFIX_BYTES,
+    );
     writeLength(message);
     this.stream.data(message);
   }
@@ -309,7 +313,7 @@ export const isGrpc = (fields: RequestFields): boolean =>
 
 /** The accepted compression of requests. Responses are never compressed. */
 const ENCODINGS: readonly string[] = ["identity", "gzip"];
-const encodingOf = (fields: RequestFields): string => fields.get("grpc-encoding") ?? "identity";
+const readEncoding = (fields: RequestFields): string => fields.get("grpc-encoding") ?? "identity";
 
 const ignored: StreamHandler = { onData() {}, onDrain() {}, onClose() {} };
 
@@ -321,7 +325,7 @@ function rejectInvalidCall(fields: RequestFields | null): Uint8Array | null {
   }
   if (fields.get(":method") !== "POST") return httpStatus(405);
   if (!isGrpc(fields)) return httpStatus(415);
-  const encoding = encodingOf(fields);
+  const encoding = readEncoding(fields);
   if (ENCODINGS.includes(encoding)) return null;
   const message = `grpc: Decompressor is not installed for grpc-encoding "${encoding}"`;
   const accepted = { name: "grpc-accept-encoding", value: ENCODINGS.join(",") };

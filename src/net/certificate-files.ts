@@ -24,7 +24,7 @@ import {
 import { StartupError } from "../model/errors";
 import type { NodeId } from "../model/types";
 import { retryWithReservedFiles } from "../platform/open-files";
-import { nodesNamedIn } from "./tls";
+import { parseNodeNames } from "./tls";
 
 export interface CertificateFilesOptions {
   readonly paths: CertificatePaths;
@@ -193,7 +193,7 @@ export class CertificateFiles implements CertificateStatus {
     if (!isIssuedBy({ ca, chain: cert }, nowMs)) {
       return `its CA has expired or is missing from ${paths.ca}`;
     }
-    const nodes = nodesNamedIn(certificate);
+    const nodes = parseNodeNames(certificate);
     const namesOtherNode = nodes.length > 0 && !nodes.includes(`node-${node}`);
     return namesOtherNode ? `it belongs to ${nodes[0]}` : null;
   }

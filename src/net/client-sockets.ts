@@ -43,7 +43,7 @@ interface ClientSocketsOptions {
 interface Protocol extends Pipe {
   /** Called every `CHECK_MS`; false closes the connection. */
   isAlive(): boolean;
-  /** The port is closing: ends the connection once its current requests are answered. */
+  /** Called when the port closes. Closes the connection once its current requests complete. */
   finish(): void;
 }
 

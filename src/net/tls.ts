@@ -90,7 +90,7 @@ export function checkNodeIdentity(
   node: NodeId,
   address: Address,
 ): string | null {
-  const nodes = nodesNamedIn(certificate);
+  const nodes = parseNodeNames(certificate);
   if (nodes.includes(`node-${node}`)) return null;
   if (nodes.length > 0) return `node ${node} presented the certificate of ${nodes[0]}`;
   const host = parseAddress(address)?.host ?? "";
@@ -102,7 +102,7 @@ export function checkNodeIdentity(
 }
 
 /** Returns the node names in a certificate, in the form that `balsa certs` uses (`node-2`). */
-export function nodesNamedIn({ subject, subjectAltName = "" }: X509Certificate): string[] {
+export function parseNodeNames({ subject, subjectAltName = "" }: X509Certificate): string[] {
   // An empty subject is undefined, despite its declared type.
   const names = [...(subject ?? "").split("\n"), ...subjectAltName.split(", ")];
   return names.flatMap((name) => /^(?:CN=|DNS:)(node-\d+)$/.exec(name)?.[1] ?? []);

@@ -176,17 +176,17 @@ function readJoin(given: FlagValues, own: readonly (Address | null)[]): readonly
 }
 
 function readAllowed(given: FlagValues): AllowedOrigins {
-  const listOf = (name: string) =>
+  const readList = (name: string) =>
     given
       .get(name)
       ?.split(",")
       .flatMap((part) => part.trim() || []) ?? [];
-  const hosts = listOf("allowed-hosts").map((text) => {
+  const hosts = readList("allowed-hosts").map((text) => {
     const host = text.toLowerCase().replace(/\.$/, "");
     if (host === "*" || parseHostAndPort(host.replace(/^\./, ""))?.port === null) return host;
     throw badFlag(`--allowed-hosts ${text} is not a host name without a port, .domain or *`);
   });
-  const origins = listOf("allow-origin").map((text) => {
+  const origins = readList("allow-origin").map((text) => {
     if (text === "*") return text;
     const url = URL.parse(text);
     const isBare = url?.pathname === "/" && !/[?#@]/.test(text);

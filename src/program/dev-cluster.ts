@@ -26,16 +26,18 @@ export async function runDev({ data, firstPort, hasTls }: DevClusterOptions): Pr
   const isolation = process.execArgv.filter((flag) => ISOLATION_FLAG.test(flag));
   const sources = [...isolation, join(import.meta.dir, "../balsa.ts")];
   const balsa = [process.execPath, ...(isCompiled ? [] : sources)];
-  const portOf = (id: number) => firstPort + id - 1;
-  const cluster = NODES.map((id) => `${id}=127.0.0.1:${portOf(id) + PEER_PORT_OFFSET}`).join();
-  const taken = NODES.flatMap((id) => [portOf(id), portOf(id) + PEER_PORT_OFFSET]).find(isTaken);
+  const nodePort = (id: number) => firstPort + id - 1;
+  const cluster = NODES.map((id) => `${id}=127.0.0.1:${nodePort(id) + PEER_PORT_OFFSET}`).join();
+  const taken = NODES.flatMap((id) => [nodePort(id), nodePort(id) + PEER_PORT_OFFSET]).find(
+    isTaken,
+  );
   if (taken !== undefined) {
     throw new Error(`port ${taken} is in use: is a cluster running? --port chooses other ports`);
   }
   const folder = `${data}/certs`;
   const ca = hasTls ? { ca: ensureCertificates(folder) } : {};
   const nodes = NODES.map((id) => {
-    const api = `127.0.0.1:${portOf(id)}`;
+    const api = `127.0.0.1:${nodePort(id)}`;
     const flags = ["--id", `${id}`, "--cluster", cluster, "--api", api, "--data", `${data}/${id}`];
     const own = `${folder}/node-${id}`;
     const tls = ["--tls-cert", `${own}.crt`, "--tls-key", `${own}.key`];

@@ -94,7 +94,7 @@ async function listen(unix: string, runner: Runner) {
   });
 }
 
-const idOf = ({ name }: DevNode): string => name.replace(/^n/, "");
+const parseNodeId = ({ name }: DevNode): string => name.replace(/^n/, "");
 
 type Process = Bun.Subprocess<"ignore", "pipe", "pipe">;
 
@@ -134,17 +134,17 @@ class Runner {
       void this.#supervise(node, child);
     }
     if (nodes.length === 0) return "all nodes run already";
-    return nodes.map((node) => `node ${idOf(node)} is started`).join("\n");
+    return nodes.map((node) => `node ${parseNodeId(node)} is started`).join("\n");
   }
 
   /** Sends SIGKILL to a node or to the `leader`. Throws if it is not running. */
   async kill(name: string): Promise<string> {
     const node = this.#find(name === "leader" ? await this.#findLeader() : name);
     const child = this.#running.get(node.name);
-    if (child === undefined) throw new Error(`node ${idOf(node)} does not run`);
+    if (child === undefined) throw new Error(`node ${parseNodeId(node)} does not run`);
     this.#hasKilledNode = true;
     child.kill("SIGKILL");
-    return `node ${idOf(node)} is killed`;
+    return `node ${parseNodeId(node)} is killed`;
   }
 
   /** Forwards the first stop signal to all nodes. */
@@ -186,7 +186,7 @@ class Runner {
   }
 
   #find(name: string): DevNode {
-    const found = this.nodes.find((node) => node.name === name || idOf(node) === name);
+    const found = this.nodes.find((node) => node.name === name || parseNodeId(node) === name);
     if (found === undefined) throw new Error(`there is no node ${name}`);
     return found;
   }
@@ -216,7 +216,7 @@ class Runner {
       const others = this.#running.size > 0 ? "the others go on" : "all are gone";
       // npm sets this variable for what it runs; then `balsa` need not be on the PATH.
       const balsa = process.env.npm_execpath === undefined ? "balsa" : "npx balsa";
-      const again = `${balsa} dev start ${idOf(node)}`;
+      const again = `${balsa} dev start ${parseNodeId(node)}`;
       this.#printLine(node, `${ended}; ${others}. Start it again with: ${again}`);
     }
     if (this.#running.size > 0 || (this.#hasKilledNode && this.#stopSignal === null)) return;

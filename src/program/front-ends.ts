@@ -116,9 +116,9 @@ async function prepareAccess(
     const command = { op: "access", idempotencyKey: null, basis, access: open } as const;
     const context = { account: OPERATOR, timeoutMs: CATCH_UP_TIMEOUT_MS };
     const outcome = await new Promise<Outcome>((resolve) =>
-      node.execute({ kind: "access", command }, context, (end) => {
-        if (end instanceof RequestError) resolve("unknown");
-        else resolve(end.kind === "accessChanged" ? "applied" : "not_applied");
+      node.execute({ kind: "access", command }, context, (result) => {
+        if (result instanceof RequestError) resolve("unknown");
+        else resolve(result.kind === "accessChanged" ? "applied" : "not_applied");
       }),
     );
     audit?.({ account: null, action: "disable accounts", of: [], outcome });

@@ -13,7 +13,7 @@ export const firstPeerPort = ({ peer }: Config, configured: Address): PeerAddres
   configured,
 });
 
-const sorted = (ids: Iterable<NodeId>) => [...ids].sort((a, b) => a - b);
+const sortIds = (ids: Iterable<NodeId>) => [...ids].sort((a, b) => a - b);
 
 /** Formats members in the syntax of `--cluster`. */
 const clusterFlag = (members: readonly Member[]): string =>
@@ -37,9 +37,9 @@ export function givenAddresses(
   const configurations = recoveredConfigurations(identity, recovered);
   const { configuration } = configurations.at(-1) ?? configurations[0];
   const given = new Map(founders.map(({ id, peerAddress }) => [id, peerAddress]));
-  const members = sorted(membersOf(configuration).map(({ id }) => id)).join();
+  const members = sortIds(membersOf(configuration).map(({ id }) => id)).join();
   const hasHadLeader = hasBindings(configuration);
-  if (hasHadLeader && sorted(given.keys()).join() === members) return given;
+  if (hasHadLeader && sortIds(given.keys()).join() === members) return given;
   const moved = hasHadLeader ? `; if its members have moved, name the nodes ${members}` : "";
   throw new StartupError(
     "wrong_cluster",

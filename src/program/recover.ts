@@ -49,7 +49,7 @@ export interface RecoveryDependencies {
 export async function recover(
   directory: FileSystem,
   command: RecoverCommand,
-  { onFatal, print: tell, wallMs }: RecoveryDependencies,
+  { onFatal, print, wallMs }: RecoveryDependencies,
 ): Promise<boolean> {
   const { isConfirmed, isForced, peerAddress } = command;
   const distrust = readCorruptionMarker(directory);
@@ -67,14 +67,13 @@ export async function recover(
   });
   const close = (done: () => void) => opened.store.close(done);
   const recovery = planRecovery(opened, peerAddress);
-  const { summary: story } = recovery;
   const doubts = [...recovery.warnings];
   if (distrust !== null) doubts.push(`${distrust.reason}: another survivor holds the right one`);
-  for (const line of story) tell(line);
-  for (const warning of doubts) tell(`warning: ${warning}`);
+  for (const line of recovery.summary) print(line);
+  for (const warning of doubts) print(`warning: ${warning}`);
   if (!isConfirmed || (doubts.length > 0 && !isForced)) {
     await new Promise<void>(close);
-    tell(`nothing was changed; with ${doubts.length > 0 ? "--yes --force" : "--yes"} it is done`);
+    print(`nothing was changed; with ${doubts.length > 0 ? "--yes --force" : "--yes"} it is done`);
     return false;
   }
   // This must come first, or the next start would discard the recovered data.
@@ -83,7 +82,7 @@ export async function recover(
     onDurable = then;
   };
   await new Promise<void>((done) => applyRecovery(recovery, opened, { wallMs, whenDurable, done }));
-  tell("done: start the node as usual, then add new ones");
+  print("done: start the node as usual, then add new ones");
   return true;
 }
 
@@ -106,7 +105,7 @@ export function planRecovery(
   const lost = membersOf(before).filter((member) => member.id !== id);
   const tombstones = lost.map((member) => ({ id: member.id, diskId: member.diskId }));
   const earlier = before.removed.filter((member) => member.id !== id);
-  const last = lastEntryOf(recovered);
+  const last = findLastEntry(recovered);
   const recovery = {
     configuration: {
       voters: [{ id, peerAddress, diskId }],
@@ -167,7 +166,7 @@ function latestConfiguration(
   return latest ?? snapshot?.configuration.configuration ?? founders;
 }
 
-const lastEntryOf = ({ base, entries }: Recovered) => entries.at(-1) ?? base;
+const findLastEntry = ({ base, entries }: Recovered) => entries.at(-1) ?? base;
 
 function lastTimeMs({ entries, snapshot }: Recovered, store: OpenedStore["store"]): number {
   const last = entries.at(-1);
@@ -180,7 +179,7 @@ function lastTimeMs({ entries, snapshot }: Recovered, store: OpenedStore["store"
 function findWarnings(recovered: Recovered, id: NodeId, before: Configuration): readonly string[] {
   const doubts: string[] = [];
   if (recovered.forgottenUpTo !== null) {
-    const { index } = lastEntryOf(recovered);
+    const { index } = findLastEntry(recovered);
     doubts.push(
       `its log ends with entry ${index}, yet it has acknowledged entries up to ` +
         `${recovered.forgottenUpTo}, which are lost here: another survivor may hold them`,
@@ -206,7 +205,7 @@ function describeRecovery(
   },
 ): readonly string[] {
   const { identity, lost, recovered } = about;
-  const last = lastEntryOf(recovered);
+  const last = findLastEntry(recovered);
   const committed = Math.max(recovered.commitIndex, recovered.snapshot?.info.lastIndex ?? 0);
   const lostIds = lost.length === 0 ? "nobody" : nodes(lost);
   const [voter] = configuration.voters;

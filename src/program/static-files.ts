@@ -9,7 +9,7 @@ const HASH_LENGTH = 16;
 const compress = promisify(gzip);
 const inPage = (file: string): string =>
   Bun.fileURLToPath(import.meta.resolve(`../dashboard/${file}`));
-const packaged = (file: string): string => Bun.fileURLToPath(import.meta.resolve(file));
+const resolvePackageFile = (file: string): string => Bun.fileURLToPath(import.meta.resolve(file));
 
 let building: Promise<Assets> | null = null;
 
@@ -22,11 +22,12 @@ export const staticFiles: StaticFiles = {
     });
     return building;
   },
-  swagger: (name) => embedded(name) ?? Bun.file(packaged(`swagger-ui-dist/${name}`)),
+  swagger: (name) =>
+    findEmbeddedFile(name) ?? Bun.file(resolvePackageFile(`swagger-ui-dist/${name}`)),
 };
 
 async function build(): Promise<Assets> {
-  const isBuilt = embedded("page.js") !== undefined;
+  const isBuilt = findEmbeddedFile("page.js") !== undefined;
   const files = isBuilt ? await embeddedFiles() : await pageFiles();
   const [script, style, layoutWorker, streamWorker, icon] = await Promise.all([
     asset("page", "js", files["page.js"]),
@@ -42,18 +43,18 @@ const FILES = ["page.js", "page.css", "layout.js", "streams.js", "icon.svg"] as 
 type PageFiles = Readonly<Record<(typeof FILES)[number], Uint8Array<ArrayBuffer>>>;
 
 /** Returns a file that `npm run build:binary` embedded, or undefined outside the binary. */
-const embedded = (name: string): Blob | undefined =>
+const findEmbeddedFile = (name: string): Blob | undefined =>
   Bun.embeddedFiles.find((file) => "name" in file && file.name === `${name}.embedded`);
 
 async function embeddedFiles(): Promise<PageFiles> {
-  const pairs = FILES.map(async (name) => [name, await embedded(name)?.bytes()] as const);
+  const pairs = FILES.map(async (name) => [name, await findEmbeddedFile(name)?.bytes()] as const);
   return Object.fromEntries(await Promise.all(pairs)) as PageFiles;
 }
 
 /** Bundles the page from its sources. */
 export async function pageFiles(): Promise<PageFiles> {
   // Resolved first, because throwing after a bundle has started would leave its promise unhandled.
-  const workerPath = packaged("elkjs/lib/elk-worker.min.js");
+  const workerPath = resolvePackageFile("elkjs/lib/elk-worker.min.js");
   const [page, streams, worker, icon] = await Promise.all([
     bundle("page.tsx", "page.css"),
     bundle("live/stream-worker.ts"),
@@ -76,11 +77,11 @@ async function bundle(...entries: readonly string[]) {
     minify: true,
     jsx: { runtime: "automatic", importSource: "preact", development: false },
   });
-  const bytesOf = async (extension: string) =>
+  const readOutput = async (extension: string) =>
     new Uint8Array(
       (await outputs.find(({ path }) => path.endsWith(extension))?.arrayBuffer()) ?? [],
     );
-  return { js: await bytesOf(".js"), css: await bytesOf(".css") };
+  return { js: await readOutput(".js"), css: await readOutput(".css") };
 }
 
 const TYPES = { js: SCRIPT_TYPE, css: "text/css; charset=utf-8", svg: "image/svg+xml" } as const;

@@ -41,14 +41,14 @@ function findStarter(): string | null {
   const parent = process.ppid;
   if (process.env[RUNNER_VARIABLE] === `${parent}`) return `${parent}`;
   try {
-    const commandOf = (pid: number | string) => readFileSync(`/proc/${pid}/cmdline`, "utf8");
-    const command = commandOf(parent);
+    const readCommandLine = (pid: number | string) => readFileSync(`/proc/${pid}/cmdline`, "utf8");
+    const command = readCommandLine(parent);
     if (/^npm\b/.test(command)) return `${parent}`;
     if (!/^[^\0]*sh\0-c\0/.test(command)) return null;
     const [, npx = ""] =
       /^PPid:\s*(\d+)/m.exec(readFileSync(`/proc/${parent}/status`, "utf8")) ?? [];
     // The shell of `npm run` may leave a node behind on purpose, with `&`.
-    return /^npm exec\b/.test(commandOf(npx)) ? `${parent} ${npx}` : null;
+    return /^npm exec\b/.test(readCommandLine(npx)) ? `${parent} ${npx}` : null;
   } catch {
     return null;
   }

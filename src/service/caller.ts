@@ -148,8 +148,8 @@ export class Caller {
     account = this.accountId,
   ): Promise<ResponseOf<Kind>> {
     return new Promise((resolve, reject) =>
-      this.environment.node.execute<Kind>(request, { account, timeoutMs }, (end) =>
-        end instanceof Error ? reject(end) : resolve(end),
+      this.environment.node.execute<Kind>(request, { account, timeoutMs }, (result) =>
+        result instanceof Error ? reject(result) : resolve(result),
       ),
     );
   }
@@ -187,10 +187,10 @@ export class Caller {
     if (error !== null) throw error;
   }
 
-  /** Calls `end` once, as soon as the request is no longer allowed. Returns a cleanup function. */
+  /** Calls `onRevoked` once, when the request is no longer allowed. Returns a cleanup function. */
   whileAllowed<Kind extends ServiceKind>(
     request: ServiceRequestOf<Kind>,
-    end: () => void,
+    onRevoked: () => void,
   ): () => void {
     const { clock, node } = this.environment;
     const proof = this.account?.proof;
@@ -199,7 +199,7 @@ export class Caller {
       clock.clearTimeout(timer);
       if (this.refusal(request) !== null) {
         unsubscribe();
-        end();
+        onRevoked();
       } else if (proof?.kind === "token" && proof.expiresMs !== null) {
         timer = clock.setTimeout(check, EXPIRY_POLL_MS);
       }

@@ -139,16 +139,16 @@ export class Service {
     if (caller.refusal(request) !== null) await caller.confirm(request, options.timeoutMs);
   }
 
-  /** Calls `end` once, as soon as the request is no longer allowed. Returns a cleanup function. */
+  /** Calls `onRevoked` once, when the request is no longer allowed. Returns a cleanup function. */
   whileAllowed<Kind extends ServiceKind>(
     credentials: Credentials,
     request: ServiceRequestOf<Kind>,
-    end: () => void,
+    onRevoked: () => void,
   ): () => void {
     const account = this.#environment.authenticator.identify(credentials) ?? NO_ACCOUNT;
     return this.#createCaller(account, { timeoutMs: TIMEOUT_MS_DEFAULT }).whileAllowed(
       request,
-      end,
+      onRevoked,
     );
   }
 
@@ -184,12 +184,12 @@ export class Service {
     // A large write that starts after half of its timeout could hardly be committed in time.
     const waitMs = bodyBytes > SMALL_BODY_BYTES_MAX ? leftMs / 2 : leftMs;
     return new Promise((resolve, reject) =>
-      this.#environment.node.admit(bodyBytes, waitMs, (end) => {
-        if (end instanceof RequestError) reject(end);
+      this.#environment.node.admit(bodyBytes, waitMs, (result) => {
+        if (result instanceof RequestError) reject(result);
         else if (connection?.signal.aborted) {
-          end();
+          result();
           reject(invalidRequest("the connection closed while the write was waiting"));
-        } else resolve(end);
+        } else resolve(result);
       }),
     );
   }

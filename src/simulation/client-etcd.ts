@@ -13,7 +13,7 @@ import type { Connect } from "./client-http";
 import type { FrontEnds } from "./front-ends";
 
 export type EtcdRequest<Path extends MethodPath> = Draft<(typeof METHODS)[Path]["request"]>;
-export type EtcdResponse<Path extends MethodPath> = Message<(typeof METHODS)[Path]["answer"]>;
+export type EtcdResponse<Path extends MethodPath> = Message<(typeof METHODS)[Path]["response"]>;
 
 export interface EtcdCallOptions {
   readonly token?: string | undefined;
@@ -46,7 +46,7 @@ export class EtcdCall<Path extends MethodPath> {
   async receive(): Promise<EtcdResponse<Path>> {
     const { value = socketError("ECONNRESET") } = await this.#responses.next();
     if (value instanceof Error) throw value;
-    return decode(METHODS[this.#path].answer, value) as EtcdResponse<Path>;
+    return decode(METHODS[this.#path].response, value) as EtcdResponse<Path>;
   }
 
   /** Closes the connection. `receive` then throws `reason`. */
@@ -58,7 +58,7 @@ export class EtcdCall<Path extends MethodPath> {
 
   async #serve({ etcd, service }: FrontEnds, options: EtcdCallOptions): Promise<void> {
     const connection = this.#connection;
-    const { answer: name, kind } = METHODS[this.#path];
+    const { response: name, kind } = METHODS[this.#path];
     const respond = (response: object) => {
       const bytes = encode(name, response);
       connection.toClient(() => this.#responses.push(bytes));

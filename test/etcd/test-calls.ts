@@ -10,7 +10,7 @@ import { startService, type TestApiOptions } from "../api/test-api";
 
 type Methods = typeof METHODS;
 type RequestOf<M extends keyof Methods> = Draft<Methods[M]["request"]>;
-type AnswerOf<M extends keyof Methods> = Draft<Methods[M]["answer"]>;
+type ResponseOf<M extends keyof Methods> = Draft<Methods[M]["response"]>;
 type UnaryPath = {
   [M in keyof Methods]: Methods[M]["kind"] extends "unary" ? M : never;
 }[keyof Methods];
@@ -38,8 +38,11 @@ export function testEtcd(options: TestApiOptions = {}) {
   const call = async <M extends UnaryPath>(
     path: M,
     request: RequestOf<M>,
-  ): Promise<AnswerOf<M>> => {
-    const answer = calls[path] as (request: unknown, context: CallContext) => Promise<AnswerOf<M>>;
+  ): Promise<ResponseOf<M>> => {
+    const answer = calls[path] as (
+      request: unknown,
+      context: CallContext,
+    ) => Promise<ResponseOf<M>>;
     return answer(complete(METHODS[path].request, request), contextOf());
   };
   /** Returns the error of a failing call, such as `3 etcdserver: key is not provided`. */

@@ -33,7 +33,7 @@ export class OriginPolicy {
 
   /** Returns the request's `Origin`, or null if it has none. Throws `forbidden_origin`. */
   admit(request: Request): string | null {
-    const host = request.headers.get("host") ?? hostOf(request.url);
+    const host = request.headers.get("host") ?? parseHost(request.url);
     if (host !== this.lastLiteralHost) this.admitHost(host, request.url);
     const origin = request.headers.get("origin");
     if (origin !== null && !this.isAllowed(origin) && !isOwnOrigin(origin, host, this.known)) {
@@ -86,7 +86,7 @@ export function urlPath(url: string): string {
 }
 
 /** An HTTP/1.0 request may omit `Host`. Its URL is then only a path. */
-const hostOf = (url: string): string => (url.startsWith("/") ? "localhost" : new URL(url).host);
+const parseHost = (url: string): string => (url.startsWith("/") ? "localhost" : new URL(url).host);
 
 /** Whether a page of `origin` was served by this node or another member. */
 function isOwnOrigin(origin: string, host: string, known: KnownAddresses): boolean {

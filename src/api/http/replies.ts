@@ -29,7 +29,7 @@ const JSON_PARTS: ReplyInit = { type: "application/json" };
 export class Replies {
   /** Headers shared by all responses. Copying them is faster than setting them each time. */
   private readonly common = new Headers({
-    // A cached answer would not be linearizable.
+    // A cached response would not be linearizable.
     "Cache-Control": "no-store",
   });
   /** The cluster ID, term and leader that `common` currently contains. */

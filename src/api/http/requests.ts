@@ -223,11 +223,11 @@ export const writeOptions = ({ query, request }: WriteRequest): CallOptions => (
 /** An entity tag: a key's `mod_revision` in quotes. */
 const TAG = '"[1-9][0-9]{0,15}"';
 /** Matches `*` or a list of tags. Empty elements are ignored (RFC 9110, section 5.6.1.2). */
-const listOf = (tag: string): string =>
+const listPattern = (tag: string): string =>
   `^(?:\\*|(?:\\s*,)*\\s*${tag}(?:(?:\\s*,)+\\s*${tag})*(?:\\s*,)*)$`;
 /** Patterns of the conditional headers of a write. Only `If-None-Match` accepts weak tags. */
-export const IF_MATCH_PATTERN = listOf(TAG);
-export const IF_NONE_MATCH_PATTERN = listOf(`(?:W/)?${TAG}`);
+export const IF_MATCH_PATTERN = listPattern(TAG);
+export const IF_NONE_MATCH_PATTERN = listPattern(`(?:W/)?${TAG}`);
 const ifMatchForm = new RegExp(IF_MATCH_PATTERN);
 const ifNoneMatchForm = new RegExp(IF_NONE_MATCH_PATTERN);
 

@@ -51,7 +51,7 @@ const REVOKED = endEventText({ code: "forbidden", says: "the account was removed
  */
 export function eventStream(
   subscribe: (onEvents: () => void) => Subscription,
-  whileAllowed: (end: () => void) => () => void,
+  whileAllowed: (onRevoked: () => void) => () => void,
 ): ReadableStream<Uint8Array> {
   /** Returns whether anything was sent. */
   const send = (): boolean => {

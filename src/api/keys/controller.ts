@@ -111,8 +111,8 @@ export class KeyController {
             isUnreadableRevision(error) ? readAt(null) : Promise.reject(error),
           );
     const keysOnly = query.keys_only ?? false;
-    const pieces = listJson(page, { keysOnly, hasHistory: this.service.node.status.hasHistory });
-    return this.json(pieces, replyOptions(page, consistency), page.release);
+    const texts = listJson(page, { keysOnly, hasHistory: this.service.node.status.hasHistory });
+    return this.json(texts, replyOptions(page, consistency), page.release);
   }
 
   async history(
@@ -189,7 +189,7 @@ export class KeyController {
     return this.json([`{${members},${decisionMembers(result)}}`], result, result.release);
   }
 
-  /** Streams a large response, which has a `release` function, and sends any other in one piece. */
+  /** Streams a large response, which has a `release` function, and sends any other all at once. */
   private json(
     texts: Iterable<string>,
     facts: ReplyMetadata,
@@ -245,14 +245,14 @@ function* listJson(
 /** Concatenates the strings and encodes them in chunks of about `PIECE_LENGTH`. */
 function* encodeChunks(texts: Iterable<string>): Generator<Uint8Array> {
   const encoder = new TextEncoder();
-  let piece = "";
+  let chunk = "";
   for (const text of texts) {
-    piece += text;
-    if (piece.length < PIECE_LENGTH) continue;
-    yield encoder.encode(piece);
-    piece = "";
+    chunk += text;
+    if (chunk.length < PIECE_LENGTH) continue;
+    yield encoder.encode(chunk);
+    chunk = "";
   }
-  yield encoder.encode(`${piece}\n`);
+  yield encoder.encode(`${chunk}\n`);
 }
 
 const decisionMembers = ({ revision, term, index }: Decision): string =>

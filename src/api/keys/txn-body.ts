@@ -49,7 +49,7 @@ class TxnReader {
   #operations = 0;
 
   read(part: BodyNode, depth: number): Txn {
-    const body = validated(txnCheck, part);
+    const body = validate(txnCheck, part);
     if (depth > TXN_DEPTH_MAX) {
       throw invalidRequest(`transactions are nested more than ${TXN_DEPTH_MAX} deep`);
     }
@@ -77,22 +77,19 @@ class TxnReader {
     const names = typeof part.parsed === "object" ? Object.keys(part.parsed ?? {}) : [];
     if (names.includes("set")) return readSet(part);
     if (names.includes("delete")) {
-      const { delete: key, key_encoding } = validated(operationChecks.delete, part);
+      const { delete: key, key_encoding } = validate(operationChecks.delete, part);
       return { op: "delete", ...keySpan(part, key, key_encoding), wantsPrevious: false };
     }
     if (names.includes("delete_prefix")) {
-      const { delete_prefix: prefix, key_encoding } = validated(
-        operationChecks.delete_prefix,
-        part,
-      );
+      const { delete_prefix: prefix, key_encoding } = validate(operationChecks.delete_prefix, part);
       return { op: "delete", ...prefixSpan(part, prefix, key_encoding), wantsPrevious: false };
     }
     if (names.includes("get")) {
-      const { get: key, key_encoding } = validated(operationChecks.get, part);
+      const { get: key, key_encoding } = validate(operationChecks.get, part);
       return { op: "range", ...keySpan(part, key, key_encoding), options: rangeOptions(0, false) };
     }
     if (names.includes("list")) {
-      const body = validated(operationChecks.list, part);
+      const body = validate(operationChecks.list, part);
       const { key_encoding, keys_only = false, limit = LIST_ITEMS_MAX, list: prefix } = body;
       const options = rangeOptions(limit, keys_only);
       return { op: "range", ...prefixSpan(part, prefix, key_encoding), options };
@@ -109,7 +106,7 @@ const rangeOptions = (limit: number, keysOnly: boolean) =>
   ({ limit, revision: 0, keysOnly, countOnly: false }) as const;
 
 function readSet(part: BodyNode): Operation {
-  const { encoding, key_encoding, lease, set } = validated(operationChecks.set, part);
+  const { encoding, key_encoding, lease, set } = validate(operationChecks.set, part);
   const { key } = keySpan(part, set, key_encoding);
   const value = readValue(part, fieldSources(part).get("value") ?? "", encoding);
   return { op: "put", key, value, lease: parseLease(part, lease), wantsPrevious: false };
@@ -120,7 +117,7 @@ const RELATION_OF = { gt: "greater", lt: "less", ne: "notEqual" } as const;
 const TARGET_OF = { version: "version", create_revision: "create", mod_revision: "mod" } as const;
 
 function readCondition(part: BodyNode): readonly Compare[] {
-  const body = validated(conditionCheck, part);
+  const body = validate(conditionCheck, part);
   const { exists, key, key_encoding, prefix } = body;
   if ((key === undefined) === (prefix === undefined)) {
     throw invalidRequest(`${part.path}: a condition has either key or prefix`);
@@ -211,7 +208,7 @@ function withPath<Read>({ path }: BodyNode, read: () => Read): Read {
   }
 }
 
-function validated<Schema extends TSchema>(
+function validate<Schema extends TSchema>(
   check: TypeCheck<Schema>,
   part: BodyNode,
 ): Static<Schema> {

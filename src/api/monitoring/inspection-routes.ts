@@ -36,7 +36,8 @@ export const inspectionRoutes = (observatory: Observatory, service: Service, rep
     { credentials, request: { method } }: StreamContext,
     subscribe: (onEvents: () => void) => Subscription,
   ) => {
-    const whileAllowed = (end: () => void) => service.whileAllowed(credentials, INSPECT, end);
+    const whileAllowed = (onRevoked: () => void) =>
+      service.whileAllowed(credentials, INSPECT, onRevoked);
     const body = method === "HEAD" ? null : eventStream(subscribe, whileAllowed);
     return replies.body(body, EVENTS);
   };

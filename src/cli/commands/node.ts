@@ -17,7 +17,7 @@ export interface NodeFlag {
 /** The node program. It parses its own flags and handles its own shutdown. */
 export interface NodeProgram {
   /** Runs a cluster whose data is under `data`. Returns the exit code. */
-  readonly runDev: (place: {
+  readonly runDev: (options: {
     readonly data: string;
     readonly firstPort: number;
     readonly hasTls: boolean;

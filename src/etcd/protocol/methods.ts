@@ -5,22 +5,22 @@ interface Method {
   /** `streaming` if either side may send several messages. */
   readonly kind: "unary" | "streaming";
   readonly request: MessageName;
-  readonly answer: MessageName;
+  readonly response: MessageName;
   /** Gateway paths, relative to `/v3`. */
   readonly routes: readonly string[];
 }
 
 const unary = <Q extends MessageName, A extends MessageName>(
   request: Q,
-  answer: A,
+  response: A,
   ...routes: readonly string[]
-) => ({ kind: "unary", request, answer, routes }) as const;
+) => ({ kind: "unary", request, response, routes }) as const;
 
 const streaming = <Q extends MessageName, A extends MessageName>(
   request: Q,
-  answer: A,
+  response: A,
   ...routes: readonly string[]
-) => ({ kind: "streaming", request, answer, routes }) as const;
+) => ({ kind: "streaming", request, response, routes }) as const;
 
 const account = (route: string) => unary("AccountRequest", "AccountResponse", route);
 

@@ -14,7 +14,7 @@ export class CompressionError extends Error {
 
 /** The overhead that is added to the size of each field (section 4.1). */
 const FIELD_OVERHEAD = 32;
-const sizeOf = ({ name, value }: HeaderField) => name.length + value.length + FIELD_OVERHEAD;
+const fieldSize = ({ name, value }: HeaderField) => name.length + value.length + FIELD_OVERHEAD;
 
 /** The default size of the dynamic table. */
 const TABLE_BYTES = 4096;
@@ -131,7 +131,7 @@ export class HeaderDecoder {
     while (this.at < block.length) {
       const field = this.next(fields.length === 0);
       if (field === null) continue;
-      bytes += sizeOf(field);
+      bytes += fieldSize(field);
       if (bytes <= listBytesMax) fields.push(field);
     }
     return bytes <= listBytesMax ? fields : null;
@@ -169,7 +169,7 @@ export class HeaderDecoder {
 
   private addToTable(field: HeaderField): HeaderField {
     this.dynamic.push(field);
-    this.dynamicBytes += sizeOf(field);
+    this.dynamicBytes += fieldSize(field);
     this.evict();
     return field;
   }
@@ -180,7 +180,7 @@ export class HeaderDecoder {
     while (this.dynamicBytes > this.bytesMax) {
       const oldest = this.dynamic.shift();
       if (oldest === undefined) break;
-      this.dynamicBytes -= sizeOf(oldest);
+      this.dynamicBytes -= fieldSize(oldest);
     }
   }
 

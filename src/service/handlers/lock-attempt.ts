@@ -64,8 +64,8 @@ export class LockAttempt {
   async #acquire(key: Key, lease: GrantedLease): Promise<Revision> {
     const { idempotencyKey, name, waitMs } = this.#request;
     const signal = this.#signal;
-    // A shared key tells a retry that the first attempt created the entry. With a new lease, the
-    // grant uses the key instead.
+    // With a shared key, a retry detects that the first attempt created the entry. With a new
+    // lease, the grant uses the key instead.
     const sharedKey = waitMs > 0 && "id" in this.#request.lease ? idempotencyKey : null;
     const entered = await this.#enqueue(key, lease, sharedKey);
     // A cached result may be outdated, because another attempt may have left the queue since.
@@ -174,13 +174,13 @@ export class LockAttempt {
         return true;
       },
     });
-    const end = AbortSignal.any([this.#signal, changed.signal]);
-    const ended = sleep(clock, this.#remainingMs, end);
+    const wakeUp = AbortSignal.any([this.#signal, changed.signal]);
+    const ended = sleep(clock, this.#remainingMs, wakeUp);
     try {
-      while (!end.aborted && this.#remainingMs > 0) {
+      while (!wakeUp.aborted && this.#remainingMs > 0) {
         const restMs = Math.min(this.#remainingMs, lease.ttlMs / 3);
-        await sleep(clock, restMs, end);
-        if (end.aborted || this.#remainingMs === 0) break;
+        await sleep(clock, restMs, wakeUp);
+        if (wakeUp.aborted || this.#remainingMs === 0) break;
         if ("id" in this.#request.lease) continue;
         // Do not delay a client that gets the lock while a renewal is in flight.
         await Promise.race([ended, this.#renew(lease.id, { isUrgent: false })]);
