@@ -9,7 +9,7 @@ import { formatMetric } from "./numbers";
 import { pairedRatio, type RatioEstimate } from "./paired-ratio";
 import type { HttpCluster } from "./peers/http-cluster";
 import { inTurns } from "./rounds";
-import { metricsOf, warmUpOf } from "./scenario";
+import { reportToMetrics, warmUpLoad } from "./scenario";
 import { median } from "./statistics";
 import { markdownTable } from "./tables";
 
@@ -63,7 +63,7 @@ export interface SideMeasurement {
 }
 
 /** Compares the working tree with the revision checked out in `baseRoot`. */
-export async function measureBeside(
+export async function compareWithRevision(
   lab: Lab,
   baseRoot: string,
 ): Promise<readonly SideMeasurement[]> {
@@ -80,7 +80,7 @@ export async function measureBeside(
       const { contestant, round, variant } = turn;
       const { cluster, side } = contestant;
       const report = await lab.drive(cluster, { ...variant.load, seconds }, variant.name);
-      const metrics = metricsOf(report, cluster);
+      const metrics = reportToMetrics(report, cluster);
       measurements.push({ side, load: variant.name, round, metrics });
       const rate = formatMetric("ratePerSecond", metrics.ratePerSecond ?? null);
       lab.log(`round ${round}: ${variant.name}, ${side}: ${rate}/s`);
@@ -95,18 +95,18 @@ async function warmUp(lab: Lab, cluster: HttpCluster, side: Side): Promise<void>
   await cluster.fill(PRESENT_KEYS, setsOfNewKeys.valueBytes);
   const seconds = Math.ceil(lab.effort.warmUpSeconds / 2);
   for (const { load } of [SETS_64, GETS_64]) {
-    await lab.drive(cluster, { ...warmUpOf(load), seconds }, `warm-up, ${side}`);
+    await lab.drive(cluster, { ...warmUpLoad(load), seconds }, `warm-up, ${side}`);
   }
 }
 
 /** Formats the medians of both sides and their paired ratio. */
 export function revisionsTable(measurements: readonly SideMeasurement[], base: string): string {
   const rows = FIGURES.map(({ metric, of }) => {
-    const valuesOf = (side: Side) =>
+    const selectValues = (side: Side) =>
       measurements
         .filter((measurement) => measurement.side === side && measurement.load === of.name)
         .flatMap(({ metrics }) => metrics[metric] ?? []);
-    const [now, before] = [valuesOf("present"), valuesOf("base")];
+    const [now, before] = [selectValues("present"), selectValues("base")];
     const medians = [now, before].map((values) => (values.length === 0 ? null : median(values)));
     return [
       `${of.name}: ${TITLES[metric] ?? metric}`,

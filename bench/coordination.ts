@@ -7,11 +7,11 @@ import { parseArgs } from "node:util";
 import { createClient, type Lease } from "../src/client";
 import { eventually } from "../test/cluster/harness/deadline";
 import { freePort } from "../test/cluster/harness/ports";
-import { effortOf, Lab } from "./lab";
+import { Lab, resolveRunSettings } from "./lab";
 import { setsOfNewKeys } from "./load/load";
 import { pairedRatio } from "./paired-ratio";
 import type { HttpCluster } from "./peers/http-cluster";
-import { usageOfAll } from "./peers/usage";
+import { readTotalUsage } from "./peers/usage";
 import { median, quantile } from "./statistics";
 
 /** Number of changes whose notification latency is measured, one at a time. */
@@ -40,16 +40,16 @@ const SHORT_TTL_MS = 2_000;
 const { values: flags } = parseArgs({ options: { rounds: { type: "string", default: "7" } } });
 const rounds = Number(flags.rounds);
 const say = (line: string) => console.log(line);
-const lab = new Lab(effortOf({ isQuick: false, rounds, seconds: null }), say);
+const lab = new Lab(resolveRunSettings({ isQuick: false, rounds, seconds: null }), say);
 
-const clientOf = (url: string) => createClient({ endpoints: [url] });
-const written = (ms: number | undefined) => `${(ms ?? Number.NaN).toFixed(2)} ms`;
+const connectClient = (url: string) => createClient({ endpoints: [url] });
+const formatMs = (ms: number | undefined) => `${(ms ?? Number.NaN).toFixed(2)} ms`;
 
 /** Measures the time from a set's response on the leader to its watch event on another node. */
 async function timeChanges(cluster: HttpCluster): Promise<void> {
   const leader = await cluster.leader();
-  const follower = clientOf(cluster.followerOf(leader).url);
-  const writer = clientOf(leader.url);
+  const follower = connectClient(cluster.followerOf(leader).url);
+  const writer = connectClient(leader.url);
   const heardAtMs = new Map<number, number>();
   const ends = new AbortController();
   const hasBegun = Promise.withResolvers<void>();
@@ -74,7 +74,7 @@ async function timeChanges(cluster: HttpCluster): Promise<void> {
     return heardMs === undefined ? [] : [heardMs - answeredMs];
   });
   if (delays.length < CHANGES) throw new Error("changes are missing");
-  const [p50, p99] = [0.5, 0.99].map((part) => written(quantile(delays, part)));
+  const [p50, p99] = [0.5, 0.99].map((part) => formatMs(quantile(delays, part)));
   say(`a change reaches a watcher on another node ${p50} after its response, p99 ${p99}`);
 }
 
@@ -148,7 +148,7 @@ async function measureFloorCost({ nodes }: HttpCluster): Promise<void> {
     for (const server of servers) {
       await eventually("a bare server", READY_MS, () => isReady(server).catch(() => null));
     }
-    const usage = () => usageOfAll(servers.map(({ pid }) => pid));
+    const usage = () => readTotalUsage(servers.map(({ pid }) => pid));
     await measureLeaseCost({ nodes: servers, usage }, { counts: [LEASES], who: "bare servers" });
   } finally {
     for (const { pid } of servers) process.kill(pid);
@@ -158,7 +158,7 @@ async function measureFloorCost({ nodes }: HttpCluster): Promise<void> {
 /** Divides the leases evenly among clients. Returns a cleanup function. */
 async function keepMany({ nodes }: LeaseServers, programs: number): Promise<() => Promise<void>> {
   const clients = Array.from({ length: programs }, (_, at) =>
-    clientOf(nodes[at % nodes.length]?.url ?? ""),
+    connectClient(nodes[at % nodes.length]?.url ?? ""),
   );
   const leases: Lease[] = [];
   await forEachLease(async (at) => {
@@ -190,7 +190,7 @@ async function keepOneEach({ nodes }: LeaseServers): Promise<() => Promise<void>
   }, 1);
   await forEachLease(async (at) => {
     const { host, hostname, origin, port } = new URL(nodes[at % nodes.length]?.url ?? "");
-    const client = clientOf(origin);
+    const client = connectClient(origin);
     const { lease } = await client.leases.grant(LEASE_TTL_MS);
     const socket = await Bun.connect({
       hostname,
@@ -246,7 +246,7 @@ async function cpuPerSecond(
 /** Measures how long after its TTL an unrenewed lease's key is deleted. */
 async function measureExpiryDelay(cluster: HttpCluster): Promise<void> {
   const [node] = cluster.nodes;
-  const client = clientOf(node?.url ?? "");
+  const client = connectClient(node?.url ?? "");
   const dueAtMs = new Map<string, number>();
   const lateMs: number[] = [];
   const watch = client.watch({ prefix: "dead/", progress: true });
@@ -263,8 +263,8 @@ async function measureExpiryDelay(cluster: HttpCluster): Promise<void> {
     }
     if (lateMs.length === DEAD_LEASES) break;
   }
-  const [least, most] = [Math.min(...lateMs), Math.max(...lateMs)].map(written);
-  say(`a lease that is not renewed expires ${written(median(lateMs))} late (${least} to ${most})`);
+  const [least, most] = [Math.min(...lateMs), Math.max(...lateMs)].map(formatMs);
+  say(`a lease that is not renewed expires ${formatMs(median(lateMs))} late (${least} to ${most})`);
 }
 
 await lab.withCluster("balsa", {}, async (cluster) => {
@@ -276,5 +276,5 @@ await lab.withCluster("balsa", {}, async (cluster) => {
   await measureWatchCost(cluster);
 });
 lab.close();
-for (const complaint of lab.failures) say(complaint);
+for (const failure of lab.failures) say(failure);
 process.exit(lab.failures.length > 0 ? 1 : 0);

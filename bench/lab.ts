@@ -14,7 +14,7 @@ import { Redis } from "./peers/redis";
 import { undisturbed } from "./standstill";
 
 /** The length and number of rounds of a run. */
-export interface Effort {
+export interface RunSettings {
   readonly rounds: number;
   readonly isQuick: boolean;
   /** How long one measurement takes. */
@@ -32,11 +32,11 @@ const QUICK_SECONDS_DEFAULT = 2;
 const WARM_UP = 12;
 const QUICK_WARM_UP = 2;
 
-export function effortOf({
+export function resolveRunSettings({
   isQuick,
   rounds,
   seconds,
-}: Pick<BenchFlags, "isQuick" | "rounds" | "seconds">): Effort {
+}: Pick<BenchFlags, "isQuick" | "rounds" | "seconds">): RunSettings {
   const length = seconds ?? (isQuick ? QUICK_SECONDS_DEFAULT : SECONDS_DEFAULT);
   const warmUpSeconds = length * (isQuick ? QUICK_WARM_UP : WARM_UP);
   return { rounds, isQuick, seconds: length, warmUpSeconds };
@@ -64,7 +64,7 @@ export class Lab {
   readonly #removeFolder = () => rmSync(this.#folder, { recursive: true, force: true });
 
   constructor(
-    readonly effort: Effort,
+    readonly effort: RunSettings,
     say: (line: string) => void,
   ) {
     this.#say = say;

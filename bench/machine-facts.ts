@@ -1,7 +1,7 @@
 /** Describes the machine and software that a benchmark ran on. */
 import { readFileSync, statfsSync } from "node:fs";
 import { cpus, release, tmpdir, totalmem } from "node:os";
-import type { Effort } from "./lab";
+import type { RunSettings } from "./lab";
 import type { Facts } from "./measurement";
 import { isOnPath } from "./preflight";
 
@@ -12,18 +12,18 @@ const firstLine = (...command: readonly string[]) =>
     .split("\n")[0] ?? "";
 
 /** Extracts a version number, or returns the whole line if it has none. */
-export const versionIn = (line: string) => /\d+(\.\d+)+/.exec(line)?.[0] ?? line;
+export const parseVersion = (line: string) => /\d+(\.\d+)+/.exec(line)?.[0] ?? line;
 
 /** Returns the versions of the installed programs. A scenario may need only some of them. */
 const versions = () =>
   Object.fromEntries(
     Object.entries({ etcd: "etcd", redis: "redis-server", wrk: "wrk" })
       .filter(([, program]) => isOnPath(program))
-      .map(([name, program]) => [name, versionIn(firstLine(program, "--version"))]),
+      .map(([name, program]) => [name, parseVersion(firstLine(program, "--version"))]),
   );
 
 /** Looks up a folder's file system type in the mount table. */
-export function fileSystemOf(folder: string): string {
+export function findFileSystemType(folder: string): string {
   const device = statfsSync(folder).type;
   const mounts = readFileSync("/proc/mounts", "utf8").split("\n");
   const within = mounts
@@ -36,7 +36,7 @@ export function fileSystemOf(folder: string): string {
   return kind ?? `0x${device.toString(16)}`;
 }
 
-export function machineFacts({ isQuick, rounds }: Effort): Facts {
+export function machineFacts({ isQuick, rounds }: RunSettings): Facts {
   const [processor] = cpus();
   const isDirty = firstLine("git", "status", "--porcelain", "--untracked-files=no", "src") !== "";
   return {
@@ -48,7 +48,7 @@ export function machineFacts({ isQuick, rounds }: Effort): Facts {
     processor: processor?.model ?? "unknown",
     kernel: release(),
     memoryBytes: totalmem(),
-    fileSystem: fileSystemOf(tmpdir()),
+    fileSystem: findFileSystemType(tmpdir()),
     versions: { bun: Bun.version, ...versions() },
     rounds,
     isQuick,

@@ -14,11 +14,11 @@
  * missing.
  */
 import { tmpdir } from "node:os";
-import { measureBeside, revisionsTable, type SideMeasurement } from "./against-revision";
+import { compareWithRevision, revisionsTable, type SideMeasurement } from "./against-revision";
 import { findScenarios } from "./find-scenarios";
 import { type BenchFlags, readFlags, USAGE } from "./flags";
-import { type Effort, effortOf, Lab } from "./lab";
-import { fileSystemOf, machineFacts } from "./machine-facts";
+import { Lab, type RunSettings, resolveRunSettings } from "./lab";
+import { findFileSystemType, machineFacts } from "./machine-facts";
 import type { ScenarioResults } from "./measurement";
 import { checkDisk, checkRequirements, isOnPath, REQUIREMENTS, WRK } from "./preflight";
 import { asJson, latestResults, publish, report } from "./report";
@@ -31,7 +31,7 @@ function exitWithError(reason: string): never {
   process.exit(2);
 }
 
-function flagsOrRefusal(known: readonly Scenario[]): BenchFlags {
+function parseFlagsOrExit(known: readonly Scenario[]): BenchFlags {
   try {
     return readFlags(
       process.argv.slice(2),
@@ -43,17 +43,17 @@ function flagsOrRefusal(known: readonly Scenario[]): BenchFlags {
 }
 
 /** Runs `work` in a new lab and records any error as a failure. */
-async function inLab(title: string, effort: Effort, work: (lab: Lab) => Promise<void>) {
+async function inLab(title: string, effort: RunSettings, work: (lab: Lab) => Promise<void>) {
   const lab = new Lab(effort, (line) => console.error(line));
   lab.log(`── ${title}`);
   try {
     await work(lab);
   } catch (error) {
-    lab.reportFailure(`${title} broke off: ${Bun.inspect(error)}`);
+    lab.reportFailure(`${title} failed: ${Bun.inspect(error)}`);
   } finally {
     lab.close();
   }
-  complaints.push(...lab.failures);
+  allFailures.push(...lab.failures);
   return lab.measurements;
 }
 
@@ -73,10 +73,10 @@ async function runScenarios(scenarios: readonly Scenario[]): Promise<void> {
 
 async function measureAgainst(revision: string): Promise<void> {
   let measurements: readonly SideMeasurement[] = [];
-  await inLab(`Beside ${revision}`, effort, (lab) =>
+  await inLab(`Comparison with ${revision}`, effort, (lab) =>
     withRevision(revision, async (root) => {
       installPackages(root);
-      measurements = await measureBeside(lab, root);
+      measurements = await compareWithRevision(lab, root);
     }),
   );
   console.log(revisionsTable(measurements, revision));
@@ -84,7 +84,7 @@ async function measureAgainst(revision: string): Promise<void> {
 }
 
 const known = await findScenarios();
-const flags = flagsOrRefusal(known);
+const flags = parseFlagsOrExit(known);
 const wanted = known.filter(({ name }) => flags.only?.includes(name) ?? true);
 if (flags.isListing) {
   for (const { name, title } of known) console.log(`${name.padEnd(16)} ${title}`);
@@ -93,14 +93,14 @@ if (flags.isListing) {
 const requirements = wanted.flatMap((scenario) => scenario.requirements ?? REQUIREMENTS);
 const missing = checkRequirements(flags.against === null ? requirements : WRK, isOnPath);
 if (missing !== null) exitWithError(missing);
-const noDisk = checkDisk(tmpdir(), fileSystemOf(tmpdir()));
+const noDisk = checkDisk(tmpdir(), findFileSystemType(tmpdir()));
 if (noDisk !== null) exitWithError(noDisk);
 // Exit on signals, so that the exit handlers stop the servers and remove their data.
 for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => process.exit(130));
 
-const effort = effortOf(flags);
-const complaints: string[] = [];
+const effort = resolveRunSettings(flags);
+const allFailures: string[] = [];
 if (flags.against === null) await runScenarios(wanted);
 else await measureAgainst(flags.against);
-for (const complaint of complaints) console.error(`ERROR: ${complaint}`);
-process.exitCode = complaints.length === 0 ? 0 : 1;
+for (const failure of allFailures) console.error(`ERROR: ${failure}`);
+process.exitCode = allFailures.length === 0 ? 0 : 1;

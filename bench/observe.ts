@@ -65,9 +65,9 @@ for (const measure of ["perSecond", "perCpuSecond"] as const) {
   for (const kind of ["idle", "watched"] as const) {
     const estimate = pairedRatio(of(kind), of("alone"));
     const target = TARGETS[kind];
-    const verdict = estimate.ratio >= target ? "kept" : "missed";
-    if (measure === "perSecond" && verdict === "missed") process.exitCode = 1;
-    const aim = `at least ${percent(target)}: ${verdict}`;
+    const targetStatus = estimate.ratio >= target ? "kept" : "missed";
+    if (measure === "perSecond" && targetStatus === "missed") process.exitCode = 1;
+    const aim = `at least ${percent(target)}: ${targetStatus}`;
     console.log(`${kind.padEnd(8)} ${mean(of(kind)).toFixed(0)}, ${describe(estimate)}; ${aim}`);
   }
 }

@@ -9,7 +9,7 @@ import {
   type PeerName,
 } from "./measurement";
 import type { Plot, Scenario } from "./scenario";
-import { type Selection, summarized, variantsIn } from "./summary";
+import { listVariants, type Selection, summarizeColumn } from "./summary";
 import { PEER_TITLES } from "./tables";
 
 const WIDTH = 760;
@@ -22,19 +22,19 @@ const COLORS: Readonly<Record<PeerName, string>> = {
   floor: "#cccccc",
 };
 
-const peersIn = (measurements: readonly Measurement[]) =>
+const listPeers = (measurements: readonly Measurement[]) =>
   PEER_NAMES.filter((name) => measurements.some(({ peer }) => peer === name));
 
 const MIB = 1024 ** 2;
 
 /** Returns a metric's axis title and the divisor for its unit. */
-function scaleOf(metric: MetricName): { readonly title: string; readonly divisor: number } {
+function axisScale(metric: MetricName): { readonly title: string; readonly divisor: number } {
   const { title, unit } = METRICS[metric];
   if (unit === "bytes") return { title: `${title}, MiB`, divisor: MIB };
   return { title: unit === "ms" || unit === "s" ? `${title}, ${unit}` : title, divisor: 1 };
 }
 
-const axisTitle = (metric: MetricName) => scaleOf(metric).title;
+const axisTitle = (metric: MetricName) => axisScale(metric).title;
 
 /** Returns a median to plot, or "-", which marks a missing value in ECharts. */
 function drawnMedian(
@@ -42,8 +42,8 @@ function drawnMedian(
   selection: Selection,
   metric: MetricName,
 ): number | "-" {
-  const value = summarized(measurements, selection, { metric, quantile: 0.5 });
-  return value === null ? "-" : value / scaleOf(metric).divisor;
+  const value = summarizeColumn(measurements, selection, { metric, quantile: 0.5 });
+  return value === null ? "-" : value / axisScale(metric).divisor;
 }
 
 const withThousands = (value: number) =>
@@ -58,10 +58,10 @@ const axis = (name: string) =>
     name,
     nameLocation: "middle",
     nameGap: 30,
-    axisLabel: { formatter: (value: string | number) => labelOf(value) },
+    axisLabel: { formatter: (value: string | number) => formatLabel(value) },
   }) as const;
 
-const labelOf = (value: string | number) =>
+const formatLabel = (value: string | number) =>
   typeof value === "number" ? withThousands(value) : value;
 
 function byVariant(
@@ -69,12 +69,12 @@ function byVariant(
   measurements: readonly Measurement[],
   { kind, metric }: Extract<Plot, { kind: "bars" | "points" }>,
 ): Drawing {
-  const names = variantsIn(measurements);
+  const names = listVariants(measurements);
   const isBars = kind === "bars";
   return {
     xAxis: { ...axis(variants), type: "category", data: [...names] },
     yAxis: { ...axis(axisTitle(metric)), nameGap: 60, type: isBars ? "value" : "log" },
-    series: peersIn(measurements).map((peer) => ({
+    series: listPeers(measurements).map((peer) => ({
       name: PEER_TITLES[peer],
       type: isBars ? "bar" : "scatter",
       itemStyle: { color: COLORS[peer] },
@@ -91,7 +91,7 @@ function byVariant(
   };
 }
 
-const valuesOf = (measurements: readonly Measurement[], peer: PeerName, metric: MetricName) =>
+const selectValues = (measurements: readonly Measurement[], peer: PeerName, metric: MetricName) =>
   measurements
     .filter((measurement) => measurement.peer === peer)
     .flatMap(({ metrics }) => metrics[metric] ?? [])
@@ -101,8 +101,8 @@ function distribution(measurements: readonly Measurement[], metric: MetricName):
   return {
     xAxis: { ...axis(axisTitle(metric)), type: "value" },
     yAxis: { ...axis("share of the measurements, %"), nameGap: 40, type: "value", max: 100 },
-    series: peersIn(measurements).map((peer) => {
-      const values = valuesOf(measurements, peer, metric);
+    series: listPeers(measurements).map((peer) => {
+      const values = selectValues(measurements, peer, metric);
       const data = values.map((value, at) => [value, ((at + 1) / values.length) * 100]);
       const [least = 0] = values;
       return {
@@ -121,11 +121,11 @@ function line(
   measurements: readonly Measurement[],
   { metric, over }: Extract<Plot, { kind: "line" }>,
 ): Drawing {
-  const variants = variantsIn(measurements);
+  const variants = listVariants(measurements);
   return {
     xAxis: { ...axis(axisTitle(over)), type: "value" },
     yAxis: { ...axis(axisTitle(metric)), nameGap: 50, type: "value" },
-    series: peersIn(measurements).map((peer) => ({
+    series: listPeers(measurements).map((peer) => ({
       name: PEER_TITLES[peer],
       type: "line",
       itemStyle: { color: COLORS[peer] },
@@ -156,7 +156,7 @@ export function renderPlot(
 ): string {
   const options = { renderer: "svg", ssr: true, width: WIDTH, height: HEIGHT } as const;
   const chart = echarts.init(null, null, options);
-  const isAlone = peersIn(measurements).length < 2;
+  const isAlone = listPeers(measurements).length < 2;
   try {
     chart.setOption({
       animation: false,

@@ -30,11 +30,11 @@ export interface Column {
   readonly quantile: number;
 }
 
-export const mediansOf = (...metrics: readonly MetricName[]): readonly Column[] =>
+export const medianColumns = (...metrics: readonly MetricName[]): readonly Column[] =>
   metrics.map((metric) => ({ metric, quantile: 0.5 }));
 
 /** Converts a load report to metrics. */
-export function metricsOf(report: DrivenReport, peer: Peer): Measurement["metrics"] {
+export function reportToMetrics(report: DrivenReport, peer: Peer): Measurement["metrics"] {
   const { requests, seconds, p50Ms, p99Ms, p999Ms, refused, broken } = report;
   const { residentBytes, peakBytes } = peer.usage();
   return {
@@ -63,7 +63,7 @@ export interface LoadScenario extends Omit<Scenario, "columns" | "plots" | "run"
   readonly presentKeys?: number;
 }
 
-const LOAD_COLUMNS = mediansOf(
+const LOAD_COLUMNS = medianColumns(
   "ratePerSecond",
   "p50Ms",
   "p99Ms",
@@ -92,7 +92,7 @@ const WARM_UP_CONNECTIONS = 64;
 const WARM_UP_KEYS = { kind: "present", count: 100_000 } as const;
 
 /** Derives a scenario's warm-up load from its first load. */
-export const warmUpOf = (first: LoadVariant["load"]): LoadVariant["load"] => ({
+export const warmUpLoad = (first: LoadVariant["load"]): LoadVariant["load"] => ({
   ...first,
   connections: WARM_UP_CONNECTIONS,
   keys: first.keys.kind === "new" ? WARM_UP_KEYS : first.keys,
@@ -108,14 +108,14 @@ export function loadScenario(options: LoadScenario): Scenario {
         const { load } = variants[0] ?? {};
         if (load === undefined) throw new Error(`${rest.name} has no variants`);
         if (presentKeys > 0) await peer.fill(presentKeys, load.valueBytes);
-        const warmUp = { ...warmUpOf(load), seconds: warmUpSeconds };
+        const warmUp = { ...warmUpLoad(load), seconds: warmUpSeconds };
         await lab.drive(peer, warmUp, `${rest.name} warm-up`);
       }
       await inTurns({ rounds, variants, contestants: peers }, async (turn) => {
         const { round, variant, contestant: peer } = turn;
         const what = `${rest.name} ${variant.name}`;
         const report = await lab.drive(peer, { ...variant.load, seconds }, what);
-        const metrics = metricsOf(report, peer);
+        const metrics = reportToMetrics(report, peer);
         lab.record({ scenario: rest.name, variant: variant.name, peer: peer.name, round, metrics });
       });
     });

@@ -3,11 +3,11 @@
 /** Returns the interpolated `q` quantile. Throws if there are no values. */
 export function quantile(values: readonly number[], q: number): number {
   const sorted = [...values].sort((left, right) => left - right);
-  const place = (sorted.length - 1) * q;
-  const below = sorted[Math.floor(place)];
-  const above = sorted[Math.ceil(place)];
+  const rank = (sorted.length - 1) * q;
+  const below = sorted[Math.floor(rank)];
+  const above = sorted[Math.ceil(rank)];
   if (below === undefined || above === undefined) throw new Error("a quantile of no values");
-  return below + (above - below) * (place - Math.floor(place));
+  return below + (above - below) * (rank - Math.floor(rank));
 }
 
 export const median = (values: readonly number[]) => quantile(values, 0.5);

@@ -10,7 +10,7 @@ export interface Selection {
 }
 
 /** Returns a column's value, or null if it was not measured. */
-export function summarized(
+export function summarizeColumn(
   measurements: readonly Measurement[],
   { variant, peer }: Selection,
   column: Column,
@@ -33,6 +33,6 @@ export function advantage(
 }
 
 /** Returns the variants in the order in which they were first measured. */
-export const variantsIn = (measurements: readonly Measurement[]): readonly string[] => [
+export const listVariants = (measurements: readonly Measurement[]): readonly string[] => [
   ...new Set(measurements.map(({ variant }) => variant)),
 ];

@@ -2,7 +2,7 @@
 import { METRICS, type Measurement, PEER_NAMES, type PeerName } from "./measurement";
 import { formatMetric, formatRatio } from "./numbers";
 import type { Column, Scenario } from "./scenario";
-import { advantage, summarized, variantsIn } from "./summary";
+import { advantage, listVariants, summarizeColumn } from "./summary";
 
 /** Display names of the peers. */
 export const PEER_TITLES: Readonly<Record<PeerName, string>> = {
@@ -23,11 +23,11 @@ export function markdownTable(
   const isText = (at: number) => at < textColumns;
   const pad = (cell: string, at: number) =>
     isText(at) ? cell.padEnd(widths[at] ?? 0) : cell.padStart(widths[at] ?? 0);
-  const lineOf = (cells: readonly string[]) => `| ${cells.map(pad).join(" | ")} |`;
+  const formatRow = (cells: readonly string[]) => `| ${cells.map(pad).join(" | ")} |`;
   const rule = widths.map((width, at) =>
     isText(at) ? "-".repeat(width) : `${"-".repeat(width - 1)}:`,
   );
-  return [lineOf(heads), `| ${rule.join(" | ")} |`, ...rows.map(lineOf)].join("\n");
+  return [formatRow(heads), `| ${rule.join(" | ")} |`, ...rows.map(formatRow)].join("\n");
 }
 
 function columnTitle({ metric, quantile }: Column): string {
@@ -42,12 +42,14 @@ export function scenarioTable(
   measurements: readonly Measurement[],
 ): string {
   const peers = PEER_NAMES.filter((name) => measurements.some(({ peer }) => peer === name));
-  const rows = variantsIn(measurements).flatMap((variant) =>
+  const rows = listVariants(measurements).flatMap((variant) =>
     peers.flatMap((peer) => {
-      const cells = columns.map((column) => summarized(measurements, { variant, peer }, column));
+      const cells = columns.map((column) =>
+        summarizeColumn(measurements, { variant, peer }, column),
+      );
       if (cells.every((cell) => cell === null)) return [];
       const [main] = columns;
-      const ours = main && summarized(measurements, { variant, peer: "balsa" }, main);
+      const ours = main && summarizeColumn(measurements, { variant, peer: "balsa" }, main);
       const ratio =
         main && peer !== "balsa" && advantage(main.metric, ours ?? null, cells[0] ?? null);
       return [

@@ -18,11 +18,11 @@ export function withCharts(page: string): string {
     const start = text.indexOf(opening(name));
     const end = text.indexOf(CLOSING, start);
     if (start < 0 || end < 0) throw new Error(`the page has no markers for the chart ${name}`);
-    return text.slice(0, start) + sectionOf(name, machine) + text.slice(end);
+    return text.slice(0, start) + renderSection(name, machine) + text.slice(end);
   }, page);
 }
 
-function sectionOf(name: string, machine: AnyStateMachine): string {
+function renderSection(name: string, machine: AnyStateMachine): string {
   const diagram = ["```mermaid", drawChart(machine), "```"].join("\n");
   const summary = "<summary>Every transition</summary>";
   const table = ["<details>", summary, "", tabulateChart(machine), "", "</details>"].join("\n");

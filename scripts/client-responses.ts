@@ -29,7 +29,8 @@ interface Code {
   readonly isGeneric: boolean;
 }
 
-const nameOf = (schema: TSchema): string | undefined => Reflect.get(schema, common.TYPE_NAME);
+const schemaTypeName = (schema: TSchema): string | undefined =>
+  Reflect.get(schema, common.TYPE_NAME);
 const plain = (type: string, check: string): Code => ({ type, check, isGeneric: false });
 
 /** Collects the declarations of named schemas, each after those that it refers to. */
@@ -38,7 +39,7 @@ class Declarations {
   private readonly references = new Map<string, Code>();
 
   codeOf(schema: TSchema): Code {
-    const name = nameOf(schema);
+    const name = schemaTypeName(schema);
     if (name === undefined) return this.inline(schema);
     // An untyped schema with a name refers to the type that contains it.
     if (KindGuard.IsUnknown(schema)) {
@@ -138,7 +139,7 @@ const isUntagged = (schemas: readonly TSchema[]): boolean =>
 
 /** A nullable field is described on its first alternative. A named type has its own comment. */
 function describe(field: TSchema): string | undefined {
-  if (nameOf(field) !== undefined) return undefined;
+  if (schemaTypeName(field) !== undefined) return undefined;
   return field.description ?? (field.anyOf && describe(field.anyOf[0]));
 }
 
@@ -158,7 +159,8 @@ export function generateResponses(): string {
   const declarations = new Declarations();
   for (const module of [common, history, txn, coordination, accounts, monitoring]) {
     for (const schema of Object.values<unknown>(module)) {
-      if (KindGuard.IsSchema(schema) && nameOf(schema) !== undefined) declarations.codeOf(schema);
+      if (KindGuard.IsSchema(schema) && schemaTypeName(schema) !== undefined)
+        declarations.codeOf(schema);
     }
   }
   const stdin = Buffer.from([HEADER, ...declarations.texts].join("\n"));

@@ -18,7 +18,7 @@ export async function flatTypes(root: string): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), "balsa-types-"));
   try {
     await declareSources(root, folder);
-    return printed(join(folder, "src/client/index"));
+    return printExports(join(folder, "src/client/index"));
   } finally {
     rmSync(folder, { recursive: true });
   }
@@ -71,18 +71,18 @@ function readScope(path: string): Scope {
 }
 
 /** Prints what the file at `entry` exports, and everything that this refers to. */
-function printed(entry: string): string {
+function printExports(entry: string): string {
   const scopes = new Map<string, Scope>();
-  const scopeOf = (path: string) => {
+  const loadScope = (path: string) => {
     const scope = scopes.get(path) ?? readScope(path);
     scopes.set(path, scope);
     return scope;
   };
-  const { imported: names } = scopeOf(entry);
+  const { imported: names } = loadScope(entry);
   const needed = new Map<string, string>();
   const texts: string[] = [];
   const print = (name: string, path: string): void => {
-    const { declared, imported } = scopeOf(path);
+    const { declared, imported } = loadScope(path);
     const from = imported.get(name);
     if (from !== undefined) print(name, from);
     const own = declared.get(name);

@@ -35,7 +35,7 @@ function exitWithUsage(reason: string): never {
   process.exit(2);
 }
 
-function wholeOf(name: string, text: string): number {
+function parsePositiveInteger(name: string, text: string): number {
   const value = Number(text);
   if (!Number.isSafeInteger(value) || value < 1)
     exitWithUsage(`--${name} must be a positive integer`);
@@ -49,11 +49,16 @@ if (mutant !== undefined && !mutants.some(({ id }) => id === mutant)) {
 
 async function main(): Promise<boolean> {
   const { from, mutants: isForMutants, scenario, seed, seeds } = values;
-  if (isForMutants) return printMutants(seeds ? wholeOf("seeds", seeds) : MUTANT_SEEDS_MAX);
+  if (isForMutants)
+    return printMutants(seeds ? parsePositiveInteger("seeds", seeds) : MUTANT_SEEDS_MAX);
   if (scenario !== undefined) return replay({ scenario }, mutant);
   if (seed !== undefined) return replay({ seed }, mutant);
   if (seeds === undefined) exitWithUsage("nothing to do");
-  return search({ from: wholeOf("from", from), seeds: wholeOf("seeds", seeds), mutant });
+  return search({
+    from: parsePositiveInteger("from", from),
+    seeds: parsePositiveInteger("seeds", seeds),
+    mutant,
+  });
 }
 
 process.exitCode = (await main()) ? 0 : 1;

@@ -8,9 +8,9 @@ function spell(text)
     local first, second, third = text:byte(at, at + 2)
     local bits = first * 65536 + (second or 0) * 256 + (third or 0)
     for shift = 3, 0, -1 do
-      local place = math.floor(bits / 64 ^ shift) % 64 + 1
+      local index = math.floor(bits / 64 ^ shift) % 64 + 1
       local is_padding = (shift == 0 and not third) or (shift == 1 and not second)
-      table.insert(written, is_padding and "=" or ALPHABET:sub(place, place))
+      table.insert(written, is_padding and "=" or ALPHABET:sub(index, index))
     end
   end
   return table.concat(written)

@@ -26,8 +26,8 @@ local function noise(length)
   local letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
   local taken = {}
   for at = 1, length do
-    local place = math.random(#letters)
-    taken[at] = letters:sub(place, place)
+    local index = math.random(#letters)
+    taken[at] = letters:sub(index, index)
   end
   return table.concat(taken)
 end

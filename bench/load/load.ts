@@ -15,7 +15,7 @@ export interface Load {
   readonly connections: number;
   readonly seconds: number;
   /** The initial seconds in which clients connect. `afterLeadPerSecond` excludes them. */
-  readonly leadSeconds?: number;
+  readonly rampUpSeconds?: number;
   /** Percentage of requests that are sets. The rest are gets. */
   readonly setPercent: number;
   readonly valueBytes: number;
@@ -42,7 +42,7 @@ export interface LoadReport {
   readonly seconds: number;
   /** Number of successful requests. */
   readonly requests: number;
-  /** Requests per second after `leadSeconds`, where a load has them. */
+  /** Requests per second after `rampUpSeconds`, where a load has them. */
   readonly afterLeadPerSecond?: number;
   /** Number of responses with a status of 400 or above. */
   readonly refused: number;

@@ -27,8 +27,8 @@ export interface WrkReport extends LoadReport {
   readonly nextKey: number;
 }
 
-/** A request that takes longer counts as broken. */
-const ANSWER_TIMEOUT_S = 20;
+/** A request that takes longer counts as failed. */
+const RESPONSE_TIMEOUT_S = 20;
 
 /**
  * One thread limits the generator to one core, like `redis-benchmark`. It builds a request in a few
@@ -41,7 +41,7 @@ export function wrkCommand({ url, dialect, load, sequence, token }: WrkRun): rea
   const keys = load.keys.kind === "new" ? 0 : load.keys.count;
   return [
     ...["wrk", "-t", `${THREADS}`, "-c", `${load.connections}`, "-d", `${load.seconds}s`],
-    ...["--timeout", `${ANSWER_TIMEOUT_S}s`, "-s", join(import.meta.dir, "load.lua"), url, "--"],
+    ...["--timeout", `${RESPONSE_TIMEOUT_S}s`, "-s", join(import.meta.dir, "load.lua"), url, "--"],
     `dialect=${join(import.meta.dir, `${dialect}.lua`)}`,
     `prefix=${sequence.prefix}`,
     `sets=${load.setPercent}`,
@@ -50,7 +50,7 @@ export function wrkCommand({ url, dialect, load, sequence, token }: WrkRun): rea
     `order=${sequence.order}`,
     `from=${sequence.from}`,
     `stale=${load.isStale ? "yes" : "no"}`,
-    ...(load.leadSeconds === undefined ? [] : [`lead=${load.leadSeconds}`]),
+    ...(load.rampUpSeconds === undefined ? [] : [`lead=${load.rampUpSeconds}`]),
     ...(token === undefined ? [] : [`token=${token}`]),
   ];
 }

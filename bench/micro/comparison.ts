@@ -65,7 +65,7 @@ export function comparisonTable(comparisons: readonly Comparison[], base: string
       failure === null ? "" : `not timed: ${failure}`,
       microseconds(present),
     ]);
-    return markdownTable(["piece", "", "time of one"], rows);
+    return markdownTable(["benchmark", "", "time per operation"], rows);
   }
   const rows = comparisons.map((comparison) => {
     const { ratio } = comparison;
@@ -78,5 +78,5 @@ export function comparisonTable(comparisons: readonly Comparison[], base: string
       ratio === null ? "–" : `${ratio.low.toFixed(3)}–${ratio.high.toFixed(3)}`,
     ];
   });
-  return markdownTable(["piece", "now", base, "now", "ratio", "95 % interval"], rows);
+  return markdownTable(["benchmark", "change", base, "current", "ratio", "95 % interval"], rows);
 }

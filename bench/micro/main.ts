@@ -37,7 +37,7 @@ if (!Number.isSafeInteger(rounds) || rounds < 1) {
 }
 
 /** Times everything once, in a new process, against the `src` in `folder`. */
-async function runIn(folder: string): Promise<readonly MicroResult[]> {
+async function runInFolder(folder: string): Promise<readonly MicroResult[]> {
   const timeMs = values.quick ? QUICK_TIME_MS : TIME_MS;
   const command = [process.execPath, "bench/micro/run.ts", `${timeMs}`, values.only];
   const child = Bun.spawn(command, { cwd: folder, stdio: ["ignore", "pipe", "inherit"] });
@@ -58,14 +58,14 @@ async function runAll(baseFolder: string | null): Promise<readonly MicroRun[]> {
     const turn = [...sides, present];
     for (const { side, folder } of round % 2 === 0 ? turn.toReversed() : turn) {
       console.error(`round ${round}: ${side}`);
-      runs.push({ side, results: await runIn(folder) });
+      runs.push({ side, results: await runInFolder(folder) });
     }
   }
   return runs;
 }
 
 /** Runs the working tree's benchmarks and packages against another revision's `src`. */
-function runBeside(folder: string): Promise<readonly MicroRun[]> {
+function runWithBase(folder: string): Promise<readonly MicroRun[]> {
   rmSync(join(folder, MICRO_FOLDER), { recursive: true, force: true });
   cpSync(join(projectRoot, MICRO_FOLDER), join(folder, MICRO_FOLDER), { recursive: true });
   linkPackages(folder);
@@ -73,9 +73,9 @@ function runBeside(folder: string): Promise<readonly MicroRun[]> {
 }
 
 const base = values.compare ?? null;
-const runs = base === null ? await runAll(null) : await withRevision(base, runBeside);
+const runs = base === null ? await runAll(null) : await withRevision(base, runWithBase);
 if (runs.every(({ results }) => results.length === 0)) {
-  console.error(`no piece has "${values.only}" in its name`);
+  console.error(`no benchmark has "${values.only}" in its name`);
   process.exit(2);
 }
 console.log(comparisonTable(compare(runs), base));

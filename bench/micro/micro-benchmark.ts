@@ -2,7 +2,7 @@
 
 export interface MicroBenchmark {
   readonly name: string;
-  /** Number of operations per run, used to compute the time of one. */
+  /** Number of operations per run, used to compute the time per operation. */
   readonly operations: number;
   /** Whether the timed function returns a promise. */
   readonly isAsync?: boolean;

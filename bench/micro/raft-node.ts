@@ -15,12 +15,12 @@ import {
 } from "../../src/model/types";
 
 const PEERS = [2, 3] as const;
-const diskOf = (id: number) => diskId(`disk-${id}`);
+const peerDiskId = (id: number) => diskId(`disk-${id}`);
 const configuration = initialConfiguration(
   [1, ...PEERS].map((id) => ({
     id: nodeId(id),
     peerAddress: `127.0.0.1:908${id}`,
-    diskId: diskOf(id),
+    diskId: peerDiskId(id),
   })),
 );
 
@@ -59,7 +59,7 @@ export class RaftNode {
       machine: raftMachine,
       input: {
         id: nodeId(1),
-        diskId: diskOf(1),
+        diskId: peerDiskId(1),
         peerAddress: null,
         timing: { electionTimeoutMs: 500, heartbeatIntervalMs: 100 },
         window: defaultLimits.window,
@@ -87,7 +87,7 @@ export class RaftNode {
         type: "peer.met",
         peer: nodeId(peer),
         incarnation: incarnation(1),
-        diskId: diskOf(peer),
+        diskId: peerDiskId(peer),
         lastLogIndex: logIndex(0),
         lastLogTerm: term(0),
         peerAddress: null,
@@ -141,7 +141,7 @@ export class RaftNode {
       type: "received",
       from: nodeId(peer),
       incarnation: incarnation(1),
-      diskId: diskOf(peer),
+      diskId: peerDiskId(peer),
       message,
     });
   }

@@ -34,11 +34,13 @@ async function time(benchmark: MicroBenchmark, timeMs: number): Promise<MicroRes
     },
   });
   const [task] = await bench.run();
-  if (task?.result.state !== "completed") throw new Error(`it ended ${task?.result.state}`);
+  if (task?.result.state !== "completed") {
+    throw new Error(`the benchmark finished in state ${task?.result.state}`);
+  }
   return { name, nanoseconds: (task.result.latency.p50 * NANOSECONDS_PER_MS) / operations };
 }
 
-const inWords = (error: unknown) =>
+const errorMessage = (error: unknown) =>
   (error instanceof Error ? error.message : String(error)).replaceAll(`${process.cwd()}/`, "");
 
 /** Times a suite. If it fails to load, the error is its only result. */
@@ -57,7 +59,7 @@ async function timeSuite(
       if (name.includes(only)) results.push(await time(benchmark, timeMs));
     }
   } catch (error) {
-    results.push({ name, failure: inWords(error) });
+    results.push({ name, failure: errorMessage(error) });
   }
   return results;
 }

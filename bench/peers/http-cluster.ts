@@ -6,9 +6,9 @@ import { type Load, setsOfNewKeys } from "../load/load";
 import { type Dialect, driveWrk, type KeySequence, type WrkReport } from "../load/wrk";
 import type { PeerName } from "../measurement";
 import { Daemon } from "./daemon";
-import { presentKey, presentKeysFrom, sequenceOf } from "./key-sequences";
+import { createKeySequence, preloadSequence, presentKey } from "./key-sequences";
 import type { DrivenReport, Peer, PeerOptions } from "./peer";
-import { metered, type Usage, usageOfAll } from "./usage";
+import { readTotalUsage, type Usage, withCpuTime } from "./usage";
 
 /** Longer than any product needs to start on a busy machine. */
 const READY_MS = 60_000;
@@ -178,7 +178,7 @@ export class HttpCluster implements Peer {
   }
 
   async drive(load: Load): Promise<DrivenReport> {
-    return this.#drive(load, sequenceOf(load));
+    return this.#drive(load, createKeySequence(load));
   }
 
   /** Fills in fixed-time slices, because wrk cannot send a fixed number of requests. */
@@ -194,7 +194,7 @@ export class HttpCluster implements Peer {
     for (let next = 0; next < count + load.connections; ) {
       // Requests in flight at the end of a slice may be lost, so set those keys again.
       const from = Math.max(0, next - load.connections);
-      const { broken, nextKey, refused } = await this.#drive(load, presentKeysFrom(from));
+      const { broken, nextKey, refused } = await this.#drive(load, preloadSequence(from));
       if (refused + broken === 0) next = nextKey;
       else if (++failures > FILL_FAILURES_MAX) throw new Error(`${this.name} cannot be filled`);
     }
@@ -209,7 +209,7 @@ export class HttpCluster implements Peer {
   }
 
   usage(): Usage {
-    return usageOfAll(this.nodes.map(({ pid }) => pid));
+    return readTotalUsage(this.nodes.map(({ pid }) => pid));
   }
 
   #agreedLeadership(): Promise<{ readonly leader: HttpNode; readonly term: number }> {
@@ -229,7 +229,7 @@ export class HttpCluster implements Peer {
     const leader = await this.leader();
     const { url } = load.entrance === "leader" ? leader : this.followerOf(leader);
     const run = { url, dialect: this.#product.dialect, load, sequence, token: this.#token };
-    return metered(
+    return withCpuTime(
       () => this.usage(),
       () => driveWrk(run),
     );

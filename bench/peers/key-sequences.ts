@@ -13,13 +13,13 @@ let loads = 0;
 
 const newPrefix = () => runPrefix + (loads++).toString(36).padStart(3, "0");
 
-export const sequenceOf = ({ keys }: Load): KeySequence =>
+export const createKeySequence = ({ keys }: Load): KeySequence =>
   keys.kind === "new"
     ? { prefix: newPrefix(), order: "sequential", from: 0 }
     : { prefix: PRESENT_PREFIX, order: "random", from: 0 };
 
 /** Returns the sequence that sets each preloaded key once, starting at `from`. */
-export const presentKeysFrom = (from: number): KeySequence => ({
+export const preloadSequence = (from: number): KeySequence => ({
   prefix: PRESENT_PREFIX,
   order: "once",
   from,

@@ -8,7 +8,7 @@ import { runToEnd } from "../load/programs";
 import { driveRedis } from "../load/redis-benchmark";
 import { Daemon } from "./daemon";
 import type { DrivenReport, Peer, PeerOptions } from "./peer";
-import { metered, type Usage, usageOfAll } from "./usage";
+import { readTotalUsage, type Usage, withCpuTime } from "./usage";
 
 const READY_MS = 30_000;
 /** A short trial run estimates how many requests fill the measurement time. */
@@ -54,7 +54,7 @@ export class Redis implements Peer {
     const requests = Math.ceil((first.requests / first.seconds) * load.seconds);
     const before = await this.#refusals();
     const run = { port: this.#port, load, requests };
-    const report = await metered(
+    const report = await withCpuTime(
       () => this.usage(),
       () => driveRedis(run),
     );
@@ -68,7 +68,7 @@ export class Redis implements Peer {
   }
 
   usage(): Usage {
-    return usageOfAll([this.#daemon.pid]);
+    return readTotalUsage([this.#daemon.pid]);
   }
 
   async term(): Promise<number> {

@@ -9,12 +9,12 @@ export interface Usage {
   readonly peakBytes: number;
 }
 
-/** The kernel's clock for `stat`: `getconf CLK_TCK`, which is 100 on every Linux of today. */
+/** Clock ticks per second in `/proc/PID/stat` (`CLK_TCK`). */
 const TICKS_PER_SECOND = 100;
 const KIB = 1024;
 
 /** Parses the user and system CPU time of all threads from `/proc/PID/stat`. */
-export function cpuSecondsIn(stat: string): number {
+export function parseCpuSeconds(stat: string): number {
   // The process name can contain spaces, so count fields after its closing parenthesis.
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   const [userTicks, systemTicks] = [fields[11], fields[12]].map(Number);
@@ -25,24 +25,24 @@ export function cpuSecondsIn(stat: string): number {
 }
 
 /** Parses a size such as `VmRSS` from `/proc/PID/status`. */
-export function bytesIn(status: string, name: string): number {
+export function parseStatusBytes(status: string, name: string): number {
   const [, kib] = new RegExp(`^${name}:\\s+(\\d+) kB$`, "m").exec(status) ?? [];
   if (kib === undefined) throw new Error(`no ${name} in: ${status}`);
   return Number(kib) * KIB;
 }
 
 /** Returns the usage of one process. Throws if it is not running. */
-function usageOf(pid: number): Usage {
+function readUsage(pid: number): Usage {
   const status = readFileSync(`/proc/${pid}/status`, "utf8");
   return {
-    cpuSeconds: cpuSecondsIn(readFileSync(`/proc/${pid}/stat`, "utf8")),
-    residentBytes: bytesIn(status, "VmRSS"),
-    peakBytes: bytesIn(status, "VmHWM"),
+    cpuSeconds: parseCpuSeconds(readFileSync(`/proc/${pid}/stat`, "utf8")),
+    residentBytes: parseStatusBytes(status, "VmRSS"),
+    peakBytes: parseStatusBytes(status, "VmHWM"),
   };
 }
 
-export function usageOfAll(pids: readonly number[]): Usage {
-  const usages = pids.map(usageOf);
+export function readTotalUsage(pids: readonly number[]): Usage {
+  const usages = pids.map(readUsage);
   const sum = (name: keyof Usage) => usages.reduce((total, usage) => total + usage[name], 0);
   return {
     cpuSeconds: sum("cpuSeconds"),
@@ -52,7 +52,7 @@ export function usageOfAll(pids: readonly number[]): Usage {
 }
 
 /** Adds the CPU time that the peer used during `run` to its report. */
-export async function metered<Report extends object>(
+export async function withCpuTime<Report extends object>(
   usage: () => Usage,
   run: () => Promise<Report>,
 ): Promise<Report & { readonly cpuSeconds: number }> {

@@ -3,7 +3,7 @@ import type { ClusterName, Lab } from "../lab";
 import { setsOfNewKeys, VALUE_BYTES } from "../load/load";
 import type { HttpCluster } from "../peers/http-cluster";
 import { inTurns } from "../rounds";
-import { mediansOf, metricsOf, type Scenario } from "../scenario";
+import { medianColumns, reportToMetrics, type Scenario } from "../scenario";
 
 const SIZES = [1_000, 100_000, 1_000_000];
 const QUICK_SIZES = [1_000, 5_000, 20_000];
@@ -12,8 +12,8 @@ const SETTLE_MS = 10_000;
 const QUICK_SETTLE_MS = 1_000;
 
 const name = "growth";
-const inWords = (keys: number) => keys.toLocaleString("en-US");
-const loadOn = (keys: number) =>
+const formatKeyCount = (keys: number) => keys.toLocaleString("en-US");
+const overwriteLoad = (keys: number) =>
   ({ ...setsOfNewKeys, keys: { kind: "present", count: keys } }) as const;
 
 /** Fills a cluster and records the memory usage per node. */
@@ -23,8 +23,14 @@ async function fill(lab: Lab, cluster: HttpCluster, keys: number): Promise<void>
   await Bun.sleep(isQuick ? QUICK_SETTLE_MS : SETTLE_MS);
   const bytesPerNode = cluster.usage().residentBytes / cluster.nodes.length;
   const metrics = { bytesPerNode };
-  lab.record({ scenario: name, variant: inWords(keys), peer: cluster.name, round: 1, metrics });
-  await lab.drive(cluster, { ...loadOn(keys), seconds: warmUpSeconds }, `${name} warm-up`);
+  lab.record({
+    scenario: name,
+    variant: formatKeyCount(keys),
+    peer: cluster.name,
+    round: 1,
+    metrics,
+  });
+  await lab.drive(cluster, { ...overwriteLoad(keys), seconds: warmUpSeconds }, `${name} warm-up`);
 }
 
 /** Alternates between three clusters of one product with different key counts. */
@@ -37,9 +43,13 @@ async function grow(lab: Lab, peer: ClusterName): Promise<void> {
     for (const { cluster, keys } of contestants) await fill(lab, cluster, keys);
     await inTurns({ rounds, variants: [name], contestants }, async ({ round, contestant }) => {
       const { cluster, keys } = contestant;
-      const variant = inWords(keys);
-      const report = await lab.drive(cluster, { ...loadOn(keys), seconds }, `${name} ${variant}`);
-      const metrics = { ...metricsOf(report, cluster), keys };
+      const variant = formatKeyCount(keys);
+      const report = await lab.drive(
+        cluster,
+        { ...overwriteLoad(keys), seconds },
+        `${name} ${variant}`,
+      );
+      const metrics = { ...reportToMetrics(report, cluster), keys };
       lab.record({ scenario: name, variant, peer, round, metrics });
     });
   });
@@ -54,7 +64,7 @@ const scenario: Scenario = {
     "Each system runs one cluster of each size, and the clusters are measured in rotation. " +
     "Memory is measured per node, right after the keys are loaded.",
   axis: "keys",
-  columns: mediansOf("ratePerSecond", "p50Ms", "p99Ms", "cpuMsPerThousand", "bytesPerNode"),
+  columns: medianColumns("ratePerSecond", "p50Ms", "p99Ms", "cpuMsPerThousand", "bytesPerNode"),
   plots: [
     { kind: "bars", metric: "ratePerSecond" },
     { kind: "bars", metric: "bytesPerNode" },

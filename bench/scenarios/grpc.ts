@@ -2,10 +2,10 @@
 import type { Lab } from "../lab";
 import { driveGrpc, type GrpcLoad, PROGRAM } from "../load/etcd-benchmark";
 import type { HttpCluster } from "../peers/http-cluster";
-import { metered } from "../peers/usage";
+import { withCpuTime } from "../peers/usage";
 import { ETCD, isOnPath } from "../preflight";
 import { inTurns } from "../rounds";
-import { mediansOf, metricsOf, type Scenario } from "../scenario";
+import { medianColumns, reportToMetrics, type Scenario } from "../scenario";
 
 interface Variant {
   readonly name: string;
@@ -42,11 +42,11 @@ async function drive(
   const addresses = nodes.map(({ url }) => new URL(url).host);
   const requests = requestsPerSecond * seconds;
   const run = () =>
-    metered(
+    withCpuTime(
       () => cluster.usage(),
       () => driveGrpc(addresses, { ...load, requests }),
     );
-  return metricsOf(await lab.observe(cluster, run, name), cluster);
+  return reportToMetrics(await lab.observe(cluster, run, name), cluster);
 }
 
 async function measure(lab: Lab, contestants: readonly HttpCluster[]): Promise<void> {
@@ -78,7 +78,7 @@ const scenario: Scenario = {
     "connections to all nodes, and the single client connects to the leader. The load generator " +
     "uses a large share of the CPU.",
   axis: "load",
-  columns: mediansOf("ratePerSecond", "p50Ms", "p99Ms", "cpuMsPerThousand", "clientCpuShare"),
+  columns: medianColumns("ratePerSecond", "p50Ms", "p99Ms", "cpuMsPerThousand", "clientCpuShare"),
   plots: [{ kind: "bars", metric: "ratePerSecond" }],
   requirements: ETCD,
   async run(lab) {

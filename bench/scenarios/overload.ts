@@ -3,7 +3,7 @@ import type { Lab } from "../lab";
 import { type Load, setsOfNewKeys } from "../load/load";
 import type { HttpCluster } from "../peers/http-cluster";
 import { inTurns } from "../rounds";
-import { mediansOf, metricsOf, type Scenario } from "../scenario";
+import { medianColumns, reportToMetrics, type Scenario } from "../scenario";
 import { quantile } from "../statistics";
 
 const name = "overload";
@@ -61,7 +61,7 @@ async function measure(lab: Lab, cluster: HttpCluster, { connections, round }: T
   if (broken > 0) lab.reportFailure(`${name} ${connections}: ${broken} requests were not answered`);
   if (requests === 0) lab.reportFailure(`${name} ${connections}: nothing succeeded`);
   const metrics = {
-    ...metricsOf(report, cluster),
+    ...reportToMetrics(report, cluster),
     offeredPerSecond: (requests + refused) / report.seconds,
     refusedPerSecond: refused / report.seconds,
     ...(refusals.length > 0 && {
@@ -91,7 +91,7 @@ const scenario: Scenario = {
     `most queued writes are admitted in time. Rejection latency is measured by ${PROBES} ` +
     `clients with a timeout of ${PROBE_TIMEOUT_MS} ms.`,
   axis: "connections",
-  columns: mediansOf(
+  columns: medianColumns(
     "ratePerSecond",
     "offeredPerSecond",
     "refusedPerSecond",

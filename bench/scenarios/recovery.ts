@@ -5,7 +5,7 @@ import { VALUE_BYTES } from "../load/load";
 import type { HttpCluster, HttpNode } from "../peers/http-cluster";
 import { fetchJson } from "../peers/http-cluster";
 import { inTurns } from "../rounds";
-import { mediansOf, type Scenario } from "../scenario";
+import { medianColumns, type Scenario } from "../scenario";
 
 /** Longer logs are not possible, because 64 MiB always triggers a snapshot. */
 const LENGTHS = [1_000, 50_000, 100_000, 150_000];
@@ -23,7 +23,7 @@ interface Status {
 }
 
 /** Returns the number of entries in a node's log. Throws if a snapshot has truncated it. */
-async function lengthOf(node: HttpNode): Promise<number> {
+async function fetchLogLength(node: HttpNode): Promise<number> {
   const { nodes } = (await fetchJson(`${node.url}/cluster/status`)) as Status;
   const self = nodes.find(({ id }) => id === node.id);
   if (self === undefined || self.snapshot_index !== null) throw new Error("a snapshot was taken");
@@ -44,7 +44,7 @@ async function recover(node: HttpNode): Promise<number> {
 
 async function measure(lab: Lab, cluster: HttpCluster, round: number): Promise<void> {
   const node = cluster.followerOf(await cluster.leader());
-  const entries = await lengthOf(node);
+  const entries = await fetchLogLength(node);
   const recoveryS = await lab.undisturbed(() => recover(node));
   const thousands = Math.round(entries / 1_000);
   const metrics = { entries, recoveryS, entriesPerSecond: entries / recoveryS };
@@ -60,7 +60,7 @@ const scenario: Scenario = {
     "until `GET /readyz` returns 200. The log holds 256-byte values, and there is no snapshot. " +
     "With the default settings, a log rarely grows much beyond 100,000 entries or 64 MiB.",
   axis: "log entries",
-  columns: mediansOf("recoveryS", "entriesPerSecond"),
+  columns: medianColumns("recoveryS", "entriesPerSecond"),
   plots: [{ kind: "line", metric: "recoveryS", over: "entries" }],
   async run(lab) {
     const { isQuick, rounds } = lab.effort;

@@ -4,10 +4,10 @@ import { setsOfNewKeys } from "../load/load";
 import type { HttpCluster } from "../peers/http-cluster";
 import { WRK } from "../preflight";
 import { inTurns } from "../rounds";
-import { mediansOf, metricsOf, type Scenario, warmUpOf } from "../scenario";
+import { medianColumns, reportToMetrics, type Scenario, warmUpLoad } from "../scenario";
 
 /** Uses a fixed key set, so that the faster cluster does not end up with more keys. */
-const SETS = warmUpOf(setsOfNewKeys);
+const SETS = warmUpLoad(setsOfNewKeys);
 /**
  * Load duration as a multiple of the usual one. The first part is for connecting: a busy node needs
  * over a second for 256 handshakes, during which `wrk` spins on a core.
@@ -23,11 +23,11 @@ async function measure(lab: Lab, contestants: readonly HttpCluster[]): Promise<v
   await inTurns({ rounds, variants: [1, 64, 256], contestants }, async (turn) => {
     const { contestant: cluster, round, variant: connections } = turn;
     const variant = `${connections}, ${cluster === plain ? "plain" : "secured"}`;
-    const load = { ...SETS, connections, seconds: LENGTH * seconds, leadSeconds: seconds };
+    const load = { ...SETS, connections, seconds: LENGTH * seconds, rampUpSeconds: seconds };
     const report = await lab.drive(cluster, load, variant);
     if (report.afterLeadPerSecond === undefined) throw new Error(`${variant}: nothing was counted`);
     const metrics = {
-      ...metricsOf(report, cluster),
+      ...reportToMetrics(report, cluster),
       ratePerSecond: report.afterLeadPerSecond,
       withConnectingPerSecond: report.requests / report.seconds,
     };
@@ -46,7 +46,7 @@ const scenario: Scenario = {
     "the first quarter of each run, when clients connect. The other columns cover the whole " +
     "run, including handshakes.",
   axis: "connections",
-  columns: mediansOf(
+  columns: medianColumns(
     "ratePerSecond",
     "withConnectingPerSecond",
     "p50Ms",

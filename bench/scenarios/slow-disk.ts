@@ -2,7 +2,7 @@
 import { type Load, setsOfNewKeys } from "../load/load";
 import type { HttpCluster, HttpNode } from "../peers/http-cluster";
 import { inTurns } from "../rounds";
-import { mediansOf, metricsOf, type Scenario } from "../scenario";
+import { medianColumns, reportToMetrics, type Scenario } from "../scenario";
 
 const VARIANTS = ["none", "a follower's", "the leader's"] as const;
 type Variant = (typeof VARIANTS)[number];
@@ -13,7 +13,7 @@ const SLOW_DISK_WARNING = /disk of this node is slow/;
 
 const load: Omit<Load, "seconds"> = setsOfNewKeys;
 
-async function nodeOf(cluster: HttpCluster, variant: Variant): Promise<HttpNode | null> {
+async function pickSlowNode(cluster: HttpCluster, variant: Variant): Promise<HttpNode | null> {
   if (variant === "none") return null;
   const leader = await cluster.leader();
   return variant === "the leader's" ? leader : cluster.followerOf(leader);
@@ -40,12 +40,12 @@ const countWarnings = (node: HttpNode | null) =>
         .filter((line) => SLOW_DISK_WARNING.test(line)).length;
 
 async function measure(cluster: HttpCluster, variant: Variant, seconds: number) {
-  const node = await nodeOf(cluster, variant);
+  const node = await pickSlowNode(cluster, variant);
   const warningsBefore = countWarnings(node);
   const term = await cluster.term();
   const report = await withSlowDisk(node, () => cluster.drive({ ...load, seconds }));
   return {
-    ...metricsOf(report, cluster),
+    ...reportToMetrics(report, cluster),
     elections: (await cluster.term()) - term,
     slowSyncsTold: countWarnings(node) - warningsBefore,
   };
@@ -60,7 +60,7 @@ const scenario: Scenario = {
     "20 ms (`bench/slow-node.ts`). These runs alternate with runs on the same nodes without the " +
     "delay.",
   axis: "slow disk",
-  columns: mediansOf("ratePerSecond", "p50Ms", "p99Ms", "elections", "slowSyncsTold"),
+  columns: medianColumns("ratePerSecond", "p50Ms", "p99Ms", "elections", "slowSyncsTold"),
   plots: [{ kind: "bars", metric: "ratePerSecond" }],
   run: (lab) =>
     lab.withCluster("balsa", { entry: "bench/slow-node.ts" }, async (cluster) => {

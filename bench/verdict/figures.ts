@@ -1,7 +1,7 @@
 /** Looks up and compares medians in results. Missing values are null. */
 import type { Measurement, MetricName, PeerName, Results } from "../measurement";
 import { median } from "../statistics";
-import { summarized, variantsIn } from "../summary";
+import { listVariants, summarizeColumn } from "../summary";
 
 /** Identifies one median. */
 export interface FigureKey {
@@ -18,11 +18,11 @@ export class Figures {
 
   median({ scenario, variant, peer = "balsa", metric }: FigureKey): number | null {
     const measurements = this.#measurements(scenario);
-    const variants = variantsIn(measurements);
+    const variants = listVariants(measurements);
     const named =
       variant === "first" ? variants[0] : variant === "last" ? variants.at(-1) : variant;
     if (named === undefined) return null;
-    return summarized(measurements, { variant: named, peer }, { metric, quantile: 0.5 });
+    return summarizeColumn(measurements, { variant: named, peer }, { metric, quantile: 0.5 });
   }
 
   /** Divides one median by another. */
@@ -38,7 +38,7 @@ export class Figures {
     y: MetricName,
   ): readonly (readonly [x: number, y: number])[] {
     const measurements = this.#measurements(scenario);
-    return variantsIn(measurements)
+    return listVariants(measurements)
       .flatMap((variant) => {
         const same = measurements.filter((measurement) => measurement.variant === variant);
         const values = (metric: MetricName) => same.flatMap(({ metrics }) => metrics[metric] ?? []);

@@ -1,5 +1,5 @@
 /** Prints each mutant and the check that caught it. */
-import { cannotApply, mutants, waiting } from "../../test/simulation/mutants";
+import { inapplicableMutants, mutants, waiting } from "../../test/simulation/mutants";
 import { hunt, isCaught } from "../../test/simulation/mutants/hunt";
 
 const ID_WIDTH = 5;
@@ -14,17 +14,18 @@ const row = (id: string, caughtBy: string, seeds: string, bug: string) =>
 /** Returns whether every mutant was caught by its expected check. */
 export function printMutants(seedsMax: number): boolean {
   row("id", "caught by", "seeds", "bug");
-  let isWell = true;
+  let allCaught = true;
   for (const mutant of mutants) {
     const caught = hunt(mutant, seedsMax);
     const hasRun = [...caught.runs.values()].every((count) => count > 0);
-    const isGood = isCaught(mutant, caught) && hasRun;
-    isWell &&= isGood;
-    const by = `${isGood ? "" : "! "}${caught.violation?.invariant ?? "nothing"}`;
+    const passed = isCaught(mutant, caught) && hasRun;
+    allCaught &&= passed;
+    const by = `${passed ? "" : "! "}${caught.violation?.invariant ?? "nothing"}`;
     const how = `${caught.seeds}${mutant.script ? " by script" : ""}`;
     row(mutant.id, by, how, hasRun ? mutant.bug : `an override never ran: ${mutant.bug}`);
   }
   for (const [id, reason] of Object.entries(waiting)) row(id, "waiting", "", reason);
-  for (const [id, reason] of Object.entries(cannotApply)) row(id, "cannot apply", "", reason);
-  return isWell;
+  for (const [id, reason] of Object.entries(inapplicableMutants))
+    row(id, "cannot apply", "", reason);
+  return allCaught;
 }

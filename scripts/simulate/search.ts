@@ -14,46 +14,49 @@ export interface SearchOptions {
   readonly mutant: string | undefined;
 }
 
-type Tried = Attempt & { readonly seed: number };
+type SeedResult = Attempt & { readonly seed: number };
 
 /** Maximum number of attempts to shrink one failure. */
 const SHRINK_ATTEMPTS_MAX = 400;
 /** Failures beyond these are only counted. */
 const SHRUNK_MAX = 3;
 /** With fewer seeds, a coverage mark can be missed by chance. */
-const MARKED_SEEDS = 2000;
+const COVERAGE_SEEDS_MIN = 2000;
 const BAR_WIDTH = 40;
 
 /** Returns whether the search passed. */
 export async function search(options: SearchOptions): Promise<boolean> {
   const { mutant, seeds } = options;
   const startMs = performance.now();
-  const tried: Tried[] = [];
-  const onTried = (one: Tried) => {
-    tried.push(one);
-    drawBar(tried.length, seeds, tried.filter(({ violation }) => violation).length);
+  const results: SeedResult[] = [];
+  const onResult = (one: SeedResult) => {
+    results.push(one);
+    drawBar(results.length, seeds, results.filter(({ violation }) => violation).length);
   };
-  const codes = await Promise.all(startWorkers(options, onTried));
+  const codes = await Promise.all(startWorkers(options, onResult));
   const elapsedS = (performance.now() - startMs) / 1000;
   process.stderr.write("\n");
-  tried.sort((a, b) => a.seed - b.seed);
-  summarize(tried, elapsedS);
-  const failures = tried.filter(({ violation }) => violation !== null);
+  results.sort((a, b) => a.seed - b.seed);
+  summarize(results, elapsedS);
+  const failures = results.filter(({ violation }) => violation !== null);
   for (const failure of failures.slice(0, SHRUNK_MAX)) reportFailure(failure, mutant);
   if (failures.length > SHRUNK_MAX) console.log(`and ${failures.length - SHRUNK_MAX} more`);
-  const missed = tried.length < MARKED_SEEDS ? [] : unreached(tried);
+  const missed = results.length < COVERAGE_SEEDS_MIN ? [] : findUnreachedMarks(results);
   if (missed.length > 0) console.log(`never reached: ${missed.join("; ")}`);
-  const isWhole = tried.length === seeds && codes.every((code) => code === 0);
-  if (!isWhole)
-    console.log(`only ${tried.length} of ${seeds} seeds completed; see the errors above`);
-  return isWhole && failures.length === 0 && missed.length === 0;
+  const isComplete = results.length === seeds && codes.every((code) => code === 0);
+  if (!isComplete)
+    console.log(`only ${results.length} of ${seeds} seeds completed; see the errors above`);
+  return isComplete && failures.length === 0 && missed.length === 0;
 }
 
-function startWorkers({ from, mutant, seeds }: SearchOptions, onTried: (tried: Tried) => void) {
+function startWorkers(
+  { from, mutant, seeds }: SearchOptions,
+  onResult: (result: SeedResult) => void,
+) {
   const workers = Math.min(seeds, availableParallelism());
   const last = from + seeds - 1;
-  return Array.from({ length: workers }, async (_, place) => {
-    const args = [from + place, workers, last, ...(mutant ? [mutant] : [])].map(String);
+  return Array.from({ length: workers }, async (_, workerIndex) => {
+    const args = [from + workerIndex, workers, last, ...(mutant ? [mutant] : [])].map(String);
     const worker = Bun.spawn([process.execPath, join(import.meta.dir, "worker.ts"), ...args], {
       stdout: "pipe",
       stderr: "inherit",
@@ -63,7 +66,7 @@ function startWorkers({ from, mutant, seeds }: SearchOptions, onTried: (tried: T
     for await (const chunk of worker.stdout) {
       const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n");
       rest = lines.pop() ?? "";
-      for (const line of lines) onTried(JSON.parse(line) as Tried);
+      for (const line of lines) onResult(JSON.parse(line) as SeedResult);
     }
     return worker.exited;
   });
@@ -76,20 +79,20 @@ function drawBar(done: number, all: number, failed: number): void {
   process.stderr.write(`\r${bar} ${done}/${all} seeds, ${failed} failed`);
 }
 
-function summarize(tried: readonly Tried[], elapsedS: number): void {
-  const events = tried.reduce((sum, one) => sum + one.events, 0);
+function summarize(results: readonly SeedResult[], elapsedS: number): void {
+  const events = results.reduce((sum, one) => sum + one.events, 0);
   const rate = Math.round(events / elapsedS);
-  console.log(`${tried.length} seeds, ${events} events in ${elapsedS.toFixed(1)} s, ${rate}/s`);
-  console.log(`done:   ${counted(tried.map(({ done }) => done))}`);
-  console.log(`ended:  ${counted(tried.map(({ ends }) => ends))}`);
+  console.log(`${results.length} seeds, ${events} events in ${elapsedS.toFixed(1)} s, ${rate}/s`);
+  console.log(`actions:  ${formatCounts(results.map(({ done }) => done))}`);
+  console.log(`exits:    ${formatCounts(results.map(({ ends }) => ends))}`);
   const reached = markNames.map((name) => {
-    const runs = tried.filter(({ marks }) => marks.includes(name)).length;
+    const runs = results.filter(({ marks }) => marks.includes(name)).length;
     return `${name} ${runs}`;
   });
-  console.log(`marks:  ${reached.join(", ")}`);
+  console.log(`coverage: ${reached.join(", ")}`);
 }
 
-function counted(maps: readonly Readonly<Record<string, number>>[]): string {
+function formatCounts(maps: readonly Readonly<Record<string, number>>[]): string {
   const sums = new Map<string, number>();
   for (const map of maps) {
     for (const [name, count] of Object.entries(map)) sums.set(name, (sums.get(name) ?? 0) + count);
@@ -100,11 +103,11 @@ function counted(maps: readonly Readonly<Record<string, number>>[]): string {
     .join(", ");
 }
 
-const unreached = (tried: readonly Tried[]): readonly string[] =>
-  markNames.filter((name) => !tried.some(({ marks }) => marks.includes(name)));
+const findUnreachedMarks = (results: readonly SeedResult[]): readonly string[] =>
+  markNames.filter((name) => !results.some(({ marks }) => marks.includes(name)));
 
 /** Shrinks a failure, saves it and prints the commands to replay it. */
-function reportFailure({ seed, violation, atMs }: Tried, mutant: string | undefined): void {
+function reportFailure({ seed, violation, atMs }: SeedResult, mutant: string | undefined): void {
   if (violation === null) return;
   const { invariant, detail } = violation;
   const option = mutant ? ` --mutant ${mutant}` : "";

@@ -83,7 +83,7 @@ export class SimulatedCluster {
     assert(nodes >= NODES_MIN, "a cluster has a node");
     assert(nodes <= NODES_MAX, "a cluster has at most seven nodes");
     const random = new Seeded(`${seed}`);
-    const ids = Array.from({ length: nodes }, (_, place) => nodeId(place + 1));
+    const ids = Array.from({ length: nodes }, (_, offset) => nodeId(offset + 1));
     this.random = random;
     this.clock = new VirtualClock(random.fork("clock"));
     this.recipe = {

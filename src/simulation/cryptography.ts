@@ -11,14 +11,14 @@ export function seededCryptography(seed: string): Cryptography {
     state = next;
     return Math.floor(value * 256);
   };
-  const signatureOf = (key: string, text: string) => sha256(`${key}:${text}`).repeat(2);
+  const computeSignature = (key: string, text: string) => sha256(`${key}:${text}`).repeat(2);
   const publicKey = sha256(seed);
   return {
     randomBytes: (length) => Uint8Array.from({ length }, randomByte),
     hashPassword: async (password) => sha256(password),
     verifyPassword: async (password, hash) => sha256(password) === hash,
     publicKey,
-    sign: (text) => signatureOf(publicKey, text),
-    verify: (key, text, signature) => signatureOf(key, text) === signature,
+    sign: (text) => computeSignature(publicKey, text),
+    verify: (key, text, signature) => computeSignature(key, text) === signature,
   };
 }

@@ -47,10 +47,10 @@ function stepAnswered(state: KeyState, call: Call, answer: Answer): KeyState | n
       if (call.kind !== "set") return null;
       // A mutation that is overwritten before it is observed can be omitted from the order.
       if (call.condition === null && state.unseen) return null;
-      return mutated(assumeCondition(state, call.condition), call.value, answer.revision);
+      return applyMutation(assumeCondition(state, call.condition), call.value, answer.revision);
     case "deleted":
       if (call.kind !== "delete") return null;
-      return deleted(assumeCondition(state, call.condition), answer);
+      return applyDelete(assumeCondition(state, call.condition), answer);
   }
 }
 
@@ -59,16 +59,16 @@ function stepUnanswered(state: KeyState, call: Call): KeyState | null {
   if (call.kind === "get") return null;
   if (state.unseen && call.condition === null) return null;
   const before = assumeCondition(state, call.condition);
-  if (call.kind === "set") return unseen(mutated(before, call.value, null));
-  return before?.value === null ? null : unseen(mutated(before, null, null));
+  if (call.kind === "set") return unseen(applyMutation(before, call.value, null));
+  return before?.value === null ? null : unseen(applyMutation(before, null, null));
 }
 
-function deleted(
+function applyDelete(
   state: KeyState | null,
   answer: Extract<Answer, { kind: "deleted" }>,
 ): KeyState | null {
   if (state === null || answer.deleted !== (state.value !== null)) return null;
-  if (answer.deleted) return mutated(state, null, answer.revision);
+  if (answer.deleted) return applyMutation(state, null, answer.revision);
   const isPast = answer.revision !== null && answer.revision < state.revision;
   return isPast ? null : seen(state);
 }
@@ -101,7 +101,7 @@ function assumeConditionFailed(
   return seenAt(state, modRevision);
 }
 
-function mutated(
+function applyMutation(
   before: KeyState | null,
   value: string | null,
   revision: number | null,

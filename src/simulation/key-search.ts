@@ -110,7 +110,7 @@ class KeySearch {
       operations: alike,
       used: 0,
     }));
-    this.#revisions = sorted(answered.map(mutationRevision));
+    this.#revisions = sortRevisions(answered.map(mutationRevision));
     link(this.#head, answered);
   }
 
@@ -254,7 +254,7 @@ class KeySearch {
 
 /** Links the operations after `head`, in order. */
 function link(head: Link, operations: readonly Operation[]): void {
-  const dates = sorted(operations.map(reportedKeyRevision));
+  const dates = sortRevisions(operations.map(reportedKeyRevision));
   const before = new Map<number, number>();
   for (const [count, date] of dates.entries()) if (!before.has(date)) before.set(date, count);
   let previous = head;
@@ -273,5 +273,5 @@ function link(head: Link, operations: readonly Operation[]): void {
   }
 }
 
-const sorted = (revisions: readonly (number | null)[]): number[] =>
+const sortRevisions = (revisions: readonly (number | null)[]): number[] =>
   revisions.filter((revision) => revision !== null).sort((one, other) => one - other);

@@ -44,7 +44,7 @@ export function checkLinearizability(
   options: CheckOptions = CHECK_DEFAULTS,
 ): LinearizabilityResult {
   const history = inferFromTxns([...byKey(recorded).values()].flatMap(inferFromReads));
-  const hasGap = gapsIn(history);
+  const hasGap = findRevisionGaps(history);
   let steps = 0;
   const exhausted: string[] = [];
   for (const [key, operations] of byKey(history)) {
@@ -69,7 +69,7 @@ export function checkLinearizability(
 }
 
 /** Revisions are consecutive, so one that no response reports belongs to an unanswered write. */
-function gapsIn(history: readonly Operation[]): HasGap {
+function findRevisionGaps(history: readonly Operation[]): HasGap {
   const reported = [...new Set(history.map(mutationRevision))]
     .filter((revision) => revision !== null)
     .sort((one, other) => one - other);

@@ -81,7 +81,7 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
       },
       links: () =>
         [...endpoint.peers.values()].map((peer) => ({
-          ...statusOf(endpoint, peer),
+          ...linkStatus(endpoint, peer),
           isHeard: this.endpoints.get(peer.id)?.open.has(id) ?? false,
         })),
       stop: () => Promise.resolve(),
@@ -221,7 +221,7 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
   }
 }
 
-const statusOf = ({ open }: Port, { address, id }: Peer): Omit<LinkStatus, "isHeard"> => ({
+const linkStatus = ({ open }: Port, { address, id }: Peer): Omit<LinkStatus, "isHeard"> => ({
   peer: id,
   address,
   state: open.has(id) ? "open" : "connecting",

@@ -104,7 +104,7 @@ export abstract class SimulatedNetwork<
   /** Returns the node's current address. */
   addressOf(id: NodeId): Address {
     const address = this.#addresses.get(id);
-    assert(address !== undefined, `node ${id} has a place on the network`);
+    assert(address !== undefined, `node ${id} must have a network address`);
     return address;
   }
 

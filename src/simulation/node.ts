@@ -197,7 +197,7 @@ export class SimulatedNode {
     const found = this.#open(life);
     const opened = options.wrapOpened?.(found, this) ?? found;
     const { identity, projection, recovered, store } = opened;
-    const witness = new LogTracker(this.disk, entriesOf(opened), recovered.base, appliedChain);
+    const witness = new LogTracker(this.disk, readAllEntries(opened), recovered.base, appliedChain);
     this.#witness = witness;
     const buffering = new BufferingLog(witness.watchDisk(store), options.storeLimits);
     const log = witness.watchNode(buffering, (entries, replaced) =>
@@ -307,7 +307,7 @@ export class SimulatedNode {
   }
 }
 
-function entriesOf({ store }: OpenedStore): readonly LogEntry[] {
+function readAllEntries({ store }: OpenedStore): readonly LogEntry[] {
   const { baseIndex, lastIndex } = store;
   if (lastIndex === baseIndex) return [];
   const entries = store.read(indexPlus(baseIndex, 1), lastIndex, Number.POSITIVE_INFINITY);

@@ -14,12 +14,12 @@ export class Reachability {
   constructor(readonly clock: VirtualClock) {}
 
   isCut(from: NodeId, to: NodeId): boolean {
-    return this.#cut.has(directionOf(from, to));
+    return this.#cut.has(directionKey(from, to));
   }
 
   /** Silently drops all traffic in the direction `from → to`. */
   cut(from: NodeId, to: NodeId): void {
-    this.#cut.add(directionOf(from, to));
+    this.#cut.add(directionKey(from, to));
   }
 
   /** Removes all cuts and clogs. */
@@ -29,8 +29,8 @@ export class Reachability {
   }
 
   healBetween(a: NodeId, b: NodeId): void {
-    this.#cut.delete(directionOf(a, b));
-    this.#cut.delete(directionOf(b, a));
+    this.#cut.delete(directionKey(a, b));
+    this.#cut.delete(directionKey(b, a));
   }
 
   /** Cuts both directions between every pair that is not in one group. */
@@ -47,15 +47,15 @@ export class Reachability {
 
   /** Holds back traffic in the direction `from → to` for `ms`. */
   clog(from: NodeId, to: NodeId, ms: number): void {
-    this.#cloggedUntil.set(directionOf(from, to), this.clock.nowMs + ms);
+    this.#cloggedUntil.set(directionKey(from, to), this.clock.nowMs + ms);
   }
 
   /** Returns the remaining time of a clog, rounded to clock ticks, or 0. */
   clogMs(from: NodeId, to: NodeId): number {
-    const leftMs = (this.#cloggedUntil.get(directionOf(from, to)) ?? 0) - this.clock.nowMs;
+    const leftMs = (this.#cloggedUntil.get(directionKey(from, to)) ?? 0) - this.clock.nowMs;
     // A remainder below one tick is a rounding error. Waiting for it would loop forever.
     return Math.max(0, Math.round(leftMs / TICK_MS) * TICK_MS);
   }
 }
 
-const directionOf = (from: NodeId, to: NodeId): number => from * 1000 + to;
+const directionKey = (from: NodeId, to: NodeId): number => from * 1000 + to;

@@ -1,7 +1,7 @@
 /**
  * Checks revisions across all keys. The store's revision increases by one per mutation or
- * transaction, so it totally orders all writes. Every response must be valid at some revision no
- * lower than any that was observed, on any key, before its request began. One sweep in invocation
+ * transaction, so it totally orders all writes. Each response must be valid at or after the
+ * highest revision observed on any key before its request began. One sweep in invocation
  * order assigns each operation the lowest such revision, in O(n log n).
  */
 import {
@@ -15,7 +15,7 @@ import {
 interface KnownKey {
   readonly mutations: Mutation[];
   /** Whether a delete may have taken effect at an unknown revision. */
-  hasLostDelete: boolean;
+  hasDeleteAtUnknownRevision: boolean;
 }
 interface Mutation {
   readonly operation: Operation;
@@ -32,34 +32,36 @@ interface ReportedRevisions {
 
 /** Returns a description of the first violation, or null. */
 export function revisionOrderViolation(history: readonly Operation[]): string | null {
-  const answered = history.filter(({ outcome }) => outcome.kind === "ok");
+  const completed = history.filter(({ outcome }) => outcome.kind === "ok");
   const keys = knownKeys(history);
-  const byReturn = answered.toSorted((a, b) => a.returnedAt - b.returnedAt);
+  const byReturn = completed.toSorted((a, b) => a.returnedAt - b.returnedAt);
   const positions = new Map<Operation, number>();
-  let reached: Mutation | null = null;
+  let highestObserved: Mutation | null = null;
   let returned = 0;
-  for (const operation of answered.toSorted((a, b) => a.invokedAt - b.invokedAt)) {
+  for (const operation of completed.toSorted((a, b) => a.invokedAt - b.invokedAt)) {
     for (let earlier = byReturn[returned]; earlier !== undefined; earlier = byReturn[++returned]) {
       if (earlier.returnedAt >= operation.invokedAt) break;
       const revision = positions.get(earlier) ?? 0;
-      if (revision > (reached?.revision ?? 0)) reached = { operation: earlier, revision };
+      if (revision > (highestObserved?.revision ?? 0))
+        highestObserved = { operation: earlier, revision };
     }
-    const position = lowestValidRevision(operation, reached, keys.get(operation.key));
+    const position = lowestValidRevision(operation, highestObserved, keys.get(operation.key));
     if (typeof position === "string") return position;
     positions.set(operation, position);
   }
-  return findDuplicateRevision(answered);
+  return findDuplicateRevision(completed);
 }
 
 function knownKeys(history: readonly Operation[]): Map<string, KnownKey> {
   const keys = new Map<string, KnownKey>();
   for (const operation of history) {
     const { call, key, outcome } = operation;
-    const known = keys.get(key) ?? { mutations: [], hasLostDelete: false };
+    const known = keys.get(key) ?? { mutations: [], hasDeleteAtUnknownRevision: false };
     keys.set(key, known);
     const revision = mutationRevision(operation);
     if (revision !== null) known.mutations.push({ operation, revision });
-    else if (call.kind === "delete" && mayHaveDeleted(outcome)) known.hasLostDelete = true;
+    else if (call.kind === "delete" && mayHaveDeleted(outcome))
+      known.hasDeleteAtUnknownRevision = true;
   }
   for (const { mutations } of keys.values()) mutations.sort((a, b) => a.revision - b.revision);
   return keys;
@@ -73,20 +75,28 @@ const mayHaveDeleted = (outcome: OperationOutcome): boolean =>
 /** Returns the lowest revision at which the response is valid, or an explanation if none is. */
 function lowestValidRevision(
   operation: Operation,
-  reached: Mutation | null,
+  highestObserved: Mutation | null,
   known: KnownKey | undefined,
 ): number | string {
-  const least = reached?.revision ?? 0;
-  const taken = mutationRevision(operation);
+  const lowerBound = highestObserved?.revision ?? 0;
+  const writeRevision = mutationRevision(operation);
   const { modRevision, revision } = reportedRevisions(operation);
-  const own = taken ?? revision;
-  if (reached !== null && own !== null && own < least + (taken === null ? 0 : 1)) {
-    return explain(`revision ${own} came after revision ${least}`, reached.operation, operation);
+  const reported = writeRevision ?? revision;
+  if (
+    highestObserved !== null &&
+    reported !== null &&
+    reported < lowerBound + (writeRevision === null ? 0 : 1)
+  ) {
+    return explain(
+      `revision ${reported} came after revision ${lowerBound}`,
+      highestObserved.operation,
+      operation,
+    );
   }
-  if (taken !== null) return taken;
-  const at = revision ?? Math.max(least, modRevision ?? 0);
+  if (writeRevision !== null) return writeRevision;
+  const at = revision ?? Math.max(lowerBound, modRevision ?? 0);
   if (known === undefined || modRevision === null) return at;
-  const { hasLostDelete, mutations } = known;
+  const { hasDeleteAtUnknownRevision, mutations } = known;
   if (modRevision > 0) {
     const next = mutations[countUpTo(mutations, modRevision)];
     if (next === undefined || next.revision > at) return at;
@@ -94,9 +104,12 @@ function lowestValidRevision(
   }
   const later = countUpTo(mutations, at);
   const last = mutations[later - 1];
-  if (last === undefined || hasLostDelete || isDelete(last)) return at;
-  const end = revision === null ? mutations.slice(later).find(isDelete) : undefined;
-  return end?.revision ?? explain(`the key was there at revision ${at}`, last.operation, operation);
+  if (last === undefined || hasDeleteAtUnknownRevision || isDelete(last)) return at;
+  const nextDelete = revision === null ? mutations.slice(later).find(isDelete) : undefined;
+  return (
+    nextDelete?.revision ??
+    explain(`the key was there at revision ${at}`, last.operation, operation)
+  );
 }
 
 function reportedRevisions({ outcome }: Operation): ReportedRevisions {
@@ -121,9 +134,9 @@ function countUpTo(mutations: readonly Mutation[], revision: number): number {
   return low;
 }
 
-function findDuplicateRevision(answered: readonly Operation[]): string | null {
+function findDuplicateRevision(completed: readonly Operation[]): string | null {
   const writers = new Map<number, Operation>();
-  for (const operation of answered) {
+  for (const operation of completed) {
     const revision = mutationRevision(operation);
     if (revision === null) continue;
     const other = writers.get(revision);

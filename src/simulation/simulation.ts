@@ -262,7 +262,9 @@ export class Simulation {
   /** Whether all running nodes have applied the same log and have the same state. */
   get isAgreed(): boolean {
     const states = this.nodes.flatMap(({ running, witness }) =>
-      running ? [`${witness.lastIndex} ${running.actor.appliedIndex} ${stateOf(running)}`] : [],
+      running
+        ? [`${witness.lastIndex} ${running.actor.appliedIndex} ${readStateHash(running)}`]
+        : [],
     );
     return new Set(states).size === 1;
   }
@@ -283,7 +285,7 @@ export class Simulation {
   }
 }
 
-const stateOf = ({ projection }: { readonly projection: { readonly stateHash: string } }) =>
+const readStateHash = ({ projection }: { readonly projection: { readonly stateHash: string } }) =>
   projection.stateHash;
 
 /** The test kit uses text keys in commands and items. */

@@ -123,14 +123,17 @@ export class StoredFile {
     const keepChance = drawKeepProbability(random);
     const fates = drawFates(writes, keepChance, random);
     this.#durable.resize(drawSize(this.#durable.size, writes, keepChance, random));
-    for (const piece of writes.flatMap(inSectors)) {
-      const fate = fates.get(sectorOf(piece));
+    for (const sectorWrite of writes.flatMap(splitBySector)) {
+      const fate = fates.get(sectorIndex(sectorWrite));
       if (!fate) continue;
       if (fate.versions > 0) {
         fate.versions--;
-        this.#durable.overwrite(piece.position, piece.bytes);
+        this.#durable.overwrite(sectorWrite.position, sectorWrite.bytes);
       } else {
-        this.#durable.overwrite(piece.position, piece.bytes.subarray(0, fate.tornBytes));
+        this.#durable.overwrite(
+          sectorWrite.position,
+          sectorWrite.bytes.subarray(0, fate.tornBytes),
+        );
         fate.tornBytes = 0;
       }
     }
@@ -171,8 +174,8 @@ function drawFates(
   random: Random,
 ): Map<number, SectorFate> {
   const versions = new Map<number, number>();
-  for (const piece of writes.flatMap(inSectors)) {
-    versions.set(sectorOf(piece), (versions.get(sectorOf(piece)) ?? 0) + 1);
+  for (const sectorWrite of writes.flatMap(splitBySector)) {
+    versions.set(sectorIndex(sectorWrite), (versions.get(sectorIndex(sectorWrite)) ?? 0) + 1);
   }
   const fates = new Map<number, SectorFate>();
   for (const [sector, count] of versions) {
@@ -199,15 +202,15 @@ function drawSize(
   return size;
 }
 
-const sectorOf = ({ position }: Write): number => Math.floor(position / SECTOR_BYTES);
+const sectorIndex = ({ position }: Write): number => Math.floor(position / SECTOR_BYTES);
 
-function inSectors({ position, bytes }: Write): Write[] {
-  const pieces: Write[] = [];
+function splitBySector({ position, bytes }: Write): Write[] {
+  const sectorWrites: Write[] = [];
   const end = position + bytes.length;
   for (let at = position; at < end; ) {
     const next = Math.min(end, (Math.floor(at / SECTOR_BYTES) + 1) * SECTOR_BYTES);
-    pieces.push({ position: at, bytes: bytes.subarray(at - position, next - position) });
+    sectorWrites.push({ position: at, bytes: bytes.subarray(at - position, next - position) });
     at = next;
   }
-  return pieces;
+  return sectorWrites;
 }

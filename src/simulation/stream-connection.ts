@@ -157,7 +157,7 @@ const CHUNK_SPEEDUP = 10;
  * delay. Undeliverable bytes are retransmitted until they arrive or an end closes.
  */
 export class StreamPipe {
-  #pieces: Uint8Array[] = [];
+  #buffers: Uint8Array[] = [];
   /** Bytes written but not yet read. */
   #waitingBytes = 0;
   /** Bytes read whose acknowledgment is blocked. They still occupy the send buffer. */
@@ -179,7 +179,7 @@ export class StreamPipe {
   /** Buffers as many bytes as fit and returns their count. */
   write(bytes: Uint8Array): number {
     const taken = Math.max(0, Math.min(bytes.length, this.#freeBytes));
-    if (taken > 0) this.#pieces.push(bytes.slice(0, taken));
+    if (taken > 0) this.#buffers.push(bytes.slice(0, taken));
     this.#waitingBytes += taken;
     this.#needsDrain = taken < bytes.length;
     this.#tryIn(this.delayMs());
@@ -194,7 +194,7 @@ export class StreamPipe {
 
   /** Drops all undelivered bytes. */
   discard(): void {
-    this.#pieces = [];
+    this.#buffers = [];
     this.#waitingBytes = 0;
     this.#unacknowledgedBytes = 0;
     this.#isEnding = false;
@@ -298,13 +298,13 @@ export class StreamPipe {
     const bytes = random.chance(SPLIT_PROBABILITY) ? random.whole(1, most) : most;
     const chunk = new Uint8Array(bytes);
     for (let filled = 0; filled < bytes; ) {
-      const piece = this.#pieces[0];
-      if (piece === undefined) break;
-      const part = piece.subarray(0, bytes - filled);
+      const buffer = this.#buffers[0];
+      if (buffer === undefined) break;
+      const part = buffer.subarray(0, bytes - filled);
       chunk.set(part, filled);
       filled += part.length;
-      if (part.length === piece.length) this.#pieces.shift();
-      else this.#pieces[0] = piece.subarray(part.length);
+      if (part.length === buffer.length) this.#buffers.shift();
+      else this.#buffers[0] = buffer.subarray(part.length);
     }
     this.#waitingBytes -= bytes;
     if (wire.isCut(to.id, from.id)) this.#unacknowledgedBytes += bytes;

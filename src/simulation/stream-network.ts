@@ -77,8 +77,8 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
 
   knock(to: NodeId, hello: Hello, onAnswer: (refusal: Refusal | null) => void): void {
     const port = new Port(NO_NODE, new SimulatedProcess(() => {}));
-    const stranger = new ForeignDialler(hello, onAnswer);
-    stranger.knock((handlers) => this.#dial(port, this.addressOf(to), handlers));
+    const foreignDialler = new ForeignDialler(hello, onAnswer);
+    foreignDialler.knock((handlers) => this.#dial(port, this.addressOf(to), handlers));
   }
 
   /** Resets both ends or only one. In the latter case, the other is half-open until it writes. */

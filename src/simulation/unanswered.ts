@@ -34,13 +34,13 @@ export function inferFromReads(operations: readonly Operation[]): readonly Opera
 
 /** Resolves the unanswered sets of a transaction if another of its writes has a known revision. */
 export function inferFromTxns(operations: readonly Operation[]): readonly Operation[] {
-  const nameOf = ({ txn }: Operation) => txn && `${txn.id} ${txn.branch}`;
+  const txnBranchKey = ({ txn }: Operation) => txn && `${txn.id} ${txn.branch}`;
   const known = new Map<string | undefined, Operation>();
   for (const operation of operations) {
-    if (mutationRevision(operation) !== null) known.set(nameOf(operation), operation);
+    if (mutationRevision(operation) !== null) known.set(txnBranchKey(operation), operation);
   }
   return operations.map((operation) => {
-    const sibling = operation.txn && known.get(nameOf(operation));
+    const sibling = operation.txn && known.get(txnBranchKey(operation));
     const isOpen = operation.outcome.kind === "unknown" && operation.call.kind === "set";
     if (sibling === undefined || !isOpen) return operation;
     const answer = { kind: "set", revision: mutationRevision(sibling) } as const;

@@ -8,7 +8,7 @@ export function watchTransport<Node>(
   node: Node,
   observers: Observers<Node>,
 ): Transport {
-  const watched = (handlers: TransportHandlers): TransportHandlers => ({
+  const wrapHandlers = (handlers: TransportHandlers): TransportHandlers => ({
     ...handlers,
     onHandshake(hello) {
       observers.emit("onMet", node, hello);
@@ -32,5 +32,5 @@ export function watchTransport<Node>(
       observers.emit("onReceived", node, from, message);
     },
   });
-  return overriding(transport, { start: (handlers) => transport.start(watched(handlers)) });
+  return overriding(transport, { start: (handlers) => transport.start(wrapHandlers(handlers)) });
 }

@@ -2,8 +2,8 @@
 import { describe, expect, test } from "bun:test";
 import { findScenarios } from "../../bench/find-scenarios";
 import { readFlags } from "../../bench/flags";
-import { effortOf } from "../../bench/lab";
-import { fileSystemOf, versionIn } from "../../bench/machine-facts";
+import { resolveRunSettings } from "../../bench/lab";
+import { findFileSystemType, parseVersion } from "../../bench/machine-facts";
 import { checkDisk, checkRequirements, REQUIREMENTS } from "../../bench/preflight";
 import { inTurns, rotated } from "../../bench/rounds";
 
@@ -31,9 +31,20 @@ describe("benchmark flags", () => {
   test("select a base commit and the measurement duration", () => {
     const flags = readFlags(["--against", "main", "--rounds", "3", "--seconds", "1"], known);
     expect(flags).toMatchObject({ against: "main", rounds: 3, seconds: 1 });
-    expect(effortOf(flags)).toEqual({ rounds: 3, isQuick: false, seconds: 1, warmUpSeconds: 12 });
-    expect(effortOf(readFlags([], known))).toMatchObject({ seconds: 5, warmUpSeconds: 60 });
-    expect(effortOf(readFlags(["--quick"], known))).toMatchObject({ seconds: 2, warmUpSeconds: 4 });
+    expect(resolveRunSettings(flags)).toEqual({
+      rounds: 3,
+      isQuick: false,
+      seconds: 1,
+      warmUpSeconds: 12,
+    });
+    expect(resolveRunSettings(readFlags([], known))).toMatchObject({
+      seconds: 5,
+      warmUpSeconds: 60,
+    });
+    expect(resolveRunSettings(readFlags(["--quick"], known))).toMatchObject({
+      seconds: 2,
+      warmUpSeconds: 4,
+    });
   });
   test("are rejected if invalid", () => {
     const senseless = ["--rounds 0", "--rounds two", "--seconds 0.5", "--fast", "set"];
@@ -55,8 +66,8 @@ describe("preflight checks", () => {
   test("reject an in-memory file system", () => {
     expect(checkDisk("/tmp", "tmpfs")).toContain("set TMPDIR");
     expect(checkDisk("/tmp", "ext4")).toBeNull();
-    expect(fileSystemOf("/proc")).toBe("proc");
-    expect(fileSystemOf("/proc/self")).toBe("proc");
+    expect(findFileSystemType("/proc")).toBe("proc");
+    expect(findFileSystemType("/proc/self")).toBe("proc");
   });
   test("report nothing if everything is installed", () => {
     expect(checkRequirements(REQUIREMENTS, () => true)).toBeNull();
@@ -91,8 +102,8 @@ test("discovers every scenario in order, with columns and a description", async 
 });
 
 test("extracts a version number from a line of text", () => {
-  expect(versionIn("etcd Version: 3.4.23")).toBe("3.4.23");
-  expect(versionIn("Redis server v=7.0.15 sha=00000000:0 malloc=jemalloc-5.3.0")).toBe("7.0.15");
-  expect(versionIn("wrk debian/4.1.0-3+b2 [epoll]")).toBe("4.1.0");
-  expect(versionIn("unknown")).toBe("unknown");
+  expect(parseVersion("etcd Version: 3.4.23")).toBe("3.4.23");
+  expect(parseVersion("Redis server v=7.0.15 sha=00000000:0 malloc=jemalloc-5.3.0")).toBe("7.0.15");
+  expect(parseVersion("wrk debian/4.1.0-3+b2 [epoll]")).toBe("4.1.0");
+  expect(parseVersion("unknown")).toBe("unknown");
 });

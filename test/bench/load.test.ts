@@ -5,7 +5,7 @@ import { setsOfNewKeys } from "../../bench/load/load";
 import { runToEnd } from "../../bench/load/programs";
 import { readRedis, redisCommand } from "../../bench/load/redis-benchmark";
 import { readWrk, wrkCommand } from "../../bench/load/wrk";
-import { presentKey, presentKeysFrom, sequenceOf } from "../../bench/peers/key-sequences";
+import { createKeySequence, preloadSequence, presentKey } from "../../bench/peers/key-sequences";
 
 const url = "http://127.0.0.1:1";
 const present = { ...setsOfNewKeys, keys: { kind: "present", count: 500 } } as const;
@@ -21,7 +21,7 @@ describe("wrk", () => {
     expect(script).toEndWith("order=sequential from=0 stale=no");
   });
   test("receives the number of preloaded keys", () => {
-    const sequence = sequenceOf(present);
+    const sequence = createKeySequence(present);
     const stale = { ...present, isStale: true };
     const command = wrkCommand({ url, dialect: "balsa", load: stale, sequence }).join(" ");
     expect(command).toContain(" prefix=present00 ");
@@ -129,13 +129,13 @@ describe("etcd's load generator", () => {
 
 describe("key sequences", () => {
   test("give every load new 18-byte keys", () => {
-    const prefixes = Array.from({ length: 50 }, () => sequenceOf(setsOfNewKeys).prefix);
+    const prefixes = Array.from({ length: 50 }, () => createKeySequence(setsOfNewKeys).prefix);
     expect(new Set(prefixes).size).toBe(50);
     expect(prefixes.every((prefix) => /^[0-9a-z]{9}$/.test(prefix))).toBe(true);
     expect(presentKey(42)).toBe("present00000000042");
   });
   test("set each key once during a fill", () => {
-    expect(presentKeysFrom(7)).toEqual({ prefix: "present00", order: "once", from: 7 });
+    expect(preloadSequence(7)).toEqual({ prefix: "present00", order: "once", from: 7 });
   });
 });
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { formatMetric, formatRatio } from "../../bench/numbers";
-import { mediansOf } from "../../bench/scenario";
-import { advantage, summarized } from "../../bench/summary";
+import { medianColumns } from "../../bench/scenario";
+import { advantage, summarizeColumn } from "../../bench/summary";
 import { markdownTable, scenarioTable } from "../../bench/tables";
 import { measured } from "./sample-results";
 
@@ -35,10 +35,10 @@ describe("measurement summaries", () => {
 
   test("take a quantile for one variant and peer", () => {
     const column = { metric: "ratePerSecond", quantile: 0.5 } as const;
-    expect(summarized(measurements, balsa, column)).toBe(200);
-    expect(summarized(measurements, balsa, { ...column, quantile: 1 })).toBe(300);
-    expect(summarized(measurements, { ...balsa, peer: "redis" }, column)).toBeNull();
-    expect(summarized(measurements, balsa, { ...column, metric: "errors" })).toBeNull();
+    expect(summarizeColumn(measurements, balsa, column)).toBe(200);
+    expect(summarizeColumn(measurements, balsa, { ...column, quantile: 1 })).toBe(300);
+    expect(summarizeColumn(measurements, { ...balsa, peer: "redis" }, column)).toBeNull();
+    expect(summarizeColumn(measurements, balsa, { ...column, metric: "errors" })).toBeNull();
   });
   test("respect whether more or less of a metric is better", () => {
     expect(advantage("ratePerSecond", 200, 50)).toBe(4);
@@ -47,7 +47,7 @@ describe("measurement summaries", () => {
     expect(advantage("p99Ms", 3, null)).toBeNull();
   });
   test("have one row per peer, compared by the first column", () => {
-    const columns = mediansOf("ratePerSecond", "p99Ms");
+    const columns = medianColumns("ratePerSecond", "p99Ms");
     const table = scenarioTable({ axis: "connections", columns }, measurements).split("\n");
     expect(table[0]).toBe("| connections |       | requests/s |     p99 | Balsa is |");
     expect(table[2]).toBe("| 64          | Balsa |        200 | 3.00 ms |          |");

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { raftMachine } from "../../src/machines/raft/raft.machine";
 import { hunt, isCaught } from "./mutants/hunt";
-import { cannotApply, mutants, waiting } from "./mutants/index";
+import { inapplicableMutants, mutants, waiting } from "./mutants/index";
 import { type Mutant, overridesOf } from "./mutants/mutant";
 import { omissions, omitted } from "./mutants/omissions";
 import { playScript } from "./mutants/script";
@@ -31,14 +31,14 @@ describe("the mutant registry", () => {
     const forms = mutants.map(({ id }) => id);
     expect(new Set(forms).size).toBe(forms.length);
     const listed = [
-      ...Object.keys({ ...waiting, ...cannotApply }),
+      ...Object.keys({ ...waiting, ...inapplicableMutants }),
       ...new Set(forms.map(numberOf)),
     ];
     expect(listed.sort()).toEqual(CATALOGUE.trim().split(/\s+/).sort());
   });
 
   test("gives a reason for each omitted bug", () => {
-    for (const reason of Object.values({ ...waiting, ...cannotApply })) {
+    for (const reason of Object.values({ ...waiting, ...inapplicableMutants })) {
       expect(reason).toMatch(/^.+ .+$/);
     }
   });

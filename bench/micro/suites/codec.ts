@@ -11,7 +11,7 @@ import { entriesFrom, setCommand } from "../sample-data";
 const TIMES = 200;
 const BATCH = 64;
 
-const repeated = (name: string, work: (at: number) => unknown, each = 1): MicroBenchmark => ({
+const loopBenchmark = (name: string, work: (at: number) => unknown, each = 1): MicroBenchmark => ({
   name,
   operations: TIMES * each,
   prepare: () => () => {
@@ -20,7 +20,7 @@ const repeated = (name: string, work: (at: number) => unknown, each = 1): MicroB
 });
 
 const command = encodeCommand(toCommand(setCommand(1)));
-const place = { index: logIndex(1), term: term(1), timeMs: 1_700_000_000_000 };
+const entryPosition = { index: logIndex(1), term: term(1), timeMs: 1_700_000_000_000 };
 const entries = entriesFrom(1, BATCH);
 const records = Buffer.concat(entries.map(({ record }) => record));
 const appendEntries = {
@@ -40,10 +40,12 @@ const appendEntries = {
 const message = encodePeerMessage(appendEntries);
 
 export default [
-  repeated("codec: encode a command", (at) => encodeCommand(toCommand(setCommand(at)))),
-  repeated("codec: decode a command", () => decodeCommand(command)),
-  repeated("codec: encode an entry", () => encodeEntry({ kind: "command", command }, place)),
-  repeated("codec: decode an entry of 64", () => decodeEntries(records), BATCH),
-  repeated("codec: encode AppendEntries of 64", () => encodePeerMessage(appendEntries)),
-  repeated("codec: decode AppendEntries of 64", () => decodePeerMessage(message)),
+  loopBenchmark("codec: encode a command", (at) => encodeCommand(toCommand(setCommand(at)))),
+  loopBenchmark("codec: decode a command", () => decodeCommand(command)),
+  loopBenchmark("codec: encode an entry", () =>
+    encodeEntry({ kind: "command", command }, entryPosition),
+  ),
+  loopBenchmark("codec: decode an entry of 64", () => decodeEntries(records), BATCH),
+  loopBenchmark("codec: encode AppendEntries of 64", () => encodePeerMessage(appendEntries)),
+  loopBenchmark("codec: decode AppendEntries of 64", () => decodePeerMessage(message)),
 ];

@@ -46,7 +46,7 @@ function frames(path: string, first: number, requestAt: (at: number) => Uint8Arr
   return out.view();
 }
 
-const called = (path: string, requestAt: (at: number) => Uint8Array): MicroBenchmark => ({
+const callBenchmark = (path: string, requestAt: (at: number) => Uint8Array): MicroBenchmark => ({
   name: `grpc: ${path}`,
   operations: CALLS,
   isAsync: true,
@@ -76,8 +76,10 @@ const called = (path: string, requestAt: (at: number) => Uint8Array): MicroBench
 });
 
 export default [
-  called("KV/Put", (at) =>
+  callBenchmark("KV/Put", (at) =>
     encode("PutRequest", { key: Buffer.from(keyAt(at)), value }, PREFIX_BYTES),
   ),
-  called("KV/Range", (at) => encode("RangeRequest", { key: Buffer.from(keyAt(at)) }, PREFIX_BYTES)),
+  callBenchmark("KV/Range", (at) =>
+    encode("RangeRequest", { key: Buffer.from(keyAt(at)) }, PREFIX_BYTES),
+  ),
 ];

@@ -20,7 +20,7 @@ const founders = initialConfiguration(
   [1, 2, 3].map((id) => ({ id: nodeId(id), peerAddress: `127.0.0.1:908${id}`, diskId: null })),
 );
 
-function openedOn(files: MemoryFiles): OpenedStore {
+function openTestStore(files: MemoryFiles): OpenedStore {
   return openStore(files, {
     nodeId: nodeId(1),
     clusterId: clusterId("micro"),
@@ -33,11 +33,11 @@ function openedOn(files: MemoryFiles): OpenedStore {
   });
 }
 
-const batchesOf = (size: number): readonly (readonly LogEntry[])[] =>
+const splitIntoBatches = (size: number): readonly (readonly LogEntry[])[] =>
   Array.from({ length: ENTRIES / size }, (_, at) => entries.slice(at * size, (at + 1) * size));
 
 function appendAll(batches: readonly (readonly LogEntry[])[], files: MemoryFiles): void {
-  const { store } = openedOn(files);
+  const { store } = openTestStore(files);
   for (const batch of batches) {
     store.append(batch, { generation: 0, commitIndex: logIndex(0) });
     files.settle();
@@ -45,13 +45,13 @@ function appendAll(batches: readonly (readonly LogEntry[])[], files: MemoryFiles
 }
 
 const append = (size: number): MicroBenchmark => {
-  const batches = batchesOf(size);
+  const batches = splitIntoBatches(size);
   return {
     name: `log: append an entry in batches of ${size}`,
     operations: ENTRIES,
     prepare() {
       const files = new MemoryFiles();
-      const { store } = openedOn(files);
+      const { store } = openTestStore(files);
       return () => {
         for (const batch of batches) {
           store.append(batch, { generation: 0, commitIndex: logIndex(0) });
@@ -63,12 +63,12 @@ const append = (size: number): MicroBenchmark => {
 };
 
 const recover: MicroBenchmark = {
-  name: "log: recover an entry at a start",
+  name: "log: startup recovery, per entry",
   operations: ENTRIES,
   prepare() {
     const files = new MemoryFiles();
-    appendAll(batchesOf(64), files);
-    return () => keep(openedOn(files).recovered.entries.length);
+    appendAll(splitIntoBatches(64), files);
+    return () => keep(openTestStore(files).recovered.entries.length);
   },
 };
 

@@ -7,7 +7,7 @@ import type { Client, ClientError, OwnAccess, StatusAnswer, WhyAnswer } from "..
 import { isClientError } from "../../client/index";
 import { betterHost, chooseGateway } from "../view/gateway";
 import { type NodeView, nodeView } from "../view/node-view";
-import { ALL_RIGHTS, type Rights, rightsOf } from "../view/rights";
+import { ALL_RIGHTS, accessToRights, type Rights } from "../view/rights";
 import { mergeTransitions } from "../view/transitions";
 import { attempt, createPageClient, isUnanswered } from "./clients";
 import { nowMs } from "./clock";
@@ -204,7 +204,7 @@ export class ClusterFeed {
   private updateRights(access: OwnAccess | ClientError): void {
     // A release without accounts does not have the route.
     if (isClientError(access) && access.facts.status !== 404) return;
-    const rights = isClientError(access) ? ALL_RIGHTS : rightsOf(access);
+    const rights = isClientError(access) ? ALL_RIGHTS : accessToRights(access);
     if (JSON.stringify(rights) !== JSON.stringify(this.rights.peek())) this.rights.value = rights;
   }
 

@@ -13,7 +13,7 @@ import {
   keyTitle,
   shortened,
 } from "../view/formats";
-import { locksAmong, locksIn } from "../view/leases";
+import { listLockNames, locksAmong } from "../view/leases";
 import { describeReadLimit, mayOperate, mayRead } from "../view/rights";
 import { formatPreview } from "../view/values";
 import { usePage } from "./page-context";
@@ -44,7 +44,7 @@ export function LocksPanels() {
   const names = useMemo(() => {
     if (rights === null || source.body === undefined) return undefined;
     const found = new Set([
-      ...locksIn(mayList ? (leases.body?.items ?? []) : []),
+      ...listLockNames(mayList ? (leases.body?.items ?? []) : []),
       ...locksAmong(needsKeys ? (keys.body?.items ?? []) : []),
     ]);
     const items = [...found].filter((name) => mayRead(rights, `${name}/`)).toSorted();

@@ -14,5 +14,5 @@ export function locksAmong(keys: readonly LeasedKey[]): readonly string[] {
 }
 
 /** Returns the names of the locks among the keys attached to `leases`. */
-export const locksIn = (leases: readonly LeaseStatus[]): readonly string[] =>
+export const listLockNames = (leases: readonly LeaseStatus[]): readonly string[] =>
   locksAmong(leases.flatMap(({ keys, lease }) => keys.map((key) => ({ ...key, lease }))));

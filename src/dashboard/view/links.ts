@@ -23,11 +23,11 @@ export function layOutRing(ids: readonly number[]): readonly NodePosition[] {
     const angle = start + (2 * Math.PI * at) / ordered.length;
     return { id, x: 0.5 + RADIUS_X * Math.cos(angle), y: 0.5 + RADIUS_Y * Math.sin(angle) };
   });
-  return centred(positions);
+  return centreVertically(positions);
 }
 
-/** Centres the places vertically: a ring of three reaches further up than down. */
-function centred(positions: readonly NodePosition[]): readonly NodePosition[] {
+/** Centres the nodes vertically, because a ring of three reaches further up than down. */
+function centreVertically(positions: readonly NodePosition[]): readonly NodePosition[] {
   const ys = positions.map(({ y }) => y);
   const shift = 0.5 - (Math.min(...ys) + Math.max(...ys)) / 2;
   return positions.map((position) => ({ ...position, y: position.y + shift }));

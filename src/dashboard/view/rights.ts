@@ -7,7 +7,7 @@ export type Rights = Pick<NonNullable<OwnAccess["account"]>, "cluster" | "read" 
 /** The permissions of every user while authentication is off. */
 export const ALL_RIGHTS: Rights = { cluster: "administer", read: [""], write: [""] };
 
-export function rightsOf({ account, enabled }: OwnAccess): Rights {
+export function accessToRights({ account, enabled }: OwnAccess): Rights {
   if (!enabled || account === null) return ALL_RIGHTS;
   return { cluster: account.cluster, read: account.read, write: account.write };
 }

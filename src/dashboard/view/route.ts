@@ -22,10 +22,10 @@ export function parseRoute(hash: string): Route | null {
   const [, name, key] = /^#([a-z]+)(?:\/(.*))?$/.exec(hash) ?? [];
   const view = VIEWS.find(({ id }) => id === name)?.id;
   if (view === undefined) return null;
-  return { view, key: view === "keys" && key !== undefined ? decoded(key) : null };
+  return { view, key: view === "keys" && key !== undefined ? tryDecode(key) : null };
 }
 
-function decoded(text: string): string | null {
+function tryDecode(text: string): string | null {
   try {
     return decodeURIComponent(text);
   } catch {

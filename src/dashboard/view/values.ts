@@ -16,7 +16,7 @@ const toJson = (value: unknown): string =>
 const TOKENS = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{},:]|[^\s"[\]{},:]+/g;
 
 /** Pretty-prints JSON without changing its tokens. */
-function indented(json: string): string {
+function indentJson(json: string): string {
   let text = "";
   let depth = 0;
   let before = "";
@@ -47,7 +47,7 @@ export function editable({ value }: { readonly value: unknown }) {
       ? { form: "text", text: value }
       : {
           form: "json",
-          text: indented(escapeInvisible(toJson(value).replaceAll(/[\n\r\t]/g, " "))),
+          text: indentJson(escapeInvisible(toJson(value).replaceAll(/[\n\r\t]/g, " "))),
         };
   return shown;
 }

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
-import { locksAmong, locksIn } from "../../../src/dashboard/view/leases";
+import { listLockNames, locksAmong } from "../../../src/dashboard/view/leases";
 
 test("finds each lock once among the keys of leases, and ignores other keys", () => {
   const lease = (id: string, ...keys: readonly { key: string; key_encoding?: "base64" }[]) => ({
     ...{ lease: id, ttl_ms: 5_000, expires_in_ms: 4_000, key_count: keys.length },
     keys: [...keys],
   });
-  const found = locksIn([
+  const found = listLockNames([
     lease("1206", { key: "job/4b6" }, { key: "services/a" }, { key: "a/b/4b6" }),
     lease(
       "1207",

@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import {
   ALL_RIGHTS,
+  accessToRights,
   describeReadLimit,
   mayChange,
   readablePrefixes,
-  rightsOf,
 } from "../../../src/dashboard/view/rights";
 
 const rights = (read: string[], write: string[] = []) => ({
@@ -28,8 +28,8 @@ test("changing a key needs both rights", () => {
 
 test("an account has no limits while authentication is off", () => {
   const account = { name: "dev", proof: "token" as const, expires_at: null, ...rights(["a/"]) };
-  expect(rightsOf({ enabled: false, account })).toEqual(ALL_RIGHTS);
+  expect(accessToRights({ enabled: false, account })).toEqual(ALL_RIGHTS);
   expect(describeReadLimit(ALL_RIGHTS)).toBeNull();
-  expect(describeReadLimit(rightsOf({ enabled: true, account }))).toEndWith("outside a/");
+  expect(describeReadLimit(accessToRights({ enabled: true, account }))).toEndWith("outside a/");
   expect(describeReadLimit(rights([]))).toContain("any keys");
 });

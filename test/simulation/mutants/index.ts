@@ -171,7 +171,7 @@ export const waiting: Readonly<Record<string, string>> = {
 };
 
 /** Bugs that have no place in this design. */
-export const cannotApply: Readonly<Record<string, string>> = {
+export const inapplicableMutants: Readonly<Record<string, string>> = {
   M09: "candidate and leader ignore pre-votes in the chart itself: no name is there to override",
   M28: "a leader's entry actions are part of the step that elects it: no event comes between",
   M34: "joint consensus: configurations change by one server at a time",
