@@ -25,7 +25,7 @@ const first = async (loop) => {
 };
 
 describe.each(Object.keys(FAILURES))("when a node %s", (failure) => {
-  const breakA = (network) => network.tell(A, FAILURES[failure](network));
+  const breakA = (network) => network.script(A, FAILURES[failure](network));
 
   test("every repeatable call succeeds at another node", async () => {
     const calls = [

@@ -21,7 +21,7 @@ export const clientMutants: readonly Mutant[] = [
     source: "ours: clients of a follower that was cut off lost their locks",
     caughtBy: [LEASE_KEPT],
     patches: (ran) => [
-      replace(RetryState.prototype, "mayDifferElsewhere", () => () => false),
+      replace(RetryState.prototype, "maySucceedElsewhere", () => () => false),
       replace<Calls["run"]>(
         Calls.prototype,
         "run",
