@@ -181,6 +181,6 @@ describe("the idle snapshot machine", () => {
     });
     actor.subscribe({ error: (error) => errors.push(error) });
     actor.start();
-    expect(String(errors[0])).toContain("a node has its place");
+    expect(String(errors[0])).toContain("the rank must be less than the number of nodes");
   });
 });

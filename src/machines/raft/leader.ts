@@ -59,7 +59,7 @@ function recordReply(context: RaftContext, event: On<"AppendEntriesReply">): Raf
   if (leadership === null) return nothing;
   const { message, sender } = event;
   if (!message.accepted || !message.counts) return { context: { leadership } };
-  assert(message.matchIndex <= context.log.lastIndex, "no peer matches more than there is");
+  assert(message.matchIndex <= context.log.lastIndex, "matchIndex is within the log");
   const matchIndex = raise(leadership.matchIndex, sender.from, message.matchIndex);
   return { context: { leadership: { ...leadership, matchIndex } } };
 }

@@ -208,7 +208,7 @@ describe('§5.3 "if AppendEntries fails because of log inconsistency: decrement 
   test("an acknowledgement beyond the end of the log stops the node", () => {
     const node = leaderOfTerm4();
     expect(() => node.receive(2, accepted({ term: 4, match: 9 }))).toThrow(
-      "nobody matches more than there is",
+      "matchIndex is within the log",
     );
   });
 });
