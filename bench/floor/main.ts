@@ -4,8 +4,8 @@
  * acknowledged. It has no consensus, key map, checksums, limits or recovery. The first node is
  * always the leader, and gets return a constant.
  *
- * The gap between Balsa and the floor is the cost of everything omitted. The gap between the floor
- * and etcd is what this design can gain, with one batch of sets in flight at a time.
+ * The gap between Balsa and the floor is the cost of everything omitted. The floor shows the most
+ * that Balsa could gain over etcd while it replicates one batch of sets at a time.
  *
  * Usage: bun bench/floor/main.ts ID API-PORT FOLDER PEER-PORT PEER-PORT
  */

@@ -49,7 +49,10 @@ export interface HttpProduct {
   readonly write: (url: string, key: string, value: string, timeoutMs: number) => Promise<void>;
   /** Whether the key is present. */
   readonly has: (url: string, key: string) => Promise<boolean>;
-  /** Creates the token for loads once the cluster runs. Absent if none is needed. */
+  /**
+   * Creates the load generator's auth token after the cluster has started. Absent if none is
+   * needed.
+   */
   readonly makeToken?: (url: string) => string;
 }
 

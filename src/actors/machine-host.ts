@@ -2,8 +2,8 @@
  * Runs an XState machine and executes its effects in order.
  *
  * Effects are collected during a step and executed after it. An exception in an effect therefore
- * reaches the caller, and an effect can safely send the next event. The clock is wrapped because
- * timers also cause steps.
+ * reaches the caller, and an effect can safely send the next event. Timer callbacks are wrapped so
+ * that the effects of their steps also run.
  */
 import {
   type ActorOptions,

@@ -196,7 +196,8 @@ function completeOperation(operation: Operation, body: TSchema | undefined) {
       })),
       ...headers,
     ],
-    // The generator leaves out bodies that a custom parser reads. One with a default is optional.
+    // The generator leaves out bodies that a custom parser reads. A body is optional if its schema
+    // has a default.
     ...(body && {
       requestBody: {
         required: body.default === undefined,

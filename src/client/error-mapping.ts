@@ -97,7 +97,7 @@ export const causeOfDenial = ({ code, message }: ClientError): string =>
     : `the account has lost its rights (${code}: ${message})`;
 
 /**
- * Builds the error for a schema mismatch. `outcome` is that of the write that returned the value.
+ * Builds the error for a schema mismatch. If a write returned the value, pass that write's outcome.
  */
 export function invalidValue(
   key: string,

@@ -139,7 +139,10 @@ const always = (holds: boolean): Comparison => ({
   operand: NO_VERSION,
 });
 
-/** Stored values are non-negative safe integers, so any other operand gives a constant result. */
+/**
+ * The compared fields are non-negative safe integers, so a comparison with an operand outside that
+ * range has a constant result.
+ */
 function numberCompare(target: Compare["target"], relation: Relation, operand: number): Comparison {
   if (operand < 0) return always(relation === "greater" || relation === "notEqual");
   if (operand > NO_VERSION) return always(relation === "less" || relation === "notEqual");

@@ -55,8 +55,8 @@ export class WatchStream {
 
   /**
    * Yields responses until the client disconnects or the node stops, even after the client has
-   * half-closed the stream. Returns if it has half-closed and no watch is left, because a client
-   * that kept waiting would miss changes.
+   * half-closed the stream. After a half-close, the stream ends with its last watch, so that the
+   * client does not wait forever.
    */
   async *run(requests: AsyncIterable<Message<"WatchRequest">>): AsyncGenerator<WatchResponse> {
     const { signal } = this.#call.context;
@@ -154,8 +154,8 @@ export class WatchStream {
 
   /**
    * Returns why the caller may not read the keys, or null. This runs first because Go's client
-   * reports a denial only before the watch is created. It also returns null if the check cannot
-   * complete, because this node may not have applied the grant yet.
+   * reports a denial only before the watch is created. An inconclusive check is not a denial and
+   * returns null, because this node's permissions may be stale.
    */
   async #authorizationError(span: KeySpan): Promise<string | null> {
     const { credentials, service } = this.#call;

@@ -50,7 +50,7 @@ interface KeyBrowserProps {
   readonly onOpen: () => void;
 }
 
-/** The list of keys. If it cannot hold all of them, a search lists a prefix instead. */
+/** The list of keys. If the list is truncated, a search queries the server by prefix. */
 function KeyBrowser({ edited, onNew, onOpen }: KeyBrowserProps) {
   const rights = usePage().cluster.rights.value;
   const search = useSignal("");

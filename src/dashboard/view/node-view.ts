@@ -1,10 +1,10 @@
-/** Builds the view of a node from its own stream if that is recent, or else from the status. */
+/** Builds the view of a node from its live stream, falling back to the cluster status. */
 import type { LiveAnswer, NodeStatus } from "../../client/index";
 
 /**
  * How the page gets a node's state:
  * - `live`: its own stream is delivering frames.
- * - `indirect`: the page has no stream from it, but the gateway reaches it.
+ * - `indirect`: the page has no stream from it, but the gateway (the node it queries) reaches it.
  * - `lost`: its stream has closed or stalled, or the gateway cannot reach it either.
  */
 type Presence = "live" | "indirect" | "lost";
@@ -21,7 +21,7 @@ export interface NodeView {
   readonly address: string | null;
   readonly presence: Presence;
   readonly role: Role;
-  /** Dotted path of its Raft chart; null where only its role is known. */
+  /** Dotted path of its state in the Raft statechart; null where only its role is known. */
   readonly state: string | null;
   readonly term: number | null;
   readonly voter: boolean;

@@ -1,7 +1,7 @@
 /**
  * The fast path: runs the transitions that `raft.machine.ts` marks with `fastIn` without XState,
- * whose bookkeeping would take longer than the work. The table is derived from the machine, so a
- * machine with replaced rules runs its own rules here too.
+ * whose bookkeeping would take longer than the work. The table is derived from the machine, so
+ * overridden rules also apply on the fast path.
  */
 import type { AnyStateNode } from "xstate";
 import { assert } from "../../base/assert";
@@ -40,7 +40,10 @@ interface StateSteps {
 export class FastPath {
   static readonly #derived = new WeakMap<Machine, FastPath>();
   readonly #states: readonly StateSteps[];
-  /** False if the machine overrides a rule for incoming messages, which `unwrapMessage` skips. */
+  /**
+   * `unwrapMessage` bypasses the rules for incoming messages, so this is false if the machine
+   * overrides one of them.
+   */
   readonly #admitsMessages: boolean;
 
   /** Derives the fast path once per machine. Throws if a mark is on an unsuitable transition. */
@@ -107,7 +110,7 @@ function collectSteps(
     assertSuitable(state, transition);
     const [name = ""] = namesOf(transition.actions);
     const rule = findRule(machine.implementations.actions[name], transition.eventType);
-    // Only XState can run an action that was not made from a rule for this event.
+    // Leave the transition to XState if its action does not wrap a rule for this event.
     if (rule === null) continue;
     steps.set(transition.eventType, { rule, reenters: transition.target !== undefined });
   }

@@ -74,7 +74,7 @@ const probe: Transitions = {
 
 /**
  * Transitions shared by the snapshot states. Heartbeats use the log's base as `prevLogIndex`. They
- * renew the lease and carry read rounds, and the peer accepts one once it has installed the
+ * still renew the leader lease and confirm reads. The peer rejects them until it has installed the
  * snapshot.
  */
 const transfer: Transitions = {
@@ -114,7 +114,10 @@ const onResumed: readonly Transition<snapshot.Receipt>[] = [
   ...onSetBack,
   { do: [snapshot.resumeTransfer, snapshot.sendChunks], to: "snapshot.streaming" },
 ];
-/** Sends no chunk twice. After a loss the transfer goes quiet, and a probing chunk resumes it. */
+/**
+ * Sends no chunk twice. If a chunk is lost, the transfer stalls until the leader probes for the
+ * peer's offset.
+ */
 const onReceived: readonly Transition<snapshot.Receipt>[] = [
   ...onSetBack,
   { do: [snapshot.noteReceived, snapshot.sendChunks], to: "snapshot.streaming" },
@@ -150,8 +153,9 @@ export const transitions: { readonly [State in ProgressState]: Transitions } = {
     ...activeTransfer,
     "chunk.acknowledged": [...onSetBack, { do: [snapshot.noteReceived, snapshot.sendChunks] }],
   },
-  // Wait for the next heartbeat before probing, because an immediate retry could loop forever. A
-  // peer that lost everything gets the newest snapshot, in case the current file is damaged.
+  // Wait for the next heartbeat before probing, because an immediate retry could loop forever. If
+  // the peer discarded all received chunks, restart with the newest snapshot, in case the current
+  // file is damaged.
   "snapshot.setBack": {
     ...transfer,
     "heartbeat.due": [

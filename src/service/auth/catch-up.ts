@@ -2,7 +2,7 @@ import type { NodeHandle } from "../../actors/node-handle";
 import { asNotApplied, RequestError } from "../../model/errors";
 import { NO_ACCOUNT } from "../../model/types";
 
-/** How long a request that would otherwise be refused waits for newer accounts. */
+/** How long to wait for pending account changes before denying a request. */
 const CATCH_UP_MS = 1000;
 
 export const catchUpTimeoutMs = (node: NodeHandle): number =>

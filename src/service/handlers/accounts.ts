@@ -16,7 +16,7 @@ import type { Caller, Handlers } from "../caller";
 import { unwrapResult } from "../rejections";
 import { assertPrefixSize } from "../validation";
 
-/** How often a change is retried after a concurrent one. Scripts add many accounts at once. */
+/** Maximum compare-and-swap attempts. It is high because scripts add accounts concurrently. */
 const TRIES_MAX = 32;
 const ALL = "" as Key;
 const ALL_RIGHTS: Rights = { read: [ALL], write: [ALL], cluster: "administer" };

@@ -5,8 +5,8 @@
  * modRevision - createRevision, version and lease. A deletion is a tombstone with an empty value.
  * The lease is present only if the kind has the `HAS_LEASE` flag.
  *
- * Keys, text and JSON are prefixed with twice their byte length. The lowest bit, which earlier
- * versions set for ASCII, is ignored. Binary values are prefixed with their plain length.
+ * Keys, text and JSON are prefixed with `byteLength << 1`. The prefix's lowest bit, an ASCII flag
+ * in earlier versions, is ignored. Binary values are prefixed with their plain length.
  *
  * This encoding is three times as fast as msgpack, and smaller.
  */
@@ -85,7 +85,7 @@ export function readText(reader: ByteReader): string {
   return readUtf8(reader.bytes, start, reader.position);
 }
 
-/** Snapshots have owners from level 5 on. An account's name is never empty. */
+/** From level 5 on, snapshots store the owning account. An empty string means no owner. */
 export function writeOwner(writer: ByteWriter, owner: Owner, level: number): void {
   if (level >= OWNER_LEVEL) writeText(writer, owner ?? "");
 }
