@@ -84,7 +84,7 @@ function summarize(results: readonly SeedResult[], elapsedS: number): void {
   const rate = Math.round(events / elapsedS);
   console.log(`${results.length} seeds, ${events} events in ${elapsedS.toFixed(1)} s, ${rate}/s`);
   console.log(`actions:  ${formatCounts(results.map(({ done }) => done))}`);
-  console.log(`exits:    ${formatCounts(results.map(({ ends }) => ends))}`);
+  console.log(`outcomes: ${formatCounts(results.map(({ ends }) => ends))}`);
   const reached = markNames.map((name) => {
     const runs = results.filter(({ marks }) => marks.includes(name)).length;
     return `${name} ${runs}`;

@@ -38,7 +38,7 @@ describe("comparing revisions", () => {
 
   test("reports a change if the confidence interval excludes 1", () => {
     expect(verdictOf([2000, 2010, 2020], [1000, 1005, 1010])).toMatch(
-      /^\| append \| faster +\| +2.010 µs \| +1.005 µs \| +0.500× \| +0.500–0.500 \|$/,
+      /^\| append +\| faster +\| +2.010 µs \| +1.005 µs \| +0.500× \| +0.500–0.500 \|$/,
     );
     expect(verdictOf([1000, 1005, 1010], [2000, 2010, 2025])).toContain("| slower ");
   });
@@ -60,6 +60,6 @@ describe("comparing revisions", () => {
   });
   test("shows plain times without a base revision", () => {
     const table = comparisonTable(compare(runs("present", [1500, 1400])), null);
-    expect(table.split("\n")[2]).toMatch(/^\| append \| +\| +1.450 µs \|$/);
+    expect(table.split("\n")[2]).toMatch(/^\| append +\| +\| +1.450 µs \|$/);
   });
 });

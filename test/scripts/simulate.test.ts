@@ -29,8 +29,8 @@ describe("bun run simulate", () => {
     const { exitCode, stderr, stdout: told } = await simulate("--seeds", "3", "--from", "7");
     expect(stderr).toContain("3/3 seeds, 0 failed");
     expect(told).toMatch(/^3 seeds, \d+ events in/);
-    expect(told).toMatch(/\ndone: .*write \d+/);
-    expect(told).toMatch(/\nmarks: .*a leader was deposed \d/);
+    expect(told).toMatch(/\nactions: .*write \d+/);
+    expect(told).toMatch(/\ncoverage: .*a leader was deposed \d/);
     expect(exitCode).toBe(0);
   });
 
