@@ -1,7 +1,7 @@
 /** Simulated machines that run the production client, and their connections to the nodes. */
 import { type Client, createClient } from "../client/client";
 import type { ClientOptions } from "../client/options";
-import { pause, type Surroundings } from "../client/runtime";
+import { type ClientRuntime, pause } from "../client/runtime";
 import type { MethodPath } from "../etcd/protocol/methods";
 import { GrpcError, STATUS } from "../grpc/calls";
 import { ClientConnection, type Direction, socketError } from "./client-connection";
@@ -67,7 +67,7 @@ export class ClientHost {
   });
   readonly random: Seeded;
   /** The network, clock and randomness of this process. */
-  readonly surroundings: Surroundings;
+  readonly surroundings: ClientRuntime;
   readonly #network: ClientNetwork;
   readonly #connections = new Set<ClientConnection>();
   /** Connections that a node still considers open, even if the client has closed them. */
