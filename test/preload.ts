@@ -1,13 +1,13 @@
 /**
- * Gives every test the same patience, however it is started. Bun resets the limit to 5 s for each
- * file and has no setting for it, so the limit is set as each file is loaded.
+ * Applies the same timeout to every test. Bun resets the timeout to 5 s for each file and has no
+ * setting for it, so this plugin sets it whenever a file is loaded.
  */
 import { setDefaultTimeout } from "bun:test";
 import { plugin } from "bun";
 import { TEST_MS_MAX } from "./patience";
 
 plugin({
-  name: "patience",
+  name: "test-timeout",
   setup({ onLoad }) {
     onLoad({ filter: /\.test\.tsx?$/ }, async ({ path }) => {
       setDefaultTimeout(TEST_MS_MAX);

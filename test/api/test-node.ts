@@ -54,7 +54,7 @@ export function testNode(options: TestNodeOptions = {}): TestNode {
     cluster.boot();
     cluster.runUntil(() => cluster.leader() !== null, 10_000);
     if (cluster.leader()?.id !== leaderId) continue;
-    // Simulated nodes announce the current version, so the follower has to be told otherwise.
+    // Simulated nodes announce the current version, so override it for the follower.
     if (options.isOld && leaderId !== 1) {
       cluster.first.running.actor.parts.levels.heldBackBy = () => [leaderId];
     }

@@ -4,7 +4,7 @@ import { childrenOf, type Rule, type Source, type SyntaxNode, violationAt, walk 
 export const FUNCTION_LINES_MAX = 60;
 export const LINE_COLUMNS_MAX = 100;
 
-/** Where functions are short and types honest, too; tests and scripts may tell long stories. */
+/** The rules for function length and strict types apply here, but not to tests and scripts. */
 const STRICT_FOLDERS = ["src/", "bench/"];
 const isStrict = ({ path }: Source) => STRICT_FOLDERS.some((folder) => path.startsWith(folder));
 

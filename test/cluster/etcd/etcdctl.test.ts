@@ -1,4 +1,4 @@
-/** Every command of `etcdctl` behaves as with etcd: both servers get the same commands in turn. */
+/** Runs the same `etcdctl` commands against Balsa and etcd, and compares the output. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { EVENT_MS_MAX } from "../../patience";
 import { Cluster } from "../harness/cluster";
@@ -16,7 +16,7 @@ beforeAll(async () => {
   if (!isPossible) return;
   balsa.start();
   await etcd.start();
-  // A lease without keys makes no revision: both begin at the first.
+  // A lease without keys creates no revision, so both servers start at the first.
   await eventually("leases to be enabled", EVENT_MS_MAX, async () => {
     const body = '{"TTL":2}';
     const url = `http://127.0.0.1:${balsaPort}/v3/lease/grant`;
@@ -29,11 +29,14 @@ afterAll(async () => {
 
 interface Step {
   readonly arguments: string;
-  /** What is typed. */
+  /** Standard input. */
   readonly input?: string;
-  /** For a command that is interrupted: what is run meanwhile, and how much it prints before. */
+  /**
+   * For a command that must be interrupted: the steps to run meanwhile, and the number of lines to
+   * wait for.
+   */
   readonly until?: { readonly lines: number; readonly run: readonly string[] };
-  /** `COMMAND_MS_MAX` where absent. */
+  /** Defaults to `COMMAND_MS_MAX`. */
   readonly msMax?: number;
 }
 interface Outcome {
@@ -48,7 +51,7 @@ const COMMAND_MS_MAX = 15_000;
 
 const commandOf = (port: number, text: string) => [
   ...["etcdctl", "--endpoints", `127.0.0.1:${port}`],
-  // Arguments are separated by blanks, `_` stands for an empty one.
+  // Arguments are separated by spaces, and `_` stands for an empty argument.
   ...text.split(" ").map((part) => (part === "_" ? "" : part)),
 ];
 
@@ -71,7 +74,7 @@ async function run(port: number, step: Step): Promise<Outcome> {
     hasLines.resolve();
   })();
   if (until !== undefined) {
-    // The command needs a moment to begin; what it misses would show.
+    // Give the command time to start. A missed event would fail the comparison.
     await Bun.sleep(500);
     for (const other of until.run) await run(port, { arguments: other });
     await hasLines.promise;
@@ -88,10 +91,10 @@ async function run(port: number, step: Step): Promise<Outcome> {
   };
 }
 
-/** Without what differs from cluster to cluster, and from one time to the next. */
+/** Removes output that varies between clusters and between runs. */
 const neutral = (text: string, port: number): string =>
   text
-    // What its library logs of retries.
+    // Remove the client library's retry logs.
     .replace(/^\{"level":.*\n/gm, "")
     .replaceAll(`127.0.0.1:${port}`, "ENDPOINT")
     .replace(/\b[0-9a-f]{14,16}\b|(?<=^(job|office)\/)[0-9a-f]+$|^\d+(?=, started)/gm, "ID")
@@ -204,7 +207,7 @@ const steps: Readonly<Record<string, readonly (string | Step)[]>> = {
   ],
 };
 
-/** What a check has measured, and errors. Whether its figures are good is for the machine. */
+/** Extracts a check's measurements and errors. Whether it passes depends on the machine. */
 const findings = ({ output }: Outcome) =>
   output.match(/Throughput|request took|Stddev|used|ERROR.*/g);
 
@@ -220,10 +223,10 @@ describe.skipIf(!isPossible)("etcdctl", () => {
       expect(outcomes).toEqual(expected);
     });
   }
-  // How much they write depends on the time that it takes, so they come last.
+  // These run last, because the number of their writes depends on timing.
   for (const check of ["check datascale", "check perf"]) {
     test(`${check} behaves as on etcd`, async () => {
-      // Each of them lasts a minute by itself.
+      // Each check runs for a minute.
       const step = { arguments: check, msMax: 120_000 };
       const [expected, outcome] = await Promise.all([run(etcdPort, step), run(balsaPort, step)]);
       expect(findings(outcome)).toEqual(findings(expected));

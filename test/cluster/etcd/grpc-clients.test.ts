@@ -1,4 +1,4 @@
-/** gRPC's libraries in C, Go and Node, and nghttp2, on the port for etcd's clients. */
+/** Tests the etcd port with the gRPC libraries for C, Go and Node, and with nghttp2. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -25,7 +25,7 @@ const calls: Calls = {
 const folder = mkdtempSync(join(tmpdir(), "balsa-grpc-"));
 const authority = join(folder, "authority.pem");
 const at = { host: "127.0.0.1", port: null };
-/** Longer than Bun leaves a connection quiet by default. */
+/** Longer than Bun's default idle timeout. */
 const QUIET_MS = 15_000;
 const gateway = ({ url }: Request) =>
   new Response(url.endsWith("/quiet") ? quietly() : "the gateway");
@@ -46,7 +46,7 @@ async function run(command: readonly string[]): Promise<string> {
   return output + errors;
 }
 
-/** Whether `command` runs without an error; names what to install otherwise. */
+/** Returns whether `command` succeeds. If not, prints what to install. */
 function has(what: string, install: string, ...command: readonly string[]): boolean {
   if (Bun.which(command[0] ?? "") && Bun.spawnSync([...command]).exitCode === 0) return true;
   console.warn(`skipped: ${what} is missing (${install})`);

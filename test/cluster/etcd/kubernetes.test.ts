@@ -1,4 +1,4 @@
-/** An unchanged kube-apiserver keeps everything in Balsa. Beside it, the same on etcd. */
+/** Runs an unmodified kube-apiserver on Balsa, and on etcd for comparison. */
 import { expect, test } from "bun:test";
 import { EVENT_MS_MAX } from "../../patience";
 import { eventually } from "../harness/deadline";
@@ -16,7 +16,7 @@ const hasKubernetes = hasPrograms(
 );
 const hasEtcd = hasPrograms({ etcd: "etcd-server" });
 
-/** Short, so that both happen while the test runs. */
+/** Short intervals, so that events expire and compaction runs during the test. */
 const FLAGS = ["--event-ttl", "10s", "--etcd-compaction-interval", "10s"];
 const MAPS = "/api/v1/namespaces/test/configmaps";
 const WRITERS = 8;
@@ -24,7 +24,10 @@ const WRITTEN = 400;
 
 const namesOf = (list: KubernetesObject) => (list.items ?? []).map(({ metadata }) => metadata.name);
 
-/** A deployment gets its pods, which find no machine, and both controllers hold their lease. */
+/**
+ * Checks that a deployment gets its (unschedulable) pods and that both controllers hold their
+ * leases.
+ */
 async function deploys(kubernetes: Kubernetes): Promise<void> {
   kubernetes.startControllers();
   await kubernetes.kubectl("create namespace test");
@@ -39,7 +42,7 @@ async function deploys(kubernetes: Kubernetes): Promise<void> {
   for (const name of ["kube-controller-manager", "kube-scheduler"]) expect(leases).toContain(name);
 }
 
-/** Makes a map; whether the first try had an effect is not known after an error. */
+/** Creates a ConfigMap. After an error, the first attempt may have taken effect. */
 const make = (kubernetes: Kubernetes, name: string) =>
   eventually(`the map ${name}`, EVENT_MS_MAX, async () => {
     const body = JSON.stringify({ metadata: { name }, data: { name } });
@@ -47,7 +50,7 @@ const make = (kubernetes: Kubernetes, name: string) =>
     return status === 201 || status === 409 ? true : null;
   });
 
-/** A watch hears of every map once and in order while a leader of the store dies. */
+/** Checks that a watch delivers every ConfigMap once and in order while the store's leader dies. */
 async function watches(kubernetes: Kubernetes, killLeader: () => Promise<void>): Promise<void> {
   const { metadata } = await kubernetes.get(MAPS);
   const events: WatchEvent[] = [];
@@ -74,7 +77,7 @@ async function watches(kubernetes: Kubernetes, killLeader: () => Promise<void>):
   expect(versions).toEqual(versions.toSorted((one, other) => one - other));
 }
 
-/** Pages of a list are of one revision, until that is compacted. */
+/** Checks that all pages of a list use one revision until it is compacted. */
 async function lists(kubernetes: Kubernetes): Promise<void> {
   const first = await kubernetes.get(`${MAPS}?limit=150`);
   expect(first.metadata.remainingItemCount).toBe(WRITTEN + 1 - 150);
@@ -89,7 +92,7 @@ async function lists(kubernetes: Kubernetes): Promise<void> {
   });
 }
 
-/** What controllers have said of their work goes by itself. */
+/** Checks that the controllers' events expire. */
 const forgetsEvents = (kubernetes: Kubernetes) =>
   eventually("events to expire", EVENT_MS_MAX, async () => {
     const { items } = await kubernetes.get("/api/v1/namespaces/test/events");

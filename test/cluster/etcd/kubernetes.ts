@@ -1,4 +1,4 @@
-/** Kubernetes without machines, as ordinary processes: what it keeps, it keeps in etcd. */
+/** Runs a Kubernetes control plane without worker nodes, as ordinary processes. */
 import { generateKeyPairSync } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,7 +9,7 @@ import { freePort } from "../harness/ports";
 
 export type KubernetesProgram = "kube-apiserver" | "kube-controller-manager" | "kube-scheduler";
 
-/** What the API tells of any object, as far as tests look at it. */
+/** The fields of an API object that the tests use. */
 export interface KubernetesObject {
   readonly kind: string;
   readonly metadata: {
@@ -21,7 +21,7 @@ export interface KubernetesObject {
   readonly items?: readonly KubernetesObject[];
   readonly data?: Readonly<Record<string, string>>;
   readonly spec?: { readonly replicas?: number; readonly holderIdentity?: string };
-  /** Of errors. */
+  /** Present on errors. */
   readonly code?: number;
   readonly reason?: string;
 }
@@ -31,7 +31,7 @@ export interface WatchEvent {
 }
 
 const TOKEN = "secret";
-/** The first start writes some hundred objects, one after the other. */
+/** The first start writes several hundred objects sequentially. */
 const READY_MS_MAX = 3 * EVENT_MS_MAX;
 
 export class Kubernetes {
@@ -41,7 +41,7 @@ export class Kubernetes {
   readonly #flags: readonly string[];
   readonly #programs = new Map<KubernetesProgram, Bun.Subprocess>();
 
-  /** `store`: etcd's URLs; `flags`: more of them for kube-apiserver. */
+  /** `store` holds the etcd URLs, and `flags` holds extra flags for kube-apiserver. */
   constructor(store: readonly string[], flags: readonly string[] = []) {
     this.#store = store;
     this.#flags = flags;
@@ -64,7 +64,7 @@ export class Kubernetes {
       contexts: [{ name: "test", context: { cluster: "test", user: "admin" } }],
       "current-context": "test",
     };
-    // JSON is YAML.
+    // JSON is valid YAML.
     writeFileSync(this.#path("config"), JSON.stringify(configuration));
   }
 
@@ -75,7 +75,7 @@ export class Kubernetes {
       ...["--etcd-servers", this.#store.join(",")],
       ...["--bind-address", "127.0.0.1", "--advertise-address", "127.0.0.1"],
       ...["--secure-port", port, "--cert-dir", this.#folder],
-      // A loopback address cannot be that of a service.
+      // A service cannot have a loopback address.
       ...["--endpoint-reconciler-type", "none", "--service-cluster-ip-range", "10.96.0.0/16"],
       ...["--token-auth-file", this.#path("tokens.csv"), "--authorization-mode", "RBAC"],
       ...["--service-account-issuer", "https://kubernetes.default.svc"],
@@ -89,7 +89,7 @@ export class Kubernetes {
     });
   }
 
-  /** Starts what makes pods of deployments and looks for machines, of which there are none. */
+  /** Starts the controller manager and the scheduler. */
   startControllers(): void {
     const common = ["--kubeconfig", this.#path("config"), "--secure-port", "0"];
     const key = ["--service-account-private-key-file", this.#path("accounts.key")];
@@ -97,7 +97,7 @@ export class Kubernetes {
     this.#run("kube-scheduler", common);
   }
 
-  /** Asks the API. */
+  /** Sends a request to the API server. */
   fetch(path: string, init: RequestInit = {}): Promise<Response> {
     return fetch(`${this.#url}${path}`, {
       ...init,
@@ -110,7 +110,7 @@ export class Kubernetes {
     return (await this.fetch(path)).json() as Promise<KubernetesObject>;
   }
 
-  /** The changes behind a version, until the loop over them ends. */
+  /** Yields the changes after `resourceVersion` until the caller stops iterating. */
   async *watch(path: string, resourceVersion: string): AsyncGenerator<WatchEvent> {
     const answer = await this.fetch(`${path}?watch=1&resourceVersion=${resourceVersion}`);
     const decoder = new TextDecoder();
@@ -122,7 +122,7 @@ export class Kubernetes {
     }
   }
 
-  /** Runs `kubectl` with words that are separated by blanks, and answers what it prints. */
+  /** Runs `kubectl` with space-separated arguments and returns its output. */
   async kubectl(words: string, input: object = {}): Promise<string> {
     const command = ["kubectl", "--kubeconfig", this.#path("config"), ...words.split(" ")];
     const run = Bun.spawn(command, {
@@ -137,7 +137,7 @@ export class Kubernetes {
     return output.trim();
   }
 
-  /** The end of what each program has said. */
+  /** Returns the tail of each program's log. */
   logs(): string {
     return [...this.#programs.keys()]
       .map((name) => {

@@ -1,4 +1,4 @@
-/** Locks and elections by JSON are as with etcd: both servers get the same requests in turn. */
+/** Sends the same JSON lock and election requests to Balsa and etcd, and compares the responses. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { EVENT_MS_MAX } from "../../patience";
 import { Cluster } from "../harness/cluster";
@@ -12,7 +12,7 @@ const balsa = new Cluster({ size: 1, flags: ["--etcd", `127.0.0.1:${balsaPort}`]
 const etcd = new Etcd();
 const [etcdPort = 0] = etcd.ports;
 
-/** Chosen by the client, so that keys are the same with both. */
+/** The client chooses the lease IDs, so that both servers create the same keys. */
 const LEASES = ["7587821338341654893", "7587821338341654894", "-5"];
 const [FIRST = "", SECOND = ""] = LEASES;
 const base64 = (text: string) => Buffer.from(text).toString("base64");
@@ -21,7 +21,7 @@ const keyOf = (lease: string) => base64(`job/${BigInt(lease).toString(16)}`);
 const leader = { name, key: keyOf(FIRST), rev: "6", lease: FIRST };
 
 type Request = readonly [path: string, body: object];
-/** Those of one line are sent one after the other without waiting for the answers. */
+/** The requests in one row are sent in order without waiting for responses. */
 const REQUESTS: readonly (readonly Request[])[] = [
   ...LEASES.map((ID): Request[] => [["lease/grant", { ID, TTL: 60 }]]),
   [["lease/timetolive", { ID: "-5" }]],
@@ -70,7 +70,7 @@ async function ask(port: number, [path, body]: Request) {
   const url = `http://127.0.0.1:${port}/v3/${path}`;
   const response = await fetch(url, { method: "POST", body: JSON.stringify(body) });
   const { header, message, ...answer } = await response.json();
-  // These calls of etcd are clients of its others, and lose the codes of errors.
+  // etcd implements these calls on top of its other calls, and loses the error codes.
   if (!response.ok) return { path, message };
   return { path, revision: header.revision, ...answer };
 }

@@ -56,7 +56,7 @@ test("10,000 watches get their events and close with their clients", async () =>
   await ends(writer, keys.length);
   await eventually("all watches to hear of a change", EVENT_MS_MAX, () => heard(1));
   for (const client of clients) client.vanish();
-  // A node that kept them would refuse the next ones at some point, or grow.
+  // A node that leaked them would eventually reject new ones or use more memory.
   const before = mebibytes();
   for (let round = 0; round < 5; round++) {
     const client = await connect();

@@ -1,4 +1,4 @@
-/** Patroni keeps a PostgreSQL cluster of two alive, whoever dies. Beside it, the same on etcd. */
+/** Tests Patroni failover of two PostgreSQL nodes on Balsa, and on etcd for comparison. */
 import { expect, test } from "bun:test";
 import { EVENT_MS_MAX } from "../../patience";
 import { eventually } from "../harness/deadline";
@@ -7,10 +7,10 @@ import { hasPrograms, onBalsa, onEtcd, type Store } from "./programs";
 
 const hasPatroni = hasPrograms({ patroni: "patroni", pg_ctlcluster: "postgresql-15" });
 const hasEtcd = hasPrograms({ etcd: "etcd-server" });
-/** How long PostgreSQL is watched after a leader of the store has died. */
+/** How long PostgreSQL is monitored after the store's leader is killed. */
 const WATCHED_MS = 25_000;
 
-/** The primary dies, a leader of the store dies, and the nodes change places. */
+/** Kills the primary, kills the store's leader, and performs a switchover. */
 async function play(one: PatroniNode, two: PatroniNode, killLeader: () => Promise<void>) {
   one.start();
   await one.becomes("primary");
@@ -18,7 +18,7 @@ async function play(one: PatroniNode, two: PatroniNode, killLeader: () => Promis
   await two.becomes("replica");
   await one.query("create table kept (number int)");
   await one.query("insert into kept values (1)");
-  // Replication does not make a client wait.
+  // Replication is asynchronous.
   await eventually("the replica to have it", EVENT_MS_MAX, async () =>
     (await two.query("select count(*) from kept")) === "1" ? true : null,
   );

@@ -6,7 +6,7 @@ import { EVENT_MS_MAX } from "../../patience";
 import { eventually } from "../harness/deadline";
 import { freePort } from "../harness/ports";
 
-/** Debian's. */
+/** The path on Debian. */
 const BINARIES = "/usr/lib/postgresql/15/bin";
 /** PostgreSQL refuses to run as root. */
 const asPostgres =
@@ -14,7 +14,7 @@ const asPostgres =
     ? ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups"]
     : [];
 
-/** How long an election of PostgreSQL may take: Patroni's shortest time to live, and some of it. */
+/** Time limit for a failover: Patroni's minimum TTL plus a margin. */
 export const FAILOVER_MS_MAX = 60_000;
 
 export class PatroniNode {
@@ -55,7 +55,7 @@ export class PatroniNode {
         ),
       },
     };
-    // JSON is YAML.
+    // JSON is valid YAML.
     writeFileSync(this.#configuration, JSON.stringify(configuration));
   }
 
@@ -67,7 +67,7 @@ export class PatroniNode {
     });
   }
 
-  /** Patroni and its PostgreSQL end at the same moment, as with a machine. */
+  /** Kills Patroni and PostgreSQL together, like a machine crash. */
   async kill(): Promise<void> {
     this.#process?.kill("SIGKILL");
     await this.#process?.exited;
@@ -89,8 +89,8 @@ export class PatroniNode {
   }
 
   /**
-   * The id of the process that serves this data directory. A killed one leaves its file behind, and
-   * its id may be another process's by then.
+   * Returns the PID of the server for this data directory. A killed server leaves a stale PID file,
+   * and another process may have reused the PID.
    */
   #runningPostmaster(): number | null {
     try {
@@ -110,7 +110,7 @@ export class PatroniNode {
     }
   }
 
-  /** Waits for a role; answers how many ms that took. */
+  /** Waits for a role and returns the elapsed time in ms. */
   async becomes(role: "primary" | "replica"): Promise<number> {
     const startMs = performance.now();
     await eventually(`${this.name} to be ${role}`, FAILOVER_MS_MAX, async () =>
@@ -119,7 +119,7 @@ export class PatroniNode {
     return performance.now() - startMs;
   }
 
-  /** Runs SQL and answers what it prints. */
+  /** Runs SQL and returns the output. */
   async query(sql: string): Promise<string> {
     const address = ["-h", "127.0.0.1", "-p", `${this.port}`, "-U", "postgres"];
     const psql = Bun.spawn([join(BINARIES, "psql"), ...address, "-Atc", sql], {
@@ -133,9 +133,9 @@ export class PatroniNode {
     return output.trim();
   }
 
-  /** Has the cluster make another node its primary. */
+  /** Makes `candidate` the primary. */
   async switchoverTo(candidate: PatroniNode): Promise<void> {
-    // The option that names the present primary has changed its own name, and needn't be given.
+    // Omit the option for the current primary. It is optional, and its name varies by version.
     const options = ["-c", this.#configuration, "switchover", "--force"];
     const run = Bun.spawnSync(["patronictl", ...options, "--candidate", candidate.name]);
     if (run.exitCode !== 0) throw new Error(`${run.stdout}${run.stderr}`);
@@ -146,7 +146,7 @@ export class PatroniNode {
   }
 }
 
-/** Two nodes in a folder that both may write to. */
+/** Creates two nodes in a folder that both can write to. */
 export function patroniPair(endpoints: readonly string[]) {
   const folder = mkdtempSync(join(tmpdir(), "balsa-patroni-"));
   chmodSync(folder, 0o777);

@@ -1,4 +1,4 @@
-/** Programs of etcd's world that tests run: each is skipped by name where it is not installed. */
+/** Third-party programs that use etcd. A test is skipped if its program is not installed. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,13 +7,13 @@ import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { freePort } from "../harness/ports";
 
-/** How packages are installed, by whose they are. */
+/** The install command for each package source. */
 const INSTALL = {
   Debian: "apt-get install",
   "conda-forge": "micromamba create -p DIR -c conda-forge, with DIR/bin on the PATH:",
 } as const;
 
-/** Whether all programs are there; names the packages of those that are missing. */
+/** Returns whether all programs are installed, and prints the packages of missing ones. */
 export function hasPrograms(
   packages: Readonly<Record<string, string>>,
   source: keyof typeof INSTALL = "Debian",
@@ -25,7 +25,7 @@ export function hasPrograms(
   return false;
 }
 
-/** A cluster of etcd, empty. */
+/** An empty etcd cluster. */
 export class Etcd {
   readonly ports: readonly number[];
   readonly #folder = mkdtempSync(join(tmpdir(), "balsa-etcd-"));

@@ -1,9 +1,9 @@
-/** The tests that Python's clients of etcd bring along, on a node of Balsa. */
+/** Runs the test suites of the Python etcd clients against a Balsa node. */
 import { expect, test } from "bun:test";
 import { withCluster } from "../harness/cluster";
 
 const PYTHON = "/usr/bin/python3";
-/** Fixed in the tests of etcd3gw. */
+/** Hard-coded in the tests of etcd3gw. */
 const PORT = 2379;
 
 const isPossible =
@@ -14,7 +14,7 @@ if (!isPossible) {
   console.warn(`skipped: clients in Python are missing (apt-get install ${packages})`);
 }
 
-/** Debian's tooz passes an argument that only the class of its etcd3gw takes. */
+/** Debian's tooz passes an argument that only its own etcd3gw class accepts. */
 const RUN = `
 import sys, etcd3gw
 from etcd3gw.client import Etcd3Client
@@ -40,7 +40,7 @@ test.skipIf(!isPossible)("etcd3gw and tooz work with Balsa", () =>
     const gateway = ["etcd3gw.tests.test_etcd3gw", "etcd3gw.tests.test_client"];
     expect(await run("", ...gateway)).toEqual([]);
     expect(await run(`etcd3+http://127.0.0.1:${PORT}?api_version=v3`, TOOZ)).toEqual([]);
-    // The lock of Debian's etcd3 fails with its tenacity when it has to wait, on etcd, too.
+    // Debian's etcd3 lock fails in tenacity when it has to wait. It fails on etcd, too.
     const failing = `${TOOZ}.TestAPI.test_get_lock_concurrency_locking_same_lock`;
     expect(await run(`etcd3://127.0.0.1:${PORT}`, TOOZ)).toEqual([failing]);
   }),

@@ -1,6 +1,6 @@
 /**
- * Random reads, writes and transactions get the same answers as from etcd, revisions included. They
- * leave out what `docs/etcd.md` says to differ.
+ * Checks that random reads, writes and transactions get the same responses as from etcd, including
+ * revisions. The differences listed in `docs/etcd.md` are excluded.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { toJson } from "../../../src/etcd/protocol/json";
@@ -33,7 +33,7 @@ afterAll(async () => {
 
 const REQUESTS = 1_500;
 const bytes = (text: string) => Buffer.from(text, "latin1");
-/** The empty one is refused. */
+/** The empty key is invalid. */
 const KEYS = ["a", "a\0", "ab", "b", "c", "d", "\0", "\xff", "\xff\xff", "é", ""].map(bytes);
 const NO_END = bytes("");
 const LAST = bytes("\xff\xff\xff");
@@ -49,7 +49,7 @@ interface Call {
 }
 
 class Requests {
-  /** As the last answer has told it. */
+  /** The revision of the last response. */
   revision = 1;
 
   constructor(private readonly random: SeededRandom) {}
@@ -88,7 +88,7 @@ class Requests {
       range_end: pick(ENDS),
       limit: pick([0, 0, 1, 2, 3]),
       revision: pick([0, 0, ...revisions]),
-      // With no order, etcd cuts before it sorts.
+      // Without a sort order, etcd applies the limit before it sorts.
       ...pick<Draft<"RangeRequest">>([
         {},
         { sort_order: "DESCEND" },
@@ -136,7 +136,7 @@ class Requests {
     };
   }
 
-  /** `depth`: how many transactions may be within each other. */
+  /** `depth` limits the nesting of transactions. */
   #txn(depth: number): Draft<"TxnRequest"> {
     const { below } = this.random;
     const some = <Item>(max: number, make: () => Item) =>
@@ -159,7 +159,7 @@ class Requests {
   }
 }
 
-/** Without what differs from cluster to cluster, and from one version of etcd to the next. */
+/** Returns the response without the fields that vary between clusters and etcd versions. */
 async function answerAt(port: number, path: MethodPath, body: string) {
   const url = `http://127.0.0.1:${port}/v3${METHODS[path].routes[0]}`;
   const response = await fetch(url, { method: "POST", body });

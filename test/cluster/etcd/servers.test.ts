@@ -23,7 +23,7 @@ async function put(key: string, value: string): Promise<void> {
   expect(ok).toBeTrue();
 }
 
-/** Runs a server beside `story`; shows its log if that fails. */
+/** Runs a server while `story` runs, and prints the server's log on failure. */
 async function beside(log: string, command: readonly string[], story: () => Promise<void>) {
   const child = Bun.spawn([...command], { stdio: ["ignore", Bun.file(log), Bun.file(`${log}2`)] });
   try {

@@ -1,4 +1,4 @@
-/** A client over TCP that opens as many calls as is asked, and reads only if it is told to. */
+/** A raw gRPC client that can open any number of calls and can refuse to read responses. */
 
 import { decode } from "../../../src/etcd/protocol/binary";
 import type { MessageName } from "../../../src/etcd/protocol/messages";
@@ -24,7 +24,7 @@ const headers = (path: string) =>
     }).map(([name, value]) => ({ name, value })),
   );
 
-/** What is left to send of a request. */
+/** The unsent part of a request. */
 interface Body {
   readonly stream: number;
   readonly ends: boolean;
@@ -33,19 +33,19 @@ interface Body {
 
 export class WatchingClient {
   readonly #reads: boolean;
-  /** The messages that came on each stream, whole. */
+  /** The complete messages received on each stream. */
   readonly #answers = new Map<number, Buffer>();
   readonly #bodies = new Set<Body>();
-  /** What the server still takes: of the connection at 0, and of each stream. */
+  /** The server's flow-control windows by stream ID. ID 0 is the connection. */
   readonly #windows = new Map([[0, DEFAULT_WINDOW]]);
   #socket: Bun.Socket | null = null;
   #unsent = Buffer.alloc(0);
   #received = Buffer.alloc(0);
   #lastStream = -1;
-  /** How many calls have got a status. */
+  /** Number of calls that have received a status. */
   ended = 0;
 
-  /** Without `reads` the client takes 64 KiB, and no more. */
+  /** If `reads` is false, the client accepts only 64 KiB. */
   constructor(options: { readonly reads: boolean }) {
     this.#reads = options.reads;
   }
@@ -65,7 +65,10 @@ export class WatchingClient {
     return this;
   }
 
-  /** Opens a call with one request, and leaves it open unless it `ends`. Answers its stream. */
+  /**
+   * Starts a call with one request and returns its stream ID. The call stays open unless `ends` is
+   * set.
+   */
   call(path: string, request: Uint8Array, { ends }: { readonly ends: boolean }): number {
     this.#lastStream += 2;
     const stream = this.#lastStream;
@@ -87,7 +90,7 @@ export class WatchingClient {
     return messages;
   }
 
-  /** Goes without a word. */
+  /** Drops the connection without notice. */
   vanish(): void {
     this.#socket?.terminate();
   }

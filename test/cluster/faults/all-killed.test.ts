@@ -7,7 +7,7 @@ import { expectSound } from "../harness/verdict";
 
 const ROUNDS = 4;
 const LOAD_BEFORE_KILL_MS = 700;
-/** How long the leader is left to itself: less than it takes to notice. */
+/** How long the leader runs alone. This is too short for it to detect the lost quorum. */
 const ALONE_MS = 150;
 
 test("acknowledged writes survive killing all three nodes at once", () =>

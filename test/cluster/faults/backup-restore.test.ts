@@ -1,4 +1,4 @@
-/** A backup taken under load founds a new cluster, which nobody mistakes for the old one. */
+/** A backup taken under load restores into a new cluster with a distinct identity. */
 import { expect, test } from "bun:test";
 import { readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { refusal } from "../harness/refused-start";
 const CLIENTS = 16;
 const KEYS = 200;
 const LOADED_MS_MAX = 60_000;
-/** docs/backup.md: how far above the backup's the new cluster's revisions and indexes begin. */
+/** A restore advances revisions and indexes by this amount. See docs/backup.md. */
 const STEP = 1_000_000_000;
 
 interface Write {
@@ -37,7 +37,7 @@ async function writeUntil(cluster: Cluster, writes: Write[], isOver: () => boole
   await Promise.all(Array.from({ length: CLIENTS }, (_, id) => live(id)));
 }
 
-/** Writes a backup to `path`; answers its revision. */
+/** Writes a backup to `path` and returns its revision. */
 async function backUp(node: NodeProcess, path: string): Promise<number> {
   const answer = await fetch(`http://127.0.0.1:${node.apiPort}/v1/backup`);
   expect(answer.status).toBe(200);
@@ -45,7 +45,7 @@ async function backUp(node: NodeProcess, path: string): Promise<number> {
   return Number(answer.headers.get("x-balsa-revision"));
 }
 
-/** What the keys were at `revision`. */
+/** Returns the expected keys at `revision`. */
 function stateAt(writes: readonly Write[], revision: number): ReadonlyMap<string, Write> {
   return new Map(
     writes.filter((write) => write.revision <= revision).map((write) => [write.key, write]),
@@ -64,7 +64,7 @@ function expectState(items: readonly KeyBody[], expected: ReadonlyMap<string, Wr
   }
 }
 
-/** An old cluster under load, a backup of it, and all that was acknowledged. */
+/** Provides a cluster under load, a backup of it, and all acknowledged writes. */
 async function withBackup(
   story: (old: {
     readonly cluster: Cluster;
@@ -123,7 +123,7 @@ test("a restore creates a new cluster with the same keys and higher revisions", 
         });
       }
 
-      // The flag may stay: a later start has no need of it, nor of the file.
+      // Later starts ignore the flag and do not read the file.
       truncateSync(path);
       const [node] = restored.others(await restored.leader());
       await node?.kill();
@@ -199,11 +199,11 @@ test("an invalid --restore exits with code 2 and one line, and changes nothing",
       }
       const missing = join(cluster.folder, "missing");
       expect(await refusal({ ...options, flags: ["--restore", missing] })).toContain(missing);
-      // The directory in which all this failed still takes the good one.
+      // After all these failures, the directory still accepts the valid backup.
       const node = new NodeProcess({ ...options, flags: ["--restore", path] });
       node.start();
       await fresh.writable([node]);
-      // From then on it takes no other for it.
+      // Once restored, the directory does not accept a different backup.
       const other = join(cluster.folder, "other.backup");
       await backUp(node, other);
       await node.kill();

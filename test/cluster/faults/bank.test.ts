@@ -1,6 +1,6 @@
 /**
- * Money that moves between accounts by transactions, on all nodes, while leaders are killed: the
- * accounts hold the same sum at each revision, and one order explains what the clients saw.
+ * Transactions transfer money between accounts on all nodes while leaders are killed. The total
+ * must be the same at every revision, and the history must be linearizable.
  */
 import { expect, test } from "bun:test";
 import { type Client, createClient } from "../../../src/client";
@@ -17,9 +17,9 @@ const BALANCE = 1000;
 const CLIENTS = 32;
 const AUDITORS = 3;
 const KILLS = 5;
-/** How many accounts an auditor reads of one node before it asks another. */
+/** Number of accounts that an auditor reads from one node before it switches to another. */
 const PAGE = 30;
-/** Longer than any election: nothing is given up. */
+/** Longer than any election, so that no request times out. */
 const TIMEOUT_MS = 60_000;
 
 interface Account {
@@ -94,9 +94,9 @@ class Bank {
     });
   }
 
-  /** Writes all of them if none has changed since it was read; false where one has. */
+  /** Writes all accounts if none has changed since it was read. Returns false otherwise. */
   async #write(accounts: readonly Account[]): Promise<boolean> {
-    // No two writes have the same value, so that each read names its write.
+    // Values are unique, so each read identifies the write it saw.
     const word = ++this.#writes;
     const then = accounts.map(({ balance, key }) => ({ set: key, value: `${balance} ${word}` }));
     const parts = this.#begin(

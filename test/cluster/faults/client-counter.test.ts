@@ -1,4 +1,4 @@
-/** The typed client through failures: a counter kept by conditional writes (promise 3). */
+/** Clients increment a counter with conditional writes while nodes fail (promise 3). */
 import { expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
 import { increment } from "../../client/counter";
@@ -6,10 +6,10 @@ import { type Cluster, withCluster } from "../harness/cluster";
 
 const KILLS = 10;
 const CLIENTS = 4;
-/** Longer than any election: no increment is given up. */
+/** Longer than any election, so that no increment times out. */
 const TIMEOUT_MS = 60_000;
 
-/** Counts until it is told to stop; answers how often it has. */
+/** Increments until `isOver` is set, and returns the number of increments. */
 async function count(cluster: Cluster, at: number, story: { isOver: boolean }): Promise<number> {
   const endpoints = cluster.nodes.map(({ apiPort }) => `127.0.0.1:${apiPort}`);
   const inTurn = [...endpoints.slice(at % 3), ...endpoints.slice(0, at % 3)];

@@ -1,4 +1,4 @@
-/** The command line as people run it: processes, pipes, signals, and nodes that die meanwhile. */
+/** Tests the CLI with real processes, pipes, signals and failing nodes. */
 import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ const STARTED_MS_MAX = 10_000;
 
 const run = (cluster: Cluster, ...args: string[]) => balsa(cluster.nodes, args);
 
-/** The first text that a process says. */
+/** Returns the first output of a process. */
 async function firstWords(child: ReturnType<typeof spawnBalsa>): Promise<string> {
   const reader = child.stdout.getReader();
   const { value } = await reader.read();
@@ -45,7 +45,7 @@ test("without a quorum, the CLI exits 1 if nothing happened and 4 if unknown", (
     await run(cluster, "set", "name", "before");
     await cluster.caughtUp();
     for (const node of others) await node.kill();
-    // The survivor leads no more, or never did, and says so.
+    // The surviving node reports that there is no leader.
     const refused = await eventually("a refusal", STARTED_MS_MAX, async () => {
       const end = await run(cluster, "set", "name", "x", "--timeout", "3s", "--json");
       return end.code === 1 ? end : null;
@@ -110,7 +110,7 @@ test("the CLI restores a cluster from its own backup", () =>
       });
       expect(got.out).toBe("balsa");
     } finally {
-      // Twice, as Ctrl-C reaches a process under a runner: the end is graceful all the same.
+      // Under a runner, Ctrl-C arrives twice. The shutdown must still be graceful.
       restored.kill("SIGINT");
       restored.kill("SIGINT");
       expect(await restored.exited).toBe(0);

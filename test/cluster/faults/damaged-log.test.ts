@@ -1,11 +1,11 @@
-/** Disks that change what they were given (promises 4 and 5). */
+/** Tests corruption of the log on disk (promises 4 and 5). */
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { type Cluster, withCluster } from "../harness/cluster";
 import type { NodeProcess } from "../harness/node-process";
 
 const VALUES = 40;
-/** Large enough that what follows a value moves the mark of what was durable past it. */
+/** Large enough that the next write moves the durability mark past the value. */
 const VALUE_BYTES = 256 * 1024;
 const EXIT_MS_MAX = 10_000;
 const STOPPED_BY_A_FAULT = 1;
@@ -32,7 +32,7 @@ interface Place {
   readonly offset: number;
 }
 
-/** Where the value numbered `at` stands in the node's log. */
+/** Returns the position of value number `at` in the node's log. */
 function placeOf(node: NodeProcess, at: number): Place {
   for (const name of readdirSync(node.options.dataDirectory).filter((it) =>
     it.startsWith("log-"),
@@ -87,7 +87,7 @@ test("a follower that lost its log tail elects no node that lacks those entries"
     const leader = await cluster.leader();
     const [cut, absent] = cluster.others(leader);
     if (!cut || !absent) throw new Error("three nodes were asked for");
-    // Only the leader and the one that will be cut acknowledge these.
+    // Only the leader and the node whose log will be truncated acknowledge these writes.
     await absent.kill();
     await writeValues(cluster);
     await cluster.caughtUp();
@@ -95,7 +95,7 @@ test("a follower that lost its log tail elects no node that lacks those entries"
     const { path, offset } = placeOf(cut, 1);
     truncateSync(path, offset);
 
-    // These two are a quorum by number, but neither has what was acknowledged.
+    // These two form a majority, but neither has the acknowledged writes.
     cut.start();
     absent.start();
     const alone = await cluster.writable([cut, absent], ALONE_TIMEOUT_MS).catch(() => "refused");

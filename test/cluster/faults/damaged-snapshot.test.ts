@@ -1,4 +1,4 @@
-/** Snapshots that the disk has changed (promises 4 and 5): noticed, said, and stood in for. */
+/** A node detects, reports and recovers from corrupt snapshots (promises 4 and 5). */
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { itemsOf, writeBulk } from "../harness/bulk";
@@ -6,7 +6,7 @@ import { type Cluster, withCluster } from "../harness/cluster";
 import type { NodeProcess } from "../harness/node-process";
 
 const KEYS = 500;
-/** So large that each round fills a segment worth being removed. */
+/** Large enough that each round fills a segment that can be deleted. */
 const VALUE_BYTES = 3_000;
 const SNAPSHOTS = 3;
 const EXIT_MS_MAX = 10_000;
@@ -27,7 +27,7 @@ function flipBit(path: string, part = 0.5): void {
   writeFileSync(path, bytes);
 }
 
-/** Some snapshots, each of other data, and a log behind the last. */
+/** Creates several snapshots with different data, and log entries after the last one. */
 async function fill(cluster: Cluster): Promise<void> {
   const write = () => writeBulk(cluster, { writes: KEYS, keys: KEYS, valueBytes: VALUE_BYTES });
   await write();
@@ -35,7 +35,7 @@ async function fill(cluster: Cluster): Promise<void> {
     const snapshots = cluster.running.map((node) =>
       cluster.ask(node, (client) => client.snapshot()),
     );
-    // Meanwhile the log goes on in a new segment: the one before is what the older snapshot needs.
+    // The log moves to a new segment. The older snapshot needs the previous segment.
     await write();
     for (const reply of await Promise.all(snapshots)) expect(reply.ok).toBe(true);
   }
@@ -43,7 +43,7 @@ async function fill(cluster: Cluster): Promise<void> {
 
 const linesSince = (node: NodeProcess, before: string) => node.log().slice(before.length);
 
-/** A node alone: nobody could give back what its disk has lost. */
+/** These tests use a single node, so no peer can supply the lost data. */
 for (const [where, part] of [
   ["the head", 0],
   ["the middle", 0.5],
@@ -70,7 +70,7 @@ for (const [where, part] of [
         held.filter(({ key }) => key !== "probe"),
       );
 
-      // It goes on as ever: the next snapshot is taken, and found again.
+      // The node works normally: it takes the next snapshot and loads it after a restart.
       expect((await cluster.ask(node, (client) => client.snapshot())).ok).toBe(true);
       const settled = await itemsOf(cluster, node);
       await node.kill();
@@ -101,7 +101,7 @@ test("a node with two damaged snapshots names them and exits with code 1", () =>
       expect(line).toContain("snapshot_corrupted");
       for (const path of paths) expect(line).toContain(path);
     }
-    // Whoever looks into it finds everything as it was.
+    // The files are left unchanged for inspection.
     expect(snapshotsOf(node)).toEqual(paths);
     await cluster.writable();
   }));

@@ -1,4 +1,4 @@
-/** A leader that stands still and wakes up believing it still leads (promise 2). */
+/** A paused leader resumes without having noticed that it was replaced (promise 2). */
 import { expect, test } from "bun:test";
 import { EVENT_MS_MAX } from "../../patience";
 import { withCluster } from "../harness/cluster";
@@ -21,8 +21,8 @@ test("pausing the leader for 5 s causes no stale read or lost write", () =>
         client.set("witness", "after"),
       );
       expect(written.ok).toBe(true);
-      // Asked while it stands still, and again if it refuses: its first answer must not be older
-      // than the write that was acknowledged elsewhere.
+      // Send a read to the paused node, and retry on errors. Its first result must not be older
+      // than the write that the new leader acknowledged.
       const read = eventually("a read by the frozen node", EVENT_MS_MAX, async () => {
         const answer = await cluster.ask(frozen, (client) =>
           client.get("witness", { timeoutMs: READ_TIMEOUT_MS }),

@@ -1,4 +1,7 @@
-/** A disk that is full: sets are refused, deletes are served, and room heals it (promise 5). */
+/**
+ * A node with a full disk rejects sets, accepts deletes, and recovers when space is freed (promise
+ * 5).
+ */
 import { expect, test } from "bun:test";
 import type { Cluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
@@ -10,10 +13,12 @@ const LARGE_DISK = "size=128m";
 const VALUE = "x".repeat(256 * 1024);
 const SETS_MAX = 100;
 const HEAL_MS_MAX = 20_000;
-/** A set that finds the leader handing over takes no longer. Units: ms. */
+/** Maximum duration of a set during a leadership transfer. */
 const SET_MS_MAX = 4_000;
 
-/** Sets keys until one is refused; answers how many were taken, the refusal, and the longest. */
+/**
+ * Sets keys until one is rejected. Returns the number accepted, the error and the longest duration.
+ */
 async function fill(cluster: Cluster) {
   let slowestMs = 0;
   for (let taken = 0; taken < SETS_MAX; taken++) {
@@ -38,7 +43,7 @@ test.skipIf(!mayMount)("a leader with a full disk hands over and rejects no set"
     await cluster.writable();
     const full = await cluster.leader();
     expect(resizeDisk(full, SMALL_DISK)).toBe(true);
-    // Down to the reserve first, and to the last byte then.
+    // Fill the disk up to the reserve first, and then completely.
     for (const _ of ["reserve", "last byte"]) {
       const { refusal, slowestMs, taken } = await fill(cluster);
       expect([taken, refusal]).toEqual([SETS_MAX, null]);

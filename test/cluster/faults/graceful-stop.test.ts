@@ -1,4 +1,4 @@
-/** SIGTERM: leadership is handed over, what is in flight is finished, the exit code is 0. */
+/** On SIGTERM, a node transfers leadership, finishes requests in flight and exits with code 0. */
 import { expect, test } from "bun:test";
 import { timeoutsOf, withCluster } from "../harness/cluster";
 import { pause } from "../harness/deadline";
@@ -8,22 +8,22 @@ import { expectSound } from "../harness/verdict";
 
 const ROUNDS = 3;
 const STOP_MS_MAX = 5_000;
-/** So long that no slow machine makes a node miss its leader. */
+/** Long enough that a slow machine causes no election timeout. */
 const flags = ["--election-timeout", "3s"];
-/** So soon a request fails only for a reason. */
+/** A request that fails within this time did not simply time out. */
 const PATIENCE_MS = 500;
 const LOAD_BETWEEN_MS = 500;
 
-/** HTTP cannot keep a client from asking just as an idle connection or the listener is closed. */
+/** In HTTP, a request can race with the closing of an idle connection or the listener. */
 const CROSSING_MS_MAX = 100;
 
-/** A node that says it is leaving, or has left, has failed nobody: the client goes to the next. */
+/** Whether an error is due to the shutdown. It is harmless, because the client fails over. */
 function isFarewell({ kind, code, tookMs }: Mishap): boolean {
   if (kind === "failed") return code === "shutting_down" || code === "no_answer";
   return code === "no_answer" && tookMs < CROSSING_MS_MAX;
 }
 
-/** Failed although the cluster had no reason to let it wait long. */
+/** Whether a request failed quickly for a reason other than the shutdown. */
 const isUnexcused = (mishap: Mishap, leaving: number) =>
   mishap.tookMs <= PATIENCE_MS && (mishap.node !== leaving || !isFarewell(mishap));
 

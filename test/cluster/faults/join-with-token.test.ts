@@ -1,4 +1,4 @@
-/** A node is added to a cluster that needs accounts, and needs them as soon as it serves. */
+/** A node that joins a cluster with authentication on enforces it as soon as it serves requests. */
 import { expect, test } from "bun:test";
 import { askAs, enableAccounts } from "../harness/accounts";
 import { withCluster } from "../harness/cluster";
@@ -24,7 +24,7 @@ test("a node joins with any account's token and enforces authentication", () =>
     );
     await node.kill();
     node.start(["env", `BALSA_TOKEN=${known}`]);
-    // From its first answer on: it has not applied the log by then.
+    // Check from the first response on, which comes before the node has applied the log.
     const statuses = new Set<number>();
     await eventually("the newcomer to serve", JOIN_MS_MAX, async () => {
       const [open, own] = await Promise.all(

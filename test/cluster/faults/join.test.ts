@@ -1,4 +1,4 @@
-/** A node is added to a running cluster: it waits to be, keeps up, and later needs no flag. */
+/** A joining node waits until it is added, catches up, and needs no flag on later starts. */
 import { expect, test } from "bun:test";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
@@ -35,7 +35,7 @@ test("a node waits to be added, becomes a voter, and starts again without a flag
     await cluster.writable([again]);
     expect(await again.stop()).toBe(0);
 
-    // It comes back elsewhere, and says so by itself.
+    // The node restarts at another address and announces it automatically.
     const peer_address = `127.0.0.1:${freePort()}`;
     cluster.restarted(again, { flags: ["--peer", peer_address] });
     await eventually("the cluster to know where it is", JOIN_MS_MAX, async () => {

@@ -1,4 +1,4 @@
-/** A node with much to load is soon back. */
+/** A node with a large data set restarts quickly. */
 import { expect, test } from "bun:test";
 import { digestOf, writeBulk } from "../harness/bulk";
 import { withCluster } from "../harness/cluster";
@@ -10,7 +10,7 @@ const SERVING_MS_MAX = 30_000;
 const KEYS = sized(100_000, 1_000_000);
 const ENTRIES = sized(5_000, 50_000);
 
-/** The log behind the snapshot stays: nothing makes a node take another. */
+/** Prevent further snapshots, so that the log after the snapshot is kept. */
 const flags = ["--snapshot-entries", "100000000", "--snapshot-interval", "60m"];
 const founded = foundedWith({ keys: KEYS, valueBytes: 100 }, flags);
 

@@ -1,4 +1,4 @@
-/** Transactions as large and frequent as a busy program may send them, beside the heartbeats. */
+/** Large, frequent transactions must not starve the heartbeats. */
 import { expect, test } from "bun:test";
 import { createClient, isClientError } from "../../../src/client";
 import { type Cluster, withCluster } from "../harness/cluster";
@@ -11,10 +11,12 @@ const OPERATIONS = 128;
 const KEY_SETS = 50;
 const VALUE = "x".repeat(1_024);
 const TEST_MS_MAX = 180_000;
-/** In the suite the machine is busy with other things, which delay heartbeats, too. */
+/** In the full suite, other load on the machine also delays heartbeats. */
 const flags = isFullSize ? [] : ["--election-timeout", "2s"];
 
-/** For how long a follower heard nothing of the leader at most, as far as it is looked at. */
+/**
+ * Samples the status and returns the longest time that a follower had no contact with the leader.
+ */
 async function longestSilenceMs(cluster: Cluster, isOver: () => boolean): Promise<number> {
   const leader = await cluster.leader();
   let silenceMs = 0;
@@ -50,7 +52,7 @@ test(
           const answer = await clients[at % clients.length]?.txn({ then });
           expect(answer?.results).toHaveLength(OPERATIONS);
         } catch (error) {
-          // A slow machine may refuse some, or answer too late.
+          // On a slow machine, some requests may be rejected or time out.
           if (!isClientError(error)) throw error;
           unanswered++;
           return;
@@ -81,7 +83,7 @@ test(
       );
       const terms = await Promise.all(cluster.nodes.map((node) => cluster.status(node)));
       expect(terms.map((status) => status.term)).toEqual([term, term, term]);
-      // A heartbeat that is late shows as a change of state before it ends a leadership.
+      // A late heartbeat causes a state transition even if it causes no election.
       for (const [at, client] of clients.entries()) {
         const from = last[at]?.last_seq ?? 0;
         const { items } = await client.inspection.transitions({ machine: "raft", from: from + 1 });

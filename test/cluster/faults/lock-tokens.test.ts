@@ -1,6 +1,6 @@
 /**
- * Many clients increment a number in a file under one lock, while leaders die and holders are
- * stopped for longer than their lease lasts: whoever writes the file refuses older tokens.
+ * Many clients increment a number in a file under one lock, while leaders are killed and holders
+ * are paused beyond their TTL. The file's writer rejects stale fencing tokens.
  */
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -15,9 +15,9 @@ const PROGRAMS = 4;
 const CLIENTS = 100;
 const INCREMENTS = sized(1, 10);
 const TTL_MS = 2_000;
-/** Long enough for the next in the queue, who may be of the same program, to follow. */
+/** Long enough for the next waiter, which may be in the same process, to get the lock. */
 const STOPPED_MS = 4 * TTL_MS;
-/** Every so many readings of the number, its reader is stopped before it can write. */
+/** After this many reads of the number, the reader is paused before it can write. */
 const READINGS_BETWEEN_PAUSES = sized(40, 300);
 const TEST_MS_MAX = 300_000;
 

@@ -1,10 +1,10 @@
-/** `balsa lock` as a process: what becomes of its command, and of the lock when it dies. */
+/** Tests what happens to the command and to the lock when a `balsa lock` process dies. */
 import { expect, test } from "bun:test";
 import { withCluster } from "../harness/cluster";
 import { balsa, spawnBalsa } from "../harness/command";
 
 const TTL_MS = 2_000;
-/** What a node takes to notice and end a lease, and a busy machine to start a program. */
+/** Time for a node to expire a lease and for a busy machine to start a program. */
 const SLACK_MS = 4_000;
 
 test("balsa lock is exclusive, forwards signals and is released after a crash", () =>

@@ -1,11 +1,13 @@
-/** Two of three dead: what the last one says, and that it says the truth (promises 3 and 6). */
+/**
+ * With two of three nodes down, the last one reports accurate errors and status (promises 3 and 6).
+ */
 import { expect, test } from "bun:test";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import type { NodeProcess } from "../harness/node-process";
 
 const TIMEOUT_MS = 1_000;
-/** The asked timeout, and room for a busy machine. */
+/** The requested timeout plus a margin for a busy machine. */
 const ANSWER_MS_MAX = 2_000;
 const STATUS_MS_MAX = 1_500;
 
@@ -15,7 +17,7 @@ async function timed<T>(task: Promise<T>): Promise<{ answer: T; tookMs: number }
   return { answer, tookMs: performance.now() - startMs };
 }
 
-/** A write that cannot be committed: refused in time, with its outcome. */
+/** Expects a write that cannot commit to fail in time and to report its outcome. */
 async function expectRefusedWrite(cluster: Cluster, last: NodeProcess, key: string) {
   const { answer, tookMs } = await timed(
     cluster.ask(last, (client) => client.set(key, "lonely", { timeoutMs: TIMEOUT_MS })),
@@ -27,7 +29,7 @@ async function expectRefusedWrite(cluster: Cluster, last: NodeProcess, key: stri
   return answer.outcome;
 }
 
-/** Reads and status of a node that is alone. */
+/** Checks the reads and the status of a node without a quorum. */
 async function expectHonestSolitude(cluster: Cluster, last: NodeProcess) {
   const options = { timeoutMs: TIMEOUT_MS };
   const fresh = await timed(cluster.ask(last, (client) => client.get("before", options)));

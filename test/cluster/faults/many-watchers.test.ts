@@ -1,4 +1,4 @@
-/** A thousand programs follow one prefix while leaders die: each hears every change once. */
+/** A thousand watchers of one prefix each receive every change once while leaders are killed. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { createClient } from "../../../src/client";

@@ -1,4 +1,4 @@
-/** A node that joins with much to catch up on is promoted by itself, and hardly anybody notices. */
+/** A node that joins a large cluster is promoted automatically, with little effect on clients. */
 import { expect, test } from "bun:test";
 import { seededRandom } from "../../seeded-random";
 import { ApiClient } from "../harness/api-client";
@@ -15,22 +15,25 @@ const CLIENTS = 16;
 const THINK_MS = 5;
 const JOINS = sized(2, 3);
 const MEASURED_MS = sized(2_000, 6_000);
-/** Of the rate before; the newcomer runs on the same two cores, and in the suite much else. */
+/**
+ * Fraction of the earlier write rate that must remain. The new node shares the same cores, as do
+ * other tests in the full suite.
+ */
 const RATE_KEPT_MIN = isFullSize ? 0.7 : 0.4;
 const flags = isFullSize ? [] : ["--election-timeout", "1500ms"];
 
-/** What was written in how long. */
+/** A number of writes and their total duration. */
 class Period {
   written = 0;
   tookMs = 0;
 
-  /** Writes a second. */
+  /** Writes per second. */
   get rate(): number {
     return (this.written * 1_000) / this.tookMs;
   }
 }
 
-/** Writes all the time, on the nodes that were there first, and counts. */
+/** Writes continuously to the original nodes and counts the writes. */
 class Writers {
   written = 0;
   failures: string[] = [];
@@ -51,7 +54,7 @@ class Writers {
     });
   }
 
-  /** Notes what is written while `act` is under way. */
+  /** Adds the writes made during `act` to `period`. */
   async during<T>(period: Period, act: () => Promise<T>): Promise<T> {
     const [startMs, before] = [performance.now(), this.written];
     const result = await act();
@@ -72,7 +75,7 @@ test(`nodes join a store of ${KEYS} keys and are promoted while writes continue`
     const { term } = await cluster.status(via);
     const writers = new Writers(cluster);
     const [without, joining] = [new Period(), new Period()];
-    // What comes first, caches and compilers warming up, counts for neither.
+    // Exclude the warm-up of caches and the JIT compiler from both periods.
     await pause(MEASURED_MS);
     for (let id = 4; id < 4 + JOINS; id++) {
       await writers.during(without, () => pause(MEASURED_MS));

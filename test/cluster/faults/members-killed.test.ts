@@ -1,4 +1,4 @@
-/** `kill -9` at awkward moments of a change: of the newcomer, of the leader, of who is removed. */
+/** Kills the new node, the leader or the removed node during a membership change. */
 import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { seededRandom } from "../../seeded-random";
@@ -55,7 +55,7 @@ test("a joining node killed during its snapshot restarts and converges", () =>
     },
   ));
 
-/** The calls at which a newcomer's first start is cut short, up to some that come after it. */
+/** System calls at which a new node is killed, during and shortly after its first start. */
 const FIRST_CALLS: readonly (readonly [call: DiskCall, times: number])[] = [
   ["pwrite64", 4],
   ["fdatasync", 4],
@@ -97,7 +97,7 @@ test.skipIf(!hasStrace)("a joining node survives a kill at each step of its firs
 );
 
 const ROUNDS = sized(12, 60);
-/** Long enough for a change to be committed and answered, now and then. */
+/** Long enough that some changes commit and get a response. */
 const DELAY_MS_MAX = 25;
 
 test(`membership outcomes stay correct through ${ROUNDS} leader kills`, () =>
@@ -164,7 +164,7 @@ test("a node removed while down is notified, even after log compaction", () =>
     await gone.kill();
     await change(cluster, via, "DELETE", `members/${gone.id}`);
     cluster.dismiss(gone);
-    // The log that told of it is cut off, and everybody forgets whom they have met.
+    // Truncate the log past the removal, and restart all nodes to clear their in-memory peer state.
     for (let round = 0; round < 2; round++) {
       await cluster.writable();
       for (const node of cluster.nodes) {

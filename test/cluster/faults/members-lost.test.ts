@@ -1,4 +1,4 @@
-/** Members that die: how many a cluster bears, and removing one more than it bears. */
+/** Tests how many failed members a cluster tolerates, and removals that would lose the quorum. */
 import { expect, test } from "bun:test";
 import { sameContents } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
@@ -11,7 +11,7 @@ import { expectSound } from "../harness/verdict";
 const TIMEOUT_MS = 1_000;
 const NOTICED_MS_MAX = 10_000;
 
-/** Waits until `node` knows that nobody leads. */
+/** Waits until `node` reports that there is no leader. */
 const noticesSilence = (cluster: Cluster, node: NodeProcess) =>
   eventually(`node ${node.id} to know no leader`, NOTICED_MS_MAX, async () =>
     (await cluster.status(node)).leader === null ? true : null,
@@ -83,7 +83,7 @@ for (const who of ["a follower", "the leader"] as const) {
             "with force=true it is removed all the same",
         });
       }
-      // Nothing has happened: it serves as before.
+      // The cluster is unchanged and still accepts writes.
       await cluster.writable([stays]);
 
       const forced = await remove(cluster, goes, stays, "?force=true");
@@ -114,7 +114,7 @@ test("a dead node of three is removed without force, leaving a quorum of two", (
     expect(await remove(cluster, dead, follower)).toMatchObject({ ok: true, status: 200 });
     expect(await votersBy(cluster, leader)).toEqual([leader.id, follower.id].sort());
     await cluster.writable([follower]);
-    // Coming back late, it is told.
+    // When the node returns, it is notified of its removal.
     dead.start();
     await expectFarewell(dead);
     await cluster.writable([follower]);

@@ -1,4 +1,4 @@
-/** Members that come back elsewhere: they say so themselves, or an operator does. */
+/** A member restarts at another address, which it announces itself or an operator sets. */
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
@@ -12,10 +12,10 @@ import { freePort } from "../harness/ports";
 import { expectSound } from "../harness/verdict";
 
 const FOUND_MS_MAX = 15_000;
-/** So long that a leader that would contradict an operator has had every occasion. */
+/** Long enough for a leader to revert the operator's change, if it were going to. */
 const CONTRADICTION_MS = 1_500;
 
-/** Waits until all the others have `node` there, and speak to it. */
+/** Waits until all other nodes have the new address of `node` and are connected to it. */
 async function isFound(cluster: Cluster, { id }: NodeProcess, peerAddress: string) {
   for (const via of cluster.running) {
     await eventually(
@@ -44,7 +44,7 @@ for (const who of ["a follower", "the leader"] as const) {
       await cluster.writable([moved]);
       await cluster.catchesUp(moved);
 
-      // It stays there without being told again, and may go home.
+      // The node keeps the address without the flag, and can move back.
       expect(await moved.stop()).toBe(0);
       const there = cluster.restarted(moved, { flags: [] });
       await isFound(cluster, there, elsewhere);
@@ -83,7 +83,7 @@ test("all nodes move at once with a new --cluster, which they remember", () =>
     const moves = cluster.nodes.map((node) => ({ node, port: freePort() }));
     const founders = moves.map(({ node, port }) => `${node.id}=127.0.0.1:${port}`).join(",");
     for (const { node } of moves) await node.kill();
-    // One of them listens everywhere: only --cluster says where it is to be found.
+    // One node listens on all interfaces, so only --cluster gives its address.
     const everywhere = ({ id }: NodeProcess, port: number) =>
       id === 1 ? ["--peer", `0.0.0.0:${port}`] : [];
     for (const { node, port } of moves) {
@@ -115,7 +115,7 @@ test("a node on a wildcard address is reachable once its address is set", () =>
     await cluster.writable([moved]);
   }));
 
-/** Passes bytes on to `port`, both ways. */
+/** Starts a TCP proxy to `port`. */
 async function relayTo(port: number) {
   let connections = 0;
   const server = createServer((near) => {
@@ -154,7 +154,7 @@ for (const who of ["a follower", "the leader"] as const) {
         expect(relay.connections()).toBe(2);
         await cluster.writable([node]);
         await cluster.caughtUp();
-        // And after a restart, of the node and of those who are to find it.
+        // The address also survives a restart of the node and of its peers.
         for (const other of cluster.nodes) {
           expect(await other.stop()).toBe(0);
           other.start();

@@ -1,4 +1,4 @@
-/** Each bad request about who takes part gets an error of its own, and changes nothing. */
+/** Each invalid membership request gets a specific error and changes nothing. */
 import { expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { type Cluster, withCluster } from "../harness/cluster";
@@ -19,7 +19,7 @@ import { refusal } from "../harness/refused-start";
 
 type Asked = readonly [method: string, path: string, body?: object];
 
-/** Asks on each of `nodes`; every one answers the same. */
+/** Sends the requests to each of `nodes` and expects the same errors from all. */
 async function expectRefusals(
   cluster: Cluster,
   [method, path, body]: Asked,
@@ -88,7 +88,7 @@ test("rejects unknown, duplicate, removed and malformed IDs and addresses", () =
       ["PUT", "members/1", { peer_address: address(), learner: false }],
       invalid("one change at a time: the body has either peer_address or learner"),
     );
-    // Nothing of it has changed anything.
+    // None of the requests changed the membership.
     expect((await membersBy(cluster, one)).members.map(({ id }) => id)).toEqual(
       members.map(({ id }) => id),
     );
@@ -130,7 +130,7 @@ test("a lagging learner is not promoted, and an absent one can be removed", () =
   }));
 
 test("a concurrent membership change is rejected and names the pending one", () =>
-  // Without followers it leads for so long.
+  // The election timeout is how long the leader stays in office without followers.
   withCluster({ flags: ["--election-timeout", "3s"] }, async (cluster) => {
     const leader = await cluster.leader();
     const followers = cluster.others(leader);
@@ -166,7 +166,7 @@ test("rejects a change that would leave no voter", () =>
     await cluster.writable();
   }));
 
-/** What is left of a node whose disk is empty again. */
+/** Returns the node with an empty data directory. */
 function wiped(node: NodeProcess): NodeProcess {
   rmSync(node.options.dataDirectory, { recursive: true, force: true });
   return node;

@@ -1,4 +1,4 @@
-/** Every node of three is replaced by a new one, while clients are at work. */
+/** Replaces all three nodes under load. */
 import { expect, test } from "bun:test";
 import { sameContents } from "../harness/bulk";
 import { withCluster } from "../harness/cluster";
@@ -9,10 +9,10 @@ import { isFullSize, sized } from "../harness/size";
 import { expectSound } from "../harness/verdict";
 
 const ROUNDS = sized(1, 4);
-/** In the suite the machine is busy with other things. */
+/** In the full suite, the machine has other load. */
 const RETRY_MS_MAX = sized(2_000, 1_000);
 const flags = isFullSize ? [] : ["--election-timeout", "1500ms"];
-/** Newcomers get a snapshot, not the log from its beginning. */
+/** New nodes receive a snapshot instead of the whole log. */
 const joining = ["--snapshot-entries", "1000", ...flags];
 const LOAD_BETWEEN_MS = 300;
 

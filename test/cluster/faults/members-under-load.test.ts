@@ -1,4 +1,4 @@
-/** Three nodes become five and three again, the leader leaving too, while clients are at work. */
+/** Grows a cluster from three nodes to five and back under load, also removing the leader. */
 import { expect, test } from "bun:test";
 import { sameContents } from "../harness/bulk";
 import { type Cluster, timeoutsOf, withCluster } from "../harness/cluster";
@@ -12,11 +12,11 @@ import { expectSound } from "../harness/verdict";
 
 const ROUNDS = sized(1, 5);
 const SLOWEST_MS_MAX = 2_000;
-/** In the suite the machine is busy with other things, which is no reason for an election. */
+/** In the full suite, other load on the machine must not cause an election. */
 const flags = isFullSize ? [] : ["--election-timeout", "1500ms"];
 const LOAD_BETWEEN_MS = 500;
 
-/** Tells of each step how long the slowest request took, and what it did to the term. */
+/** Reports the slowest request and the term change of each step. */
 class Story {
   constructor(
     private readonly cluster: Cluster,

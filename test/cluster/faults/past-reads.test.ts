@@ -1,4 +1,4 @@
-/** What was read at a revision is read there again, on any node, as long as it is kept. */
+/** A read at a revision returns the same result on every node until that revision is compacted. */
 import { expect, test } from "bun:test";
 import { type Client, createClient } from "../../../src/client";
 import { EVENT_MS_MAX } from "../../patience";
@@ -16,7 +16,7 @@ const WRITES_BETWEEN_READS = 20;
 const clientOf = (nodes: readonly NodeProcess[]): Client =>
   createClient({ endpoints: nodes.map(({ apiPort }) => `127.0.0.1:${apiPort}`) });
 
-/** All keys at a revision, and what had become of one of them. */
+/** Reads all keys at a revision, and the history of one of them. */
 async function readAt(client: Client, revision: number) {
   const items = await Array.fromAsync(client.list({ revision, limit: 7 }));
   const changes = await client.history("key/0", { before: revision + 1, limit: 1_000 });
@@ -33,7 +33,7 @@ class Past {
     this.#random = random;
   }
 
-  /** Changes keys, and reads them all now and then, on one node after the other. */
+  /** Changes keys and periodically reads them all, rotating through the nodes. */
   async grow(): Promise<void> {
     const client = clientOf(this.#cluster.running);
     for (let write = 1; write <= WRITES; write++) {

@@ -1,4 +1,4 @@
-/** Two of three are lost for good: the third goes on alone, and the lost ones are kept out. */
+/** After two of three nodes are lost, the third recovers alone and rejects the lost nodes. */
 import { expect, test } from "bun:test";
 import { projectRoot } from "../../architecture/source";
 import { type Cluster, withCluster } from "../harness/cluster";

@@ -1,4 +1,4 @@
-/** Writes that are sent again and again under their idempotency keys (promise 3). */
+/** Tests repeated writes with the same idempotency key (promise 3). */
 import { expect, test } from "bun:test";
 import { EVENT_MS_MAX } from "../../patience";
 import { ApiClient } from "../harness/api-client";
@@ -9,7 +9,7 @@ const KILLS = 3;
 const CLIENTS = 8;
 const TIMES = 3;
 
-/** Sends one write to one node after the other until each has answered it; all say the same. */
+/** Sends the same write to every node until each responds, and expects identical results. */
 async function writeOften(cluster: Cluster, idempotencyKey: string): Promise<void> {
   const revisions = new Set<number>();
   for (let time = 0; time < TIMES; time++) {

@@ -1,4 +1,4 @@
-/** A right that has ended allows nothing any more, whichever node is asked, and however late. */
+/** A revoked permission is denied on every node, including lagging ones. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 
 const TEST_MS_MAX = 60_000;
-/** How long a stream may outlive the right to it: the promise. */
+/** The guaranteed maximum time that a stream stays open after its permission is revoked. */
 const STREAM_MS_MAX = 1_000;
 
 test(
@@ -22,7 +22,7 @@ test(
       const worker = await add({ name: "worker", read: ["app/"], write: ["app/"] });
       const set = (node: typeof leader, value: string) =>
         askAs(node, worker, "/v1/kv/app/a", { method: "PUT", body: value });
-      // At once on every node, however little each has applied.
+      // Every node denies the request immediately, regardless of its applied index.
       for (const node of cluster.nodes) expect((await set(node, "1")).status).toBe(200);
 
       const streams = await Promise.all(
@@ -32,7 +32,7 @@ test(
       const removed = await askAs(leader, admin, "/v1/auth/accounts/worker", { method: "DELETE" });
       expect(removed.status).toBe(200);
       const removedMs = performance.now();
-      // They wait in the frozen node's sockets, and are the first that it does.
+      // These requests wait in the paused node's sockets and are handled first when it resumes.
       const late = [set(frozen, "late"), askAs(frozen, worker, "/v1/kv/app/a")];
       for (const node of [leader, other]) expect((await set(node, "2")).status).toBe(401);
       for (const [at, node] of cluster.nodes.entries()) {
@@ -48,7 +48,7 @@ test(
       const held = await askAs(leader, admin, "/v1/kv/app/a");
       expect(await held.json()).toMatchObject({ version: 3 });
 
-      // The next leader knows, too, and so does a node that starts again.
+      // The revocation also holds on the next leader and on a restarted node.
       await leader.kill();
       await eventually("another leader", 10_000, async () => {
         const answer = await askAs(other, admin, "/v1/kv/app/a").catch(() => null);
@@ -59,7 +59,7 @@ test(
       const again = await eventually("the restarted node", 10_000, () =>
         set(leader, "4").catch(() => null),
       );
-      // Before it has replayed its log, it leaves the judgement to the leader.
+      // Until the node has replayed its log, the leader authorizes its requests.
       expect([401, 403]).toContain(again.status);
     }),
   TEST_MS_MAX,

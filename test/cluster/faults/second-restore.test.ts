@@ -1,4 +1,6 @@
-/** One backup is restored twice with the same command lines, and clients can tell the two apart. */
+/**
+ * Restoring one backup twice with the same commands gives clusters that clients can distinguish.
+ */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { Cluster } from "../harness/cluster";

@@ -1,6 +1,6 @@
 /**
- * `kill -9` at every failpoint of the snapshot path: write → fsync → rename → directory fsync → cut
- * of the log, on a node alone, which has nobody to get anything back from.
+ * Kills a node at every step of a snapshot: write, fsync, rename, directory fsync and log
+ * truncation. It is the only node, so no peer can supply lost data.
  */
 import { expect, test } from "bun:test";
 import { EVENT_MS_MAX } from "../../patience";
@@ -11,12 +11,12 @@ import { type DiskCall, deedsIn, hasStrace, killingAt, lastDeeds } from "../harn
 import type { NodeProcess } from "../harness/node-process";
 
 const CLIENTS = 6;
-/** With so many bytes a segment fills between two snapshots, and is worth being removed. */
+/** Large enough that a segment fills up between two snapshots and can be deleted. */
 const FILLER = "x".repeat(24 * 1024);
 const flags = ["--snapshot-entries", "40"];
 const RETRY_PAUSE_MS = 20;
 
-/** Where a node must have been killed, and the calls, one after the other, that lead there. */
+/** The stages in which the node must be killed, each with the sequence of calls that reaches it. */
 const STAGES: readonly (readonly [stage: string, call: DiskCall, firstNth: number])[] = [
   ["pwrite64 growing snapshot", "pwrite64", 40],
   ["rename growing snapshot", "rename", 1],
@@ -28,14 +28,14 @@ const STAGES: readonly (readonly [stage: string, call: DiskCall, firstNth: numbe
 ];
 const TRIES_MAX = 20;
 
-/** One client with a key of its own, which it counts up: value and version must stay the same. */
+/** A client that increments its own key. The value must always equal the key's version. */
 class Counter {
-  /** Acknowledged. */
+  /** Number of acknowledged increments. */
   count = 0;
 
   constructor(private readonly key: string) {}
 
-  /** Counts on as long as the node runs and each outcome is known. */
+  /** Increments while the node runs and every outcome is known. */
   async countOn(node: NodeProcess): Promise<void> {
     const client = new ApiClient(node.apiPort);
     while (node.isRunning) {
@@ -47,7 +47,7 @@ class Counter {
     client.close();
   }
 
-  /** Nothing acknowledged is lost, nothing is there twice; what was under way may be there. */
+  /** Checks that no acknowledged write is lost or duplicated. A write in flight may be applied. */
   async check(client: ApiClient): Promise<void> {
     const reply = await client.get(this.key);
     if (!reply.ok) throw new Error(`${this.key}: ${reply.code} ${reply.detail}`);
@@ -71,7 +71,7 @@ async function dieAt(
   await Promise.all(counting);
 }
 
-/** How many such calls a run had made when it was within `stage`; null if it never was. */
+/** Returns the number of the matching call that fell within `stage`, or null if none did. */
 function nthInStage(deeds: readonly string[], call: DiskCall, stage: string): number | null {
   const calls = deeds.filter((deed) => deed.startsWith(call));
   const within = calls.flatMap((deed, at) => (deed === stage ? at + 1 : []));
@@ -99,7 +99,7 @@ test.skipIf(!hasStrace)("a kill at any snapshot step loses and repeats nothing",
     for (const [stage, call, firstNth] of STAGES) {
       let nth = firstNth;
       for (let tries = 0; tries < TRIES_MAX && !seen.has(stage); tries++) {
-        // The next run is much like this one.
+        // The next run makes almost the same calls.
         nth = nthInStage(await killAt(call, nth), call, stage) ?? nth + 1;
       }
       expect([...seen]).toContain(stage);

@@ -1,4 +1,4 @@
-/** A log that never grows without end: the directory and the memory of a node that snapshots. */
+/** Snapshots keep a node's disk and memory usage bounded. */
 import { expect, test } from "bun:test";
 import { bulkKey, sameContents, writeBulk } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
@@ -12,11 +12,11 @@ const KEYS = 1_000;
 const HISTORY_MIB = 2;
 const flags = ["--snapshot-entries", "2000", "--history-bytes", `${HISTORY_MIB}MiB`];
 
-/** What a directory may never exceed, for so much live data and its past. */
+/** The size limit of a data directory, given the size of the live data and its history. */
 const directoryBytesMax = (valueBytes: number) =>
   4 * (KEYS * (bulkKey(0).length + valueBytes) + HISTORY_MIB * MiB) + 3 * SEGMENT_BYTES;
 
-/** The log's newest entries are kept in memory, up to so much; and a heap keeps what it frees. */
+/** The size of the cache of recent log entries. The heap also retains freed memory. */
 const CACHE_MIB = 8;
 const HEAP_MIB = 88;
 
@@ -31,7 +31,7 @@ function expectWithin({ bytes, files }: DirectorySize, bytesMax: number): void {
 const memory = (cluster: Cluster) =>
   Math.max(...cluster.nodes.map((node) => residentBytes(node) / MiB));
 
-/** Every node has cut its log. */
+/** Checks that every node has truncated its log. */
 const allCut = (cluster: Cluster, entries: number) =>
   eventually("every log to be cut", 10_000, async () => {
     const pages = await Promise.all(
@@ -44,7 +44,7 @@ const allCut = (cluster: Cluster, entries: number) =>
 test("disk and memory usage stay flat over ten times as many 256-byte writes", () =>
   withCluster({ flags }, async (cluster) => {
     const valueBytes = 256;
-    // A heap takes some 100,000 writes to find its size.
+    // The heap size stabilizes after about 100,000 writes.
     const writes = sized(20_000, 1_000_000);
     let warm = 0;
     const largest = await largestDirectory(cluster, async () => {

@@ -1,4 +1,4 @@
-/** A follower that has missed more than the log still holds gets the leader's snapshot. */
+/** A follower that needs entries that were truncated receives the leader's snapshot. */
 import { expect, test } from "bun:test";
 import { sameContents, writeBulk } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
@@ -68,7 +68,7 @@ test("a node converges after repeated kills during a long snapshot install", () 
     },
   ));
 
-/** Where a node must have been killed, and the calls, one after the other, that lead there. */
+/** The stages in which the node must be killed, each with the sequence of calls that reaches it. */
 const STAGES: readonly (readonly [stage: string, call: DiskCall, firstNth: number])[] = [
   ["pwrite64 incoming snapshot", "pwrite64", 4],
   ["rename incoming snapshot", "rename", 1],

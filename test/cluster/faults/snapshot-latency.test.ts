@@ -1,4 +1,4 @@
-/** What clients feel of snapshots: hardly anything. Periods with and without them take turns. */
+/** Compares client latency in alternating periods with and without snapshots. */
 import { expect, test } from "bun:test";
 import { seededRandom } from "../../seeded-random";
 import { ApiClient } from "../harness/api-client";
@@ -15,10 +15,10 @@ const VALUE = "x".repeat(100);
 const PERIODS = 8;
 const PERIOD_MS = sized(2_000, 15_000);
 
-/** How much worse it may be with snapshots. */
+/** The extra latency allowed during snapshots. */
 const P999_MORE_MS_MAX = 100;
 const WORST_MORE_MS_MAX = 250;
-/** In the suite the machine is busy with other things, and that is no fault of a snapshot. */
+/** In the full suite, other load on the machine adds latency that is unrelated to snapshots. */
 const NOISE_RATIO = isFullSize ? 1 : 2.5;
 const flags = isFullSize ? [] : ["--election-timeout", "2s"];
 
@@ -31,7 +31,7 @@ class Latencies {
   get count(): number {
     return this.ms.length;
   }
-  /** The value that a part of all keeps to; 1 for the worst. */
+  /** Returns a latency quantile. 1 gives the maximum. */
   quantile(part: number): number {
     const sorted = this.ms.sort((a, b) => a - b);
     return sorted[Math.min(sorted.length - 1, Math.floor(part * sorted.length))] ?? 0;
@@ -60,7 +60,7 @@ async function live(
   client.close();
 }
 
-/** Has the nodes take snapshots in turn, one always under way; answers how many. */
+/** Takes snapshots back to back, rotating through the nodes, and returns their number. */
 async function snapshotsFor(cluster: Cluster, ms: number): Promise<number> {
   const endMs = performance.now() + ms;
   let taken = 0;
@@ -81,7 +81,7 @@ test(`snapshots of ${KEYS} keys under load cause no stall or election`, () =>
     let isOver = false;
     const load = { into: () => current, isOver: () => isOver, keyAt: () => below(KEYS) };
     const living = Array.from({ length: CLIENTS }, () => live(cluster.inTurn().apiPort, load));
-    // What comes first, caches and compilers warming up, counts for neither.
+    // Exclude the warm-up of caches and the JIT compiler from both periods.
     await pause(PERIOD_MS);
     let taken = 0;
     for (let period = 0; period < PERIODS; period++) {

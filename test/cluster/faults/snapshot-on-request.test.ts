@@ -1,4 +1,4 @@
-/** Snapshots as one asks for them by hand: `POST /v1/snapshot`, and what one sees afterwards. */
+/** Tests manual snapshots with `POST /v1/snapshot`. */
 import { expect, test } from "bun:test";
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import type { NodeProcess } from "../harness/node-process";
 import { mayMount, resizeDisk, withSmallDisks } from "../harness/small-disks";
 
 const STOP_MS_MAX = 5_000;
-/** So large that each round fills a segment worth being removed. */
+/** Large enough that each round fills a segment that can be deleted. */
 const ROUND = { writes: 500, keys: 500, valueBytes: 3_000 };
 
 const take = async (cluster: Cluster, node: NodeProcess) => {
@@ -126,15 +126,15 @@ test.skipIf(!mayMount)("a snapshot on a full disk returns 507 and leaves no file
   withSmallDisks({ ids: [1, 2, 3], size: "size=128m" }, async (cluster) => {
     const value = { writes: 40, keys: 40, valueBytes: 200 * 1024 };
     await writeBulk(cluster, value);
-    // A follower: a leader whose own disk is full refuses all sets, and does not hand over for it.
+    // Use a follower, because a leader with a full disk rejects all sets and stays the leader.
     const [node = cluster.node(1)] = cluster.others(await cluster.leader());
-    // What else is on the disk leaves room for neither a snapshot nor, for long, the log.
+    // Fill the disk, so that a snapshot does not fit and the log soon runs out of space.
     const ballast = join(node.options.dataDirectory, "ballast");
     const filled = Bun.spawnSync(["dd", "if=/dev/zero", `of=${ballast}`, "bs=64k"]);
     expect(filled.exitCode).not.toBe(0);
     expect(existsSync(ballast)).toBe(true);
 
-    // The reserve is there for snapshots too; it is enough for the first of them alone.
+    // Snapshots can use the reserve, but it only suffices for the first one.
     const ends = [];
     for (let round = 0; round < 4; round++) {
       ends.push(await cluster.ask(node, (client) => client.snapshot()));

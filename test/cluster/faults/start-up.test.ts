@@ -1,4 +1,4 @@
-/** What keeps a node from starting is said in one line, with exit code 2. */
+/** A node that cannot start prints one error line and exits with code 2. */
 import { expect, test } from "bun:test";
 import { Cluster, withCluster } from "../harness/cluster";
 import type { NodeOptions } from "../harness/node-process";

@@ -1,4 +1,4 @@
-/** A leader that cannot trust its disk or itself any more (promise 5). */
+/** A leader stops after a failed sync or a failed assertion (promise 5). */
 import { expect, test } from "bun:test";
 import { EVENT_MS_MAX } from "../../patience";
 import { withCluster } from "../harness/cluster";

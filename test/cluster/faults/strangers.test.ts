@@ -1,4 +1,4 @@
-/** What comes in from outside and is not ours: on the peer port and on the API's. */
+/** Sends malformed and foreign traffic to the peer port and the API port. */
 import { expect, test } from "bun:test";
 import { seededRandom } from "../../seeded-random";
 import { type Cluster, withCluster } from "../harness/cluster";
@@ -10,7 +10,7 @@ const ROUNDS = 60;
 const BYTES_MAX = 100_000;
 const LINGER_MS = 50;
 
-/** Sends bytes to a port and hangs up a little later; being hung up on is fine. */
+/** Sends bytes to a port and disconnects shortly after. The server may disconnect first. */
 async function throwAt(port: number, bytes: Uint8Array): Promise<void> {
   const socket = await Bun.connect({ hostname: "127.0.0.1", port, socket: { data() {} } });
   socket.write(bytes);
@@ -18,7 +18,7 @@ async function throwAt(port: number, bytes: Uint8Array): Promise<void> {
   socket.terminate();
 }
 
-/** The term moves only in elections, and no stranger may cause one. */
+/** Checks that the term is unchanged, because foreign traffic must not cause an election. */
 async function undisturbed(cluster: Cluster, story: (leader: NodeProcess) => Promise<void>) {
   const before = await cluster.status(await cluster.leader());
   await story(await cluster.leader());

@@ -1,4 +1,4 @@
-/** The kernel's own word that an answer follows a quorum's syncs (promise 1). */
+/** Uses strace to verify that a response is sent only after a quorum has synced (promise 1). */
 import { expect, test } from "bun:test";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
@@ -16,7 +16,7 @@ test.skipIf(!hasStrace)("each acknowledgement follows an fdatasync of its entry 
   withCluster({ wrapper: (id, folder) => [...STRACE, tracePath(folder, id)] }, async (cluster) => {
     const leader = await cluster.leader();
     for (let at = 0; at < WRITES; at++) {
-      // The same text is the key, for the answer, and the value.
+      // Use the same text as key and value, so that it appears in both the response and the log.
       const reply = await cluster.ask(leader, (client) => client.set(needleOf(at), needleOf(at)));
       expect(reply.ok).toBe(true);
     }

@@ -1,4 +1,4 @@
-/** Certificates come and are renewed while clients are at work: none of their calls fails. */
+/** Enables TLS and renews certificates under load, without any failed call. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ import type { NodeProcess } from "../harness/node-process";
 
 const RELEASED = "30e57bf";
 const WORKERS = 8;
-/** How long clients work on between two steps. */
+/** How long the clients run between two steps. */
 const STEP_MS = 1_000;
 const LONGER_ELECTIONS = ["--election-timeout", "1500ms"];
 
@@ -43,7 +43,7 @@ const clientOf = (cluster: Cluster, options: Partial<ClientOptions> = {}, first 
   });
 };
 
-/** Runs `story` while clients write and read their own keys. Errors: a call failed. */
+/** Runs `story` while clients write and read their own keys. Throws if a call fails. */
 async function whileCalling(
   cluster: Cluster,
   options: Partial<ClientOptions>,
@@ -67,7 +67,7 @@ async function whileCalling(
   console.log(`${state.calls} calls were answered`);
 }
 
-/** Stops a node as an operator does, and starts it again with these flags. */
+/** Stops a node gracefully and restarts it with these flags. */
 async function restartWith(
   cluster: Cluster,
   node: NodeProcess,

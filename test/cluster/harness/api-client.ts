@@ -23,7 +23,7 @@ export interface NodeBody {
   readonly applied_index: number | null;
   readonly last_log_index: number | null;
   readonly snapshot_index: number | null;
-  /** A snapshot on its way from the leader. */
+  /** Progress of a snapshot transfer from the leader. */
   readonly installing?: {
     readonly snapshot_index: number;
     readonly received_bytes: number;
@@ -64,13 +64,13 @@ export type Reply<Body> =
     }
   | {
       readonly ok: false;
-      /** null when no answer came at all. */
+      /** Null if there was no response. */
       readonly status: number | null;
       readonly code: string;
       readonly detail: string;
       readonly outcome: "applied" | "not_applied" | "unknown" | null;
       readonly isRetryable: boolean;
-      /** With a failed precondition: the key's `mod_revision`. */
+      /** The key's `mod_revision`, if a precondition failed. */
       readonly currentRevision: number | null;
     };
 
@@ -94,7 +94,7 @@ function replyOf<Body>(answer: HttpAnswer): Reply<Body> {
   return { ok: false, status, code, detail, outcome, isRetryable: retryable, currentRevision };
 }
 
-/** One client of one node; requests follow each other on one connection. */
+/** A client of one node. It sends requests sequentially on one connection. */
 export class ApiClient {
   readonly connection: HttpConnection;
 
@@ -102,7 +102,7 @@ export class ApiClient {
     this.connection = new HttpConnection(port);
   }
 
-  /** A key; `value` is absent from the reply's body where there is none. */
+  /** Reads a key. The body has no `value` if the key does not exist. */
   async get(
     key: string,
     options: { readonly stale?: boolean; readonly timeoutMs?: number } = {},
@@ -142,7 +142,7 @@ export class ApiClient {
     return this.send("GET", "/cluster/status", { timeoutMs });
   }
 
-  /** `query` as it stands in the path. */
+  /** Lists keys. `query` is appended to the path unchanged. */
   list(query: string): Promise<Reply<ListBody>> {
     return this.send("GET", `/v1/kv?${query}`, { timeoutMs: TIMEOUT_MS });
   }

@@ -10,7 +10,7 @@ export interface Look {
   readonly page: Page;
   /** Errors from the browser's console. */
   readonly complaints: string[];
-  /** Hosts that were asked for something. */
+  /** Hosts that the page sent requests to. */
   readonly hosts: Set<string>;
 }
 
@@ -18,11 +18,11 @@ export interface LookOptions {
   readonly width?: number;
   readonly height?: number;
   readonly colorScheme?: "light" | "dark";
-  /** Pixels a CSS pixel. */
+  /** The device pixel ratio. */
   readonly scale?: number;
 }
 
-/** As root, as in a container, Chromium has no sandbox of its own to use. */
+/** Chromium cannot use its sandbox when it runs as root, as it does in a container. */
 const FLAGS = ["--no-sandbox"];
 
 /** Runs `story` with a browser and then closes it. Throws if none is installed. */
@@ -46,7 +46,7 @@ export async function barriersOf(page: Page): Promise<readonly string[]> {
   return found.violations.map(({ help, id }) => `${id}: ${help}`);
 }
 
-/** Opens a page, and listens from its first request on. */
+/** Opens a page and records its requests and errors from the start. */
 export async function lookAt(
   browser: Browser,
   url: string,

@@ -7,12 +7,12 @@ import { eventually } from "./deadline";
 import type { NodeProcess } from "./node-process";
 
 export interface BulkOptions {
-  /** Sets, over the keys in turn. */
+  /** Number of writes, distributed round-robin over the keys. */
   readonly writes: number;
   readonly keys: number;
   /** Values are random, so that compression does not distort disk usage. */
   readonly valueBytes: number;
-  /** By default all that run. */
+  /** Defaults to all running nodes. */
   readonly nodes?: readonly NodeProcess[];
 }
 
@@ -30,7 +30,7 @@ async function putSurely(client: ApiClient, key: string, bytes: Uint8Array): Pro
   });
 }
 
-/** Sets keys until it was done `writes` times. Errors: one could not be. */
+/** Performs `writes` writes. Throws if one of them keeps failing. */
 export async function writeBulk(cluster: Cluster, options: BulkOptions): Promise<void> {
   const { keys, nodes = cluster.running, valueBytes, writes } = options;
   let begun = 0;
@@ -58,7 +58,7 @@ async function readAll(cluster: Cluster, node: NodeProcess, take: (page: ListBod
   });
 }
 
-/** Every key of `node`, with its revisions. */
+/** Returns every key of `node` with its revisions. */
 export async function itemsOf(cluster: Cluster, node: NodeProcess): Promise<readonly KeyBody[]> {
   const items: KeyBody[] = [];
   await readAll(cluster, node, (page) => items.push(...page.items));

@@ -10,15 +10,15 @@ import { freePort } from "./ports";
 
 export interface ClusterOptions {
   readonly size?: number;
-  /** More flags for every node; `folder` is the cluster's own. */
+  /** Extra flags for every node. `folder` is the cluster's temporary folder. */
   readonly flags?: readonly string[] | ((folder: string) => readonly string[]);
-  /** More flags for one node. */
+  /** Extra flags for one node. */
   readonly flagsOf?: (id: number) => readonly string[];
-  /** How long the first start may take, where there is much to load. */
+  /** Timeout of the first start. Raise it for large data sets. */
   readonly readyMs?: number;
   /** A command that each node is run under. */
   readonly wrapper?: (id: number, folder: string) => readonly string[];
-  /** Where the node's data goes; by default a folder of its own under the cluster's. */
+  /** The node's data directory. Defaults to a subfolder of the cluster's folder. */
   readonly dataDirectory?: (id: number, folder: string) => string;
   /** The folder of another version of Balsa that all nodes run. */
   readonly version?: string | undefined;
@@ -27,7 +27,7 @@ export interface ClusterOptions {
 const PROBE_TIMEOUT_MS = 1_000;
 
 export class Cluster {
-  /** The members, as clients know them. */
+  /** The members that clients connect to. */
   nodes: readonly NodeProcess[];
   /** Holds logs and data; removed at the end. */
   readonly folder = mkdtempSync(join(tmpdir(), "balsa-cluster-"));
@@ -130,14 +130,14 @@ export class Cluster {
     }
   }
 
-  /** `GET /cluster/status` of a node. Errors: it does not answer 200. */
+  /** Returns a node's `GET /cluster/status`. Throws unless the status is 200. */
   async status(node: NodeProcess): Promise<StatusBody> {
     const reply = await this.ask(node, (client) => client.status(PROBE_TIMEOUT_MS));
     if (!reply.ok) throw new Error(`node ${node.id}: ${reply.code} ${reply.detail}`);
     return reply.body;
   }
 
-  /** What a node says of itself. */
+  /** Returns a node's own entry in the cluster status. */
   async self(node: NodeProcess): Promise<NodeBody> {
     const { nodes } = await this.status(node);
     const self = nodes.find(({ id }) => id === node.id);
@@ -145,7 +145,7 @@ export class Cluster {
     return self;
   }
 
-  /** The running node that leads in the highest term any of them knows. */
+  /** Waits for the running node that is the leader of the highest known term. */
   leader(timeoutMs = EVENT_MS_MAX): Promise<NodeProcess> {
     return eventually("a leader", timeoutMs, async () => {
       const selves = await Promise.all(this.running.map((node) => this.self(node)));
@@ -155,7 +155,7 @@ export class Cluster {
     });
   }
 
-  /** Waits until a write through one of `nodes` succeeds; answers how many ms that took. */
+  /** Waits until a write through one of `nodes` succeeds. Returns the elapsed time in ms. */
   async writable(
     nodes: readonly NodeProcess[] = this.running,
     timeoutMs = EVENT_MS_MAX,
@@ -198,7 +198,7 @@ export class Cluster {
     for (const [id, tail] of tails) console.error(`── log of node ${id}\n${tail}`);
   }
 
-  /** Kills what still runs and removes every trace. */
+  /** Kills all running nodes and deletes their files. */
   async dispose(): Promise<void> {
     await Promise.all(this.everyone.map((node) => node.kill()));
     rmSync(this.folder, { recursive: true, force: true });

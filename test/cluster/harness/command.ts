@@ -15,7 +15,7 @@ export const environmentOf = (nodes: readonly NodeProcess[]) => ({
   BALSA_ENDPOINTS: nodes.map(({ apiPort }) => `127.0.0.1:${apiPort}`).join(","),
 });
 
-/** Starts it and does not wait. */
+/** Starts the command without waiting for it. */
 export const spawnBalsa = (
   nodes: readonly NodeProcess[],
   args: readonly string[],
@@ -29,7 +29,7 @@ export const spawnBalsa = (
     stderr: "pipe",
   });
 
-/** Runs it to its end. */
+/** Runs the command and waits for it to exit. */
 export async function balsa(
   nodes: readonly NodeProcess[],
   args: readonly string[],

@@ -7,12 +7,12 @@
  */
 import { createClient, isClientError } from "../../../src/client";
 
-/** Longer than a busy machine needs for a new leader. */
+/** Longer than an election takes on a busy machine. */
 const ELECTION_MS_MAX = 60_000;
 
 const [clients = "", increments = "", ttlMs = "", url = "", ...endpoints] = process.argv.slice(2);
 
-/** Whether the server has taken the new number. */
+/** Returns whether the server accepted the new number. */
 async function increment(token: number): Promise<boolean> {
   const place = `${url}?token=${token}`;
   const number = Number(await (await fetch(place)).text());
@@ -30,7 +30,7 @@ async function count(at: number): Promise<void> {
     try {
       await client.lock("number", work, { ttlMs: Number(ttlMs), timeoutMs: ELECTION_MS_MAX });
     } catch (error) {
-      // The lock was lost during the work, whose result counts all the same.
+      // The lock was lost during the work, but the result still counts.
       if (!isClientError(error, "lease_not_found")) throw error;
     }
   }

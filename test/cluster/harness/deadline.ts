@@ -31,7 +31,7 @@ export async function eventually<T>(
   }
 }
 
-/** `promise`, or null when it takes longer than `timeoutMs`. */
+/** Returns the result of `promise`, or null after `timeoutMs`. */
 export async function within<T>(timeoutMs: number, promise: Promise<T>): Promise<T | null> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const expiry = new Promise<null>((resolve) => {

@@ -1,4 +1,4 @@
-/** Another version of Balsa to run nodes of, from this repository's own history. */
+/** Checks out an earlier version of Balsa from this repository's history. */
 import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,8 +12,8 @@ export const hasVersion = (commit: string): boolean =>
   run(["git", "cat-file", "-e", `${commit}^{commit}`], projectRoot).success;
 
 /**
- * Writes the files of `commit` to a folder of their own, ready to run, and answers its path. The
- * installed packages are used where they suffice. Errors: what `git` or `npm` says.
+ * Extracts `commit` into a new folder, ready to run, and returns its path. Reuses the installed
+ * packages if possible. Throws if `git` or `npm` fails.
  */
 export function checkOutVersion(commit: string): string {
   const folder = mkdtempSync(join(tmpdir(), `balsa-${commit}-`));

@@ -10,7 +10,7 @@ export type DiskCall = "pwrite64" | "fdatasync" | "rename" | "fsync" | "unlink";
 export const hasStrace = Bun.which("strace") !== null;
 if (!hasStrace) console.warn("skipped: strace is missing; install it: apt-get install strace");
 
-/** A wrapper for a start that ends with the `nth` such call of one of the node's threads. */
+/** Returns a wrapper that kills the node when one of its threads makes its `nth` `call`. */
 export const killingAt = (call: DiskCall, nth: number, tracePath: string): readonly string[] => [
   ...["strace", "-D", "-f", "-y", "-s", "200", "-o", tracePath],
   ...["-e", "trace=pwrite64,fdatasync,rename,fsync,unlink"],
@@ -19,7 +19,7 @@ export const killingAt = (call: DiskCall, nth: number, tracePath: string): reado
 
 const CALL = /^\d+ +(pwrite64|fdatasync|rename|fsync|unlink)\((.*)$/;
 
-/** What a call is about, by the name of its file. */
+/** Classifies a system call by the name of its file. */
 function subjectOf(text: string): string {
   if (/snapshot-\d+-\d+\.balsa\.received\.tmp/.test(text)) return "incoming snapshot";
   if (/snapshot-\d+-\d+\.balsa\.tmp/.test(text)) return "growing snapshot";
@@ -29,7 +29,7 @@ function subjectOf(text: string): string {
   return "directory";
 }
 
-/** What a killed node did, such as `fsync directory`; the last was not carried out. */
+/** Returns a killed node's disk operations, such as `fsync directory`. The last did not run. */
 export function deedsIn(tracePath: string): readonly string[] {
   const text = existsSync(tracePath) ? readFileSync(tracePath, "utf8") : "";
   return text.split("\n").flatMap((line) => {
@@ -38,7 +38,7 @@ export function deedsIn(tracePath: string): readonly string[] {
   });
 }
 
-/** The last thing that a killed node was about to do, and the one before. */
+/** Returns the operation at which a node was killed, and the preceding one. */
 export function lastDeeds(tracePath: string): { readonly last: string; readonly before: string } {
   const deeds = deedsIn(tracePath);
   return { last: deeds.at(-1) ?? "nothing", before: deeds.at(-2) ?? "nothing" };

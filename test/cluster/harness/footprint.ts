@@ -5,11 +5,11 @@ import type { Cluster } from "./cluster";
 import { pause } from "./deadline";
 import type { NodeProcess } from "./node-process";
 
-/** What `stat` counts in, whatever the file system's own blocks are. Units: bytes. */
+/** The unit of `blocks` in `stat`, regardless of the file system's block size. */
 const STAT_BLOCK_BYTES = 512;
 const POLL_INTERVAL_MS = 10;
 
-/** What each file of a data directory occupies; one that is removed meanwhile counts no more. */
+/** Returns the allocated size of each file. Files that are deleted meanwhile do not count. */
 const allocatedFiles = (directory: string) =>
   readdirSync(directory).map((name) => {
     const blocks = statSync(join(directory, name), { throwIfNoEntry: false })?.blocks ?? 0;
@@ -22,14 +22,14 @@ export function residentBytes({ pid }: NodeProcess): number {
   return Number(stdout.toString()) * 1024;
 }
 
-/** A data directory at its largest. */
+/** The peak size of a data directory. */
 export interface DirectorySize {
   readonly bytes: number;
-  /** Which files it held, for people. */
+  /** The files at the peak, for failure reports. */
   readonly files: readonly string[];
 }
 
-/** The largest that any node's directory gets while `story` runs. */
+/** Returns the peak size of any node's data directory while `story` runs. */
 export async function largestDirectory(
   cluster: Cluster,
   story: () => Promise<void>,

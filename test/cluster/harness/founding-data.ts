@@ -12,7 +12,7 @@ import { bulkKey } from "./bulk";
 
 /** Values are sliced from a random pool of this size, for speed. */
 const POOL_BYTES = 65_536;
-/** For a million keys, three times over, on a busy machine. */
+/** Enough for three nodes to restore a million keys each on a busy machine. */
 const FOUNDING_MS_MAX = 120_000;
 const TIME_MS = 1_700_000_000_000;
 
@@ -39,7 +39,7 @@ function stateOf({ keys, valueBytes }: FoundingData): KvProjection {
   return projection;
 }
 
-/** Writes such a backup to `folder` and answers its path; its keys are those of `writeBulk`. */
+/** Writes a backup with the keys of `writeBulk` to `folder` and returns its path. */
 export function foundingData(folder: string, data: FoundingData): string {
   const path = join(folder, "founding.backup");
   const cut = stateOf(data).cut();
@@ -53,7 +53,7 @@ export function foundingData(folder: string, data: FoundingData): string {
   return path;
 }
 
-/** How to start a cluster that holds `data` from the beginning. */
+/** Returns the options for a cluster that starts with `data`. */
 export const foundedWith = (data: FoundingData, flags: readonly string[] = []) => ({
   flags: (folder: string) => ["--restore", foundingData(folder, data), ...flags],
   readyMs: FOUNDING_MS_MAX,

@@ -4,10 +4,10 @@ import { revision } from "../../../src/model/types";
 import { type Answer, type Call, HistoryRecorder } from "../../../src/simulation/history";
 import type { KeyBody, Reply, WriteBody } from "./api-client";
 
-/** What became of an operation. Values are unique in a history, so each read names its write. */
+/** The result of an operation. Values are unique, so each read identifies the write it saw. */
 export type Fate =
   | { readonly kind: "answered"; readonly answer: Answer }
-  /** Certainly without effect. */
+  /** The operation definitely had no effect. */
   | { readonly kind: "failed"; readonly code: string }
   | { readonly kind: "unknown"; readonly code: string };
 
@@ -19,7 +19,7 @@ export interface Asked {
   readonly call: Call;
 }
 
-/** An operation that was not answered, and how long the client had waited by then. */
+/** An operation without a result, and how long the client waited for it. */
 export interface Mishap {
   readonly node: number;
   readonly kind: "failed" | "unknown";
@@ -35,7 +35,7 @@ const fateOfRefusal = ({ outcome, code }: Refusal): Fate => ({
   code,
 });
 
-/** The fate of a set, read off its reply. */
+/** Converts the reply to a write into its result. */
 export function fateOfSet(reply: Reply<WriteBody>): Fate {
   if (reply.ok) return answered({ kind: "set", revision: reply.body.revision });
   if (reply.code !== "precondition_failed") return fateOfRefusal(reply);
@@ -43,7 +43,7 @@ export function fateOfSet(reply: Reply<WriteBody>): Fate {
   return answered({ kind: "preconditionFailed", modRevision, revision: null });
 }
 
-/** The fate of a read; one that was refused or lost had no effect in any case. */
+/** Converts the reply to a read into its result. A failed read never has an effect. */
 export function fateOfGet(reply: Reply<Partial<KeyBody>>): Fate {
   if (!reply.ok) return { kind: "failed", code: reply.code };
   const { value, mod_revision: modRevision = null } = reply.body;
@@ -53,7 +53,7 @@ export function fateOfGet(reply: Reply<Partial<KeyBody>>): Fate {
 
 const answered = (answer: Answer): Fate => ({ kind: "answered", answer });
 
-/** A set on the condition that the key is still at the revision that was read; 0: absent. */
+/** Builds a compare-and-swap on the key's revision. Revision 0 means that the key is absent. */
 export const compareAndSet = (value: string, modRevision: number): Call => ({
   kind: "set",
   value,
@@ -71,7 +71,7 @@ export class LoadHistory {
     return this.recorder.operations;
   }
 
-  /** Runs an operation and records when it began, when it ended and what became of it. */
+  /** Runs an operation and records its start time, end time and result. */
   async record({ node, ...asked }: Asked, operate: () => Promise<Fate>): Promise<Fate> {
     const invokedAt = performance.now();
     const pending = this.recorder.begin({ ...asked, invokedAt });
@@ -90,7 +90,7 @@ export class LoadHistory {
     ).length;
   }
 
-  /** How long the slowest took of those that were begun since `sinceMs` and have ended. */
+  /** Returns the longest duration among the completed operations that started after `sinceMs`. */
   slowestMs(sinceMs = 0): number {
     const ended = this.operations.filter(
       ({ invokedAt, returnedAt }) => invokedAt >= sinceMs && Number.isFinite(returnedAt),
@@ -98,7 +98,7 @@ export class LoadHistory {
     return Math.max(0, ...ended.map(({ invokedAt, returnedAt }) => returnedAt - invokedAt));
   }
 
-  /** One line for people. */
+  /** Returns a one-line summary for the test output. */
   summary(): string {
     const count = (kind: Mishap["kind"]) =>
       `${this.mishaps.filter((mishap) => mishap.kind === kind).length} ${kind}`;

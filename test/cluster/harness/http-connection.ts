@@ -3,18 +3,18 @@
  * whose reused connection was closed, which would turn one write into two.
  */
 
-/** A complete answer. */
+/** A complete response. */
 export interface HttpAnswer {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
 }
 
-/** Nothing left this process: the request certainly had no effect. */
+/** The request was not sent, so it definitely had no effect. */
 export class NotSentError extends Error {
   override readonly name = "NotSentError";
 }
-/** The request left and no answer came: it may have had its effect. */
+/** The request was sent but got no response, so it may have taken effect. */
 export class NoAnswerError extends Error {
   override readonly name = "NoAnswerError";
 }
@@ -26,7 +26,7 @@ interface Waiting {
 
 const HEAD_END = "\r\n\r\n";
 
-/** One answer off the front of `bytes`, or null while it is incomplete. */
+/** Parses the first response in `bytes`. Returns null while it is incomplete. */
 function parseAnswer(bytes: Buffer): HttpAnswer | null {
   const headEnd = bytes.indexOf(HEAD_END);
   if (headEnd < 0) return null;
@@ -49,7 +49,7 @@ function parseAnswer(bytes: Buffer): HttpAnswer | null {
 const bodyOf = (bytes: Buffer, length: number): Buffer | null =>
   bytes.length < length ? null : bytes.subarray(0, length);
 
-/** The chunks of a body, each behind its length in hexadecimal; null while the last is missing. */
+/** Decodes a chunked body. Returns null until the last chunk has arrived. */
 function joinChunks(bytes: Buffer): Buffer | null {
   const chunks: Buffer[] = [];
   for (let at = 0; ; ) {
@@ -72,7 +72,7 @@ export class HttpConnection {
 
   constructor(readonly port: number) {}
 
-  /** Sends raw bytes and awaits one answer. One request at a time. */
+  /** Sends raw bytes and waits for one response. Only one request may be in flight. */
   async exchange(request: Uint8Array, timeoutMs: number): Promise<HttpAnswer> {
     const socket = this.socket ?? (await this.connect());
     this.received = Buffer.alloc(0);
@@ -93,7 +93,7 @@ export class HttpConnection {
     });
   }
 
-  /** A request with the headers that HTTP/1.1 needs. */
+  /** Sends a request with the headers that HTTP/1.1 requires. */
   request(
     method: string,
     path: string,

@@ -1,4 +1,4 @@
-/** Nodes that need the leader's snapshot, because the log no longer has what they lack. */
+/** Makes a node lag so far that it needs the leader's snapshot. */
 import { EVENT_MS_MAX } from "../../patience";
 import type { Cluster } from "./cluster";
 import { eventually } from "./deadline";

@@ -9,7 +9,7 @@ import type { NodeProcess } from "./node-process";
 
 export interface LoadOptions {
   readonly clients?: number;
-  /** A client's rest between two operations. */
+  /** A client's pause between two operations. */
   readonly thinkTimeMs?: number;
   readonly requestTimeoutMs?: number;
   /** Clients retry on other nodes, with an idempotency key, until they get a response. */
@@ -21,7 +21,7 @@ const DEFAULTS = { clients: 64, thinkTimeMs: 10, requestTimeoutMs: 2_000, persis
 const KEYS_AT_ONCE = 8;
 /** The keys change after this many operations, to keep each key's history checkable. */
 const OPERATIONS_PER_KEY_SET = 1_500;
-/** How often a retried set asks again before its outcome stays unknown. */
+/** Number of retries after which a write's outcome is recorded as unknown. */
 const RETRIES_MAX = 20;
 const RETRY_PAUSE_MS = 50;
 
@@ -72,7 +72,7 @@ class Visitor {
     );
   }
 
-  /** One that is retried carries an idempotency key. */
+  /** Sends a write. A write that may be retried carries an idempotency key. */
   private send(
     key: string,
     value: string,
@@ -84,7 +84,7 @@ class Visitor {
     return isRetried ? this.retry(() => ask({ idempotencyKey: value })) : ask({});
   }
 
-  /** Asks again, on the next node, until the outcome is known. */
+  /** Retries on the next node until the outcome is known. */
   private async retry(ask: () => Promise<Fate>): Promise<Fate> {
     for (let tries = 0; tries < RETRIES_MAX; tries++) {
       const fate = await ask();
@@ -92,11 +92,11 @@ class Visitor {
       await this.moveOn();
       await pause(RETRY_PAUSE_MS);
     }
-    // A refusal of the last try says nothing about the tries before it.
+    // Earlier attempts may have taken effect even if the last one was rejected.
     return { kind: "unknown", code: "retried" };
   }
 
-  /** The way a client uses conditions: a read, then a write on what it saw. */
+  /** Reads a key and then writes it on the condition that it is unchanged. */
   private async readThenCompareAndSet(key: string): Promise<Fate> {
     const read = await this.get(key);
     if (read.kind !== "answered") return read;
@@ -169,7 +169,7 @@ class Load {
     return `${this.name}-${++this.values}`;
   }
 
-  /** Lets the operations under way end. */
+  /** Stops the clients and waits for the operations in flight. */
   async stop(): Promise<void> {
     this.stopping = true;
     await Promise.all(this.visitors);

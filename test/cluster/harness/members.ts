@@ -27,7 +27,7 @@ export interface RemovedBody {
 
 export const peerAddressOf = ({ options }: NodeProcess) => `127.0.0.1:${options.peerPort}`;
 
-/** A request about members, through `via`. */
+/** Sends a membership request to `via`. */
 export const operate = <Body>(
   cluster: Cluster,
   via: NodeProcess,
@@ -42,7 +42,7 @@ export async function membersBy(cluster: Cluster, via: NodeProcess): Promise<Mem
   return reply.body;
 }
 
-/** The ids of the voters, as `via` has it. */
+/** Returns the voter IDs as reported by `via`. */
 export const votersBy = async (cluster: Cluster, via: NodeProcess): Promise<readonly number[]> =>
   (await membersBy(cluster, via)).members
     .filter(({ state }) => state === "voter")
@@ -63,7 +63,7 @@ export async function change<Body>(
   throw new Error(`node ${via.id}: ${reply.code} ${reply.detail}`);
 }
 
-/** Waits until `via` has `node` in this state. */
+/** Waits until `via` reports `node` in the given state. */
 export const becomes = (
   cluster: Cluster,
   { node, via }: { node: NodeProcess; via: NodeProcess },
@@ -82,7 +82,7 @@ export const lead = (cluster: Cluster, node: NodeProcess) =>
     return null;
   });
 
-/** Adds and starts `node`, and waits until it is a voter; clients are told of it. */
+/** Adds and starts `node`, waits for its promotion, and adds it to the clients' endpoints. */
 export async function grow(cluster: Cluster, node: NodeProcess, via = cluster.inTurn()) {
   node.start();
   const body = { id: node.id, peer_address: peerAddressOf(node) };

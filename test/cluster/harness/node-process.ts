@@ -1,22 +1,21 @@
-/** One real node: a process of its own, with its ports, its data directory and its log. */
+/** A node that runs as a separate process, with its own ports, data directory and log file. */
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
 import { EVENT_MS_MAX } from "../../patience";
 import { within } from "./deadline";
 
-/** How a node is to be run. */
 export interface NodeOptions {
   readonly id: number;
   readonly apiPort: number;
   readonly peerPort: number;
-  /** The value of `--cluster`; null for a node that joins, or knows its cluster already. */
+  /** The value of `--cluster`. Null for a node that joins or is already a member. */
   readonly founders: string | null;
   readonly dataDirectory: string;
   readonly logFile: string;
-  /** More flags, as they stand on the command line. */
+  /** Extra command-line flags. */
   readonly flags: readonly string[];
-  /** Put before the command, for example a tracer. */
+  /** A prefix for the command, such as a tracer. */
   readonly wrapper: readonly string[];
   /** The folder of another version of Balsa that the node runs. */
   readonly version?: string | undefined;
@@ -52,7 +51,7 @@ export class NodeProcess {
     return this.child.pid;
   }
 
-  /** Starts the process, its output appended to the log file; `wrapper` for this time only. */
+  /** Starts the process and appends its output to the log. `wrapper` applies to this start only. */
   start(wrapper = this.options.wrapper): void {
     if (this.isRunning) throw new Error(`node ${this.id} is already running`);
     const { id, founders, apiPort, dataDirectory, logFile, flags, version } = this.options;
@@ -74,26 +73,26 @@ export class NodeProcess {
     if (this.isRunning) this.child?.kill(name);
   }
 
-  /** `kill -9`, and waits for the process to be gone. */
+  /** Sends SIGKILL and waits for the process to exit. */
   async kill(): Promise<void> {
     this.signal("SIGKILL");
     await this.child?.exited;
   }
 
-  /** SIGTERM, and the exit code. Errors: the process is still there after a minute. */
+  /** Sends SIGTERM and returns the exit code. Throws if the process still runs after a minute. */
   async stop(): Promise<number> {
     this.signal("SIGTERM");
     return this.exitCode(EVENT_MS_MAX);
   }
 
-  /** Waits for the process to end by itself. Errors: it does not within `timeoutMs`. */
+  /** Waits for the process to exit. Throws after `timeoutMs`. */
   async exitCode(timeoutMs: number): Promise<number> {
     const code = this.child === null ? null : await within(timeoutMs, this.child.exited);
     if (code === null) throw new Error(`node ${this.id} did not exit within ${timeoutMs} ms`);
     return code;
   }
 
-  /** Everything the node has said since its first start. */
+  /** Returns the node's output since its first start. */
   log(): string {
     const { logFile } = this.options;
     return existsSync(logFile) ? readFileSync(logFile, "utf8") : "";
@@ -104,7 +103,7 @@ export class NodeProcess {
     return this.log().trimEnd().split("\n").slice(-LOG_LINES_SHOWN).join("\n");
   }
 
-  /** A file of the data directory. */
+  /** Returns the path of a file in the data directory. */
   dataPath(name: string): string {
     return join(this.options.dataDirectory, name);
   }

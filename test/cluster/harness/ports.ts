@@ -1,6 +1,6 @@
 /** Free ports for nodes. */
 
-/** Below the range the kernel hands to outgoing connections, so that no client takes one first. */
+/** Below the kernel's ephemeral port range, so that no outgoing connection takes a port first. */
 const PORT_MIN = 20_000;
 const PORT_MAX = 32_000;
 const TRIES_MAX = 1_000;
@@ -16,14 +16,17 @@ const isFree = (port: number) => {
   }
 };
 
-/** The first port of a cluster of `balsa dev`: two more follow, and three are 1,000 above. */
+/**
+ * Returns a base port for `balsa dev`, which uses three consecutive ports and three more 1,000
+ * above them.
+ */
 export function freeDevPort(): number {
   const port = freePort();
   const all = [0, 1, 2, 1_000, 1_001, 1_002].map((above) => port + above);
   return all.every(isFree) ? port : freeDevPort();
 }
 
-/** A port nobody listens on, never the same one twice. */
+/** Returns an unused port. It never returns the same port twice. */
 export function freePort(): number {
   for (let tries = 0; tries < TRIES_MAX; tries++) {
     const port = PORT_MIN + Math.floor(Math.random() * (PORT_MAX - PORT_MIN));

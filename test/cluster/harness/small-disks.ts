@@ -20,7 +20,7 @@ const canMount = () => {
 export const mayMount = canMount();
 if (!mayMount) console.warn("skipped: mounting a small disk needs root; run these tests as root");
 
-/** Gives the node's disk another size, as `size=28m`. False: it could not. */
+/** Resizes the node's disk, for example to `size=28m`. Returns false on failure. */
 export const resizeDisk = ({ options }: NodeProcess, size: string): boolean =>
   mount("-o", `remount,${size}`, "balsa-test", options.dataDirectory);
 

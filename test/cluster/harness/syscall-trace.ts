@@ -1,7 +1,9 @@
 /** Parses a node's system calls from `strace -f -ttt -T`. */
 import { readFileSync } from "node:fs";
 
-/** Write calls and syncs; strings long enough to hold a batch's first entries and an answer. */
+/**
+ * Traces writes and syncs, with strings long enough for a response or the first entries of a batch.
+ */
 export const STRACE = [
   ...["strace", "-D", "-f", "--seccomp-bpf", "-ttt", "-T", "-s", "700"],
   ...["-e", "trace=fdatasync,fsync,write,writev,pwrite64,pwritev,sendto,sendmsg", "-o"],
@@ -9,7 +11,7 @@ export const STRACE = [
 
 export interface Syscall {
   readonly name: string;
-  /** As strace prints them, without the return value. */
+  /** The arguments as strace prints them, without the return value. */
   readonly text: string;
   /** Seconds since the epoch, comparable between processes of one machine. */
   readonly startS: number;
@@ -20,7 +22,7 @@ const WHOLE = /^(\d+) +([\d.]+) (\w+)\((.*) = -?\d+.* <([\d.]+)>$/;
 const BEGUN = /^(\d+) +([\d.]+) (\w+)\((.*) <unfinished \.\.\.>$/;
 const RESUMED = /^(\d+) +([\d.]+) <\.\.\. (\w+) resumed>(.*) = -?\d+.* <([\d.]+)>$/;
 
-/** Parses a trace. A call that another thread's line interrupts is put together again. */
+/** Parses a trace and rejoins calls that were split by another thread's output. */
 export function parseTrace(text: string): readonly Syscall[] {
   const calls: Syscall[] = [];
   const open = new Map<string, { readonly startS: number; readonly text: string }>();
@@ -51,7 +53,10 @@ export const readTrace = (path: string) => parseTrace(readFileSync(path, "utf8")
 const isFileWrite = ({ name }: Syscall) => name.startsWith("pwrite");
 const isSync = ({ name }: Syscall) => name === "fdatasync" || name === "fsync";
 
-/** When this node had `needle` durable: the end of the first sync begun after it was written. */
+/**
+ * Returns when `needle` became durable, which is the end of the first sync that started after it
+ * was written.
+ */
 export function durableAt(calls: readonly Syscall[], needle: string): number | null {
   const written = calls.find((call) => isFileWrite(call) && call.text.includes(needle));
   if (!written) return null;
@@ -59,7 +64,7 @@ export function durableAt(calls: readonly Syscall[], needle: string): number | n
   return syncs.length === 0 ? null : Math.min(...syncs.map(({ endS }) => endS));
 }
 
-/** When this node sent a successful HTTP answer that names `needle`. */
+/** Returns when the node sent a successful HTTP response that contains `needle`. */
 export function answeredAt(calls: readonly Syscall[], needle: string): number | null {
   const isAnswer = ({ text }: Syscall) => text.includes("HTTP/1.1 200") && text.includes(needle);
   return calls.find((call) => !isFileWrite(call) && isAnswer(call))?.startS ?? null;

@@ -6,7 +6,7 @@ import type { LoadHistory } from "./history";
 /** Minimum number of writes for the check to be meaningful. */
 const WRITES_MIN = 30;
 
-/** Fails where no order of the operations explains what the clients saw, or none could be found. */
+/** Fails if the history is not linearizable or the check is inconclusive. */
 export function expectSound(history: LoadHistory): void {
   const startMs = performance.now();
   const verdict = checkLinearizability(history.operations);

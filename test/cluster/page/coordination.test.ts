@@ -65,7 +65,7 @@ test.if(browserPath !== null)(
         await show(page, "Coordination");
         await sees(page, '.notice[data-notice="down"] >> text=No leader: 2 voters needed');
         await sees(page, "text=Reading the locks…");
-        // A read fails after five seconds, so several would be under way by then.
+        // A read fails after five seconds, so several would be in flight by then.
         await page.waitForResponse((response) => response.url().includes("/v1/leases"));
         expect(underWayMax).toBe(1);
         await sees(page, ".panel-locks >> text=Cannot read the locks");

@@ -1,6 +1,6 @@
 /**
- * The dashboard in a real browser on three real nodes: what a visitor sees when nothing happens,
- * when the leader dies, and when the very node dies that served the page.
+ * Tests the dashboard in a browser against three real nodes: when the cluster is idle, when the
+ * leader dies, and when the node that served the page dies.
  */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
@@ -20,24 +20,24 @@ import { operate } from "../harness/members";
 import type { NodeProcess } from "../harness/node-process";
 import { expectEveryPanelFilled, rolesOf, sees, setsKey, show, urlOf, writeSome } from "./visit";
 
-/** From the kill to the new leader on the page: the promise, where a core is free. */
+/** The page must show the new leader this soon after the kill, given an idle core. */
 const failoverMsMax = () => realMs(3_000);
-/** From the kill to the dead node on the page: likewise. */
+/** The page must show the dead node this soon after the kill, given an idle core. */
 const deathMsMax = () => realMs(2_000);
-/** Set to a directory to have the screenshots of the documentation taken there. */
+/** If set, screenshots for the documentation are saved to this directory. */
 const shotsDirectory = process.env.BALSA_SCREENSHOTS;
 
 const card = (page: Page, node: NodeProcess) => page.locator(`.node[data-node="${node.id}"]`);
 
 /**
- * Who leads now, in which term, once the page shows it too. Whoever led before the browser started
- * may not any more: that takes a core or two, and nodes that are starved elect. Where the page's
- * own node leads by now it hands over, for another one is to be looked at from there.
+ * Returns the current leader and term once the page shows them. Starting the browser can starve the
+ * nodes and cause an election. If the node that serves the page has become the leader, it transfers
+ * leadership, because the test observes the leader from another node.
  */
 function reignBeside(home: NodeProcess, cluster: Cluster, { page }: Look) {
   return eventually("another node than the page's to lead", EVENT_MS_MAX, async () => {
     const leader = await cluster.leader();
-    // Role and term of one moment.
+    // Read the role and the term in one request, so that they match.
     const { role, term } = await cluster.self(leader);
     if (role !== "Leader") return null;
     if (leader === home) await operate(cluster, home, "POST", "transfer-leadership");
@@ -46,7 +46,7 @@ function reignBeside(home: NodeProcess, cluster: Cluster, { page }: Look) {
   });
 }
 
-/** Everything but the browser's own word that a node which was killed does not answer. */
+/** Filters out the browser's connection errors for killed nodes. */
 const withoutDeadLines = (complaints: readonly string[], dead: readonly NodeProcess[]) =>
   complaints.filter(
     (line) => !(/net::ERR_/.test(line) && dead.some((node) => line.includes(`:${node.apiPort}/`))),
@@ -226,7 +226,7 @@ test.if(shotsDirectory !== undefined && browserPath !== null)(
             }
           } else await look.page.locator(".choice span", { hasText: "30 s" }).click();
           await look.page.evaluate("scrollTo(0, 0)");
-          // The load has passed, and every node has told of its end.
+          // Wait until every node has reported that the load is over.
           await look.page.waitForTimeout(1_000);
           const path = join(shotsDirectory ?? "", `dashboard-${name}.png`);
           await look.page.screenshot({ path });

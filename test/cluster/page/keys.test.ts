@@ -13,7 +13,7 @@ test.if(browserPath !== null)(
     withCluster({}, (cluster) =>
       withBrowser(async (browser) => {
         const { one: home, other } = await rolesOf(cluster);
-        // Tabs of one context share its connections, as those of a window do.
+        // Tabs of one context share connections, like the tabs of a browser window.
         const context = await browser.newContext();
         const tabs = await Promise.all(Array.from({ length: 5 }, () => context.newPage()));
         for (const page of tabs) await page.goto(urlOf(home));
@@ -74,7 +74,7 @@ test.if(browserPath !== null)(
         const { one: home } = await rolesOf(cluster);
         const client = createClient({ endpoints: [`127.0.0.1:${home.apiPort}`] });
         for (const value of ["first", "second"]) {
-          // Waits for the history of a new cluster to begin, which a set does not.
+          // Unlike a set, a transaction waits until the new cluster keeps history.
           await client.txn({ then: [{ set: "motd", value }] });
         }
         const { complaints, page } = await lookAt(browser, `${urlOf(home)}#keys/motd`);

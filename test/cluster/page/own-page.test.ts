@@ -1,4 +1,4 @@
-/** The client in a web page that no node serves, in a real browser. */
+/** Tests the client in a browser, on a page that is not served by a node. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
@@ -7,7 +7,7 @@ import { browserPath, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 
-/** Sets and reads a key on the endpoint that the URL names, and has the title say what came. */
+/** Sets and reads a key on the endpoint in the URL, and puts the result in the page title. */
 const PROGRAM = `
 import { createClient } from "./client.js";
 const client = createClient({ endpoints: [location.search.slice(1)] });

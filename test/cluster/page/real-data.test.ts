@@ -131,7 +131,7 @@ testWithNode(
     await set("docs/new");
     await sees(page, ".panel-changes >> text=docs/new");
 
-    // The nodes refuse their live streams to an account that may write keys it may not read.
+    // Nodes deny live streams to an account that can write keys that it cannot read.
     await page.getByRole("button", { name: "Sign out" }).click();
     await signIn(page, await add({ name: "logger", read: ["docs/"], write: ["logs/"] }));
     await show(page, "Cluster");

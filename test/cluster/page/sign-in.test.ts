@@ -1,4 +1,4 @@
-/** The dashboard of a cluster that needs accounts: nothing is shown before the visitor signs in. */
+/** With authentication on, the dashboard shows nothing until the user signs in. */
 import { expect, test } from "bun:test";
 import { TEST_MS_MAX } from "../../patience";
 import { enableAccounts } from "../harness/accounts";

@@ -1,4 +1,4 @@
-/** The simulator, the service and the routes use nothing that a browser lacks. */
+/** Checks that the simulator, the service and the routes run in a browser. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { EXPECTED, runScenario } from "../../simulation/portable-scenario";

@@ -1,4 +1,4 @@
-/** What the tests of the dashboard do in a page, and wait for. */
+/** Page actions and waits shared by the dashboard tests. */
 import type { Page } from "playwright-core";
 import { EVENT_MS_MAX } from "../../patience";
 import type { Look } from "../harness/browser";
@@ -8,11 +8,11 @@ import type { NodeProcess } from "../harness/node-process";
 
 export const urlOf = (node: NodeProcess) => `http://127.0.0.1:${node.apiPort}/`;
 
-/** Waits for what a selector finds. Errors: it is not there in time. */
+/** Waits for an element that matches `selector`. Throws on timeout. */
 export const sees = (page: Page, selector: string, timeout = EVENT_MS_MAX) =>
   page.locator(selector).first().waitFor({ state: "attached", timeout });
 
-/** The leader, and the two others in the order of their ids. */
+/** Returns the leader and the two followers, sorted by ID. */
 export async function rolesOf(cluster: Cluster) {
   const leader = await cluster.leader();
   const [one, other] = cluster.others(leader);
@@ -20,7 +20,7 @@ export async function rolesOf(cluster: Cluster) {
   return { leader, one, other };
 }
 
-/** Something to look at: keys of three kinds, and a pace. */
+/** Writes three kinds of keys, so that the page has data and a request rate to show. */
 export async function writeSome(cluster: Cluster, writes: number): Promise<void> {
   for (let at = 0; at < writes; at++) {
     const key = `${["user", "order", "cart"][at % 3]}/${at % 40}`;
@@ -28,17 +28,17 @@ export async function writeSome(cluster: Cluster, writes: number): Promise<void>
   }
 }
 
-/** Goes to another view by its link. */
+/** Opens another view by clicking its link. */
 export const show = (page: Page, view: "Cluster" | "Keys" | "Coordination" | "Statecharts") =>
   page.getByRole("link", { name: view, exact: true }).click();
 
-/** Waits until the page shows `count` of what `selector` finds. */
+/** Waits until `count` elements match `selector`. */
 export const seesAll = (page: Page, selector: string, count: number) =>
   eventually(`${count} × ${selector}`, EVENT_MS_MAX, async () =>
     (await page.locator(selector).count()) === count ? true : null,
   );
 
-/** Looks at every view, and stays at the cluster's. */
+/** Checks that every view has content, and ends on the cluster view. */
 export async function expectEveryPanelFilled({ page }: Look): Promise<void> {
   await show(page, "Statecharts");
   await sees(page, '.machine[aria-pressed="true"] .machine-state');
@@ -47,7 +47,7 @@ export async function expectEveryPanelFilled({ page }: Look): Promise<void> {
   await show(page, "Keys");
   await sees(page, ".key-list li");
   await show(page, "Cluster");
-  // A busy machine may be reported as one: the test wants any report of the node.
+  // Accept any diagnosis, because the node may report that the machine is busy.
   await sees(page, '.why:not([data-condition="unknown"]) .why-says');
   await seesAll(page, '.node[data-presence="live"]', 3);
   await sees(page, '.node[data-lit="true"][data-role="leader"]');
@@ -60,7 +60,7 @@ export async function expectEveryPanelFilled({ page }: Look): Promise<void> {
   await seesAll(page, ".plot canvas", 2);
 }
 
-/** Types a key into the page, and reads it from `reader`. */
+/** Sets a key through the page and reads it from `reader`. */
 export async function setsKey(
   page: Page,
   { key, value }: { readonly key: string; readonly value: string },

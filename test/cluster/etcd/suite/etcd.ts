@@ -1,6 +1,6 @@
 /**
- * Stands in for the program `etcd`: takes its flags, runs a node of Balsa, and says what etcd says
- * once it serves. For etcd's own end-to-end tests, which start their servers by that name.
+ * A replacement for the `etcd` binary, which etcd's end-to-end tests start by name. It accepts
+ * etcd's flags, runs a Balsa node, and prints etcd's readiness message.
  */
 import { parseArgs } from "node:util";
 import { runNodeProgram } from "../../../../src/program/node-program";
@@ -36,7 +36,7 @@ const id = members.findIndex(([name]) => name === given("name")) + 1;
 const founders = members.map(([, url = ""], at) => `${at + 1}=${addressIn(url)}`).join(",");
 const etcd = addressIn(given("listen-client-urls"));
 
-// Each node needs a certificate of its own, so those of the suite's folder stand in for etcd's one.
+// Each node needs its own certificate, so use those in the suite's folder instead of etcd's.
 const [cert, key, ca] = [`node-${id}.crt`, `node-${id}.key`, "ca.crt"];
 const hasTls = given("listen-client-urls").startsWith("https");
 const hasPeerTls = given("listen-peer-urls").startsWith("https");

@@ -1,6 +1,6 @@
 /**
- * etcd's own end-to-end tests, as Debian packages them: `etcdctl` and `curl` on nodes of Balsa.
- * Each runs in a process of its own, so that one that fails leaves nothing to the next.
+ * Runs etcd's end-to-end tests, as packaged by Debian, against Balsa nodes. Each test runs in its
+ * own process, so that a failure cannot affect the next test.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { chmodSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -13,7 +13,7 @@ const GOPATH = "/usr/share/gocode";
 const SOURCES = `${GOPATH}/src/go.etcd.io/etcd/tests/e2e`;
 const TEST_MS_MAX = 60_000;
 
-/** The first pattern that fits a test says why it is skipped. */
+/** The first pattern that matches a test gives the reason for skipping it. */
 const SKIPPED: readonly (readonly [pattern: RegExp, reason: string])[] = [
   [/CRL/, "there are no lists of revoked certificates: an account is removed instead"],
   [/CipherSuites/, "cipher suites are no setting"],
@@ -32,7 +32,7 @@ const isPossible =
   (await Bun.file(`${SOURCES}/main_test.go`).exists());
 if (!isPossible) console.warn("skipped: etcd's tests (apt-get install golang-etcd-server-dev)");
 
-/** Built once, before there are tests to name. */
+/** Builds the suite and returns the names of its tests. */
 async function namesOfTests(): Promise<readonly string[]> {
   const build = Bun.spawn(["go", "test", "-c", "-o", program, "."], {
     cwd: SOURCES,
