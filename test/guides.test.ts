@@ -1,7 +1,7 @@
-/** Runs the complete examples of the README and the guides, and checks the tests that they cite. */
-import { afterAll, beforeEach, expect, test } from "bun:test";
-import { existsSync } from "node:fs";
-import { createClient } from "../src/client";
+/** Runs the examples of the manual and of the client's JSDoc, and checks the cited tests. */
+import { afterAll, beforeEach, describe, expect, test } from "bun:test";
+import { existsSync, readdirSync } from "node:fs";
+import { createClient, isClientError } from "../src/client";
 import { testApi } from "./api/test-api";
 import { readPage } from "./markdown";
 
@@ -19,18 +19,25 @@ afterAll(() => server.stop(true));
 
 const AsyncFunction = (async () => {}).constructor as FunctionConstructor;
 
+/** Runs TypeScript as the body of an async function, with the names in `scope` defined. */
+function runCode(code: string, scope: Record<string, unknown>) {
+  const script = new Bun.Transpiler({ loader: "ts" }).transformSync(
+    `async function example() {${code}\n}`,
+  );
+  const names = { createClient: () => client, client, isClientError, ...scope };
+  const run = new AsyncFunction(...Object.keys(names), `${script}return example();`);
+  return run(...Object.values(names));
+}
+
 /** Runs the code block that contains `marker`, and returns its log and the value of `exported`. */
 async function runExample(page: string, marker: string, exported = "undefined") {
   const blocks = [...readPage(page).matchAll(/```[jt]s\n(.*?)```/gs)].map(([, code]) => code);
   const code = blocks.find((block) => block.includes(marker));
   if (code === undefined) throw new Error(`${page} has no example that contains ${marker}`);
   const body = code.replace('import { createClient } from "balsa";', "");
-  const script = new Bun.Transpiler({ loader: "ts" }).transformSync(
-    `async function example() {${body}\nreturn ${exported};}`,
-  );
   const logged: unknown[] = [];
-  const run = new AsyncFunction("createClient", "client", "console", `${script}return example();`);
-  const value = await run(() => client, client, { log: (line: unknown) => logged.push(line) });
+  const log = (line: unknown) => logged.push(line);
+  const value = await runCode(`${body}\nreturn ${exported};`, { console: { log } });
   return { logged, value };
 }
 
@@ -67,4 +74,51 @@ test("every fault test that the guarantees page cites exists", () => {
   expect(names).toContain("leader-kill");
   const exists = (name: string) => existsSync(`${import.meta.dir}/cluster/faults/${name}.test.ts`);
   expect(names.filter((name) => !exists(name))).toEqual([]);
+});
+
+/** Returns the documented declarations of a client source file, each with its `@example` code. */
+function readDeclarations(file: string) {
+  const comments = readPage(`src/client/${file}`).matchAll(/\/\*\*(.*?)\*\/\n\s*(?=([^\n]*))/gs);
+  return [...comments].map(([, comment, line]) => ({
+    name: `${file}: ${/(\w+)(?:[(<]| =)/.exec(line)?.[1]}`,
+    isPublicCall: /^(async )?\w+[(<]/.test(line) && !comment.includes("@internal"),
+    code: comment.split("@example")[1]?.replace(/^ *\* ?/gm, ""),
+  }));
+}
+
+/** Serves a three-node cluster, optionally with node 4 as a learner that has caught up. */
+async function startCluster(hasLearner: boolean) {
+  const started = testApi({ nodes: 3 });
+  api = started.api;
+  if (!hasLearner) return;
+  started.node.cluster.addNode().boot();
+  await client.members.add(4, "node-4:9080", { learner: true, wait: true });
+  started.node.run(3000);
+}
+
+describe("the client's JSDoc", () => {
+  const files = readdirSync(`${import.meta.dir}/../src/client`).toSorted();
+  const examples = files.flatMap(readDeclarations).filter(({ code }) => code !== undefined);
+
+  test("has an example for every call of the client and its sub-APIs", () => {
+    const apis = ["client.ts", "accounts.ts", "inspection.ts", "leases.ts", "members.ts"];
+    const calls = apis.flatMap(readDeclarations).filter(({ isPublicCall }) => isPublicCall);
+    expect(calls.map(({ name }) => name)).toContain("members.ts: remove");
+    expect(calls.filter(({ code }) => code === undefined)).toEqual([]);
+  });
+
+  test.each(examples)("has a working example in $name", async ({ code }) => {
+    if (/members|transferLeadership/.test(code)) await startCluster(code.includes("promote"));
+    await client.set("config/theme", "light");
+    await client.set("users/1", "alice");
+    await client.accounts.add({ name: "worker" });
+    // Most `for await` loops never finish, so they stop at their first output.
+    const isLoop = code.includes("for await");
+    const log = () => {
+      if (isLoop) throw "stopped";
+    };
+    const scope = { createClient, console: { log }, Bun: { write: () => {} } };
+    const outcome = await runCode(`${code}\nreturn "finished";`, scope).catch((error) => error);
+    expect(outcome).toBe(isLoop ? "stopped" : "finished");
+  });
 });

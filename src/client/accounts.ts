@@ -35,17 +35,33 @@ export class Accounts {
   /** @internal */
   constructor(private readonly calls: Calls) {}
 
-  /** Returns whether authentication is enabled, and the account of this client. */
+  /**
+   * Returns whether authentication is enabled, and the account of this client.
+   *
+   * @example
+   * const { enabled, account } = await client.accounts.own();
+   */
   own(options: CallOptions = {}): Promise<{ enabled: boolean; account: Account | null }> {
     return this.run(isOwnAccess, { path: PATH, isUntimed: true }, options);
   }
 
-  /** Lists all accounts. */
+  /**
+   * Lists all accounts.
+   *
+   * @example
+   * for (const { name, read } of (await client.accounts.list()).items) console.log(name, read);
+   */
   list(options: CallOptions = {}): Promise<{ enabled: boolean; items: Account[] }> {
     return this.run(isAccountList, { path: `${PATH}/accounts` }, options);
   }
 
-  /** Turns authentication on and creates the first administrator. */
+  /**
+   * Turns authentication on and creates the first administrator.
+   *
+   * @example
+   * const { administrator } = await client.accounts.enable();
+   * console.log(administrator?.token); // Returned only once, so store it now.
+   */
   enable(
     administrator?: string,
     options: CallOptions = {},
@@ -54,7 +70,12 @@ export class Accounts {
     return this.run(isEnabledAnswer, { method: "POST", path: `${PATH}/enable`, json }, options);
   }
 
-  /** Turns authentication off. The accounts are kept. */
+  /**
+   * Turns authentication off. The accounts are kept.
+   *
+   * @example
+   * await client.accounts.disable();
+   */
   disable(options: CallOptions = {}): Promise<{ enabled: boolean; account: Account | null }> {
     return this.run(isOwnAccess, { method: "POST", path: `${PATH}/disable` }, options);
   }
@@ -71,19 +92,35 @@ export class Accounts {
     return this.run(isMadeAccount, request, options);
   }
 
-  /** Replaces the rights of an account. */
+  /**
+   * Replaces the rights of an account.
+   *
+   * @example
+   * await client.accounts.grant("worker", { read: ["jobs/"], write: [], cluster: "none" });
+   */
   async grant(name: string, rights: Rights, options: CallOptions = {}): Promise<Account> {
     checkFields("the rights object", rights, RIGHTS_FIELDS);
     return this.run(isAccount, { method: "PUT", path: accountPath(name), json: rights }, options);
   }
 
-  /** Replaces the password of an account. The old one, and tokens issued for it, stop working. */
+  /**
+   * Replaces the password of an account. The old one, and tokens issued for it, stop working.
+   *
+   * @example
+   * await client.accounts.add({ name: "alice", password: "first passphrase" });
+   * await client.accounts.setPassword("alice", "second passphrase");
+   */
   setPassword(name: string, password: string, options: CallOptions = {}): Promise<Account> {
     const path = `${accountPath(name)}/password`;
     return this.run(isAccount, { method: "PUT", path, json: { password } }, options);
   }
 
-  /** Deletes an account. */
+  /**
+   * Deletes an account.
+   *
+   * @example
+   * await client.accounts.remove("worker");
+   */
   remove(name: string, options: CallOptions = {}): Promise<{ name: string; removed: boolean }> {
     return this.run(isRemovedAccount, { method: "DELETE", path: accountPath(name) }, options);
   }

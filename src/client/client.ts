@@ -254,7 +254,8 @@ export class Client {
    * Deletes history older than `revision` on all nodes.
    *
    * @example
-   * await client.compact(1_000);
+   * const { revision } = await client.set("config/theme", "dark");
+   * await client.compact(revision);
    */
   async compact(revision: number, options: CallOptions = {}): Promise<CompactAnswer> {
     this.calls.checkOptions("compact", options);
@@ -317,7 +318,9 @@ export class Client {
    *
    * @example
    * for await (const { events } of client.watch({ prefix: "config/", initial: true })) {
-   *   for (const { type, key, value } of events) console.log(type, key, value);
+   *   for (const change of events) {
+   *     console.log(change.key, change.type === "set" ? change.value : "deleted");
+   *   }
    * }
    */
   watch<Value = StoredValue>(
@@ -386,7 +389,10 @@ export class Client {
    * clients can read the leader's `value` with `leaders`.
    *
    * @example
-   * await client.elect("scheduler", (_token, signal) => schedule(signal), { value: "host-1" });
+   * const lead = async (fencingToken: number, signal: AbortSignal) => {
+   *   await client.set("scheduler-state", { fencingToken }, { signal });
+   * };
+   * await client.elect("scheduler", lead, { value: "host-1" });
    */
   async elect<Result>(
     name: string,
@@ -494,7 +500,12 @@ export class Client {
     return (await this.calls.run({ ...call, probe: "/readyz" }, options)).data;
   }
 
-  /** Takes a snapshot on the node that responds. */
+  /**
+   * Takes a snapshot on the node that responds.
+   *
+   * @example
+   * const { node, index, bytes } = await client.snapshot();
+   */
   async snapshot(options: CallOptions = {}): Promise<SnapshotAnswer> {
     this.calls.checkOptions("snapshot", options);
     const send = jsonRequest({ method: "POST", path: "/v1/snapshot" });

@@ -86,7 +86,12 @@ export const ClientError = BalsaError as abstract new (...facts: never[]) => Cli
  * Returns whether `error` is a `ClientError`, optionally with a specific `code`.
  *
  * @example
- * if (isClientError(error, "precondition_failed")) console.log(error.facts.currentRevision);
+ * try {
+ *   await client.set("config/theme", "dark", { ifRevision: 0 });
+ * } catch (error) {
+ *   if (!isClientError(error, "precondition_failed")) throw error;
+ *   console.log(error.facts.currentRevision);
+ * }
  */
 export function isClientError(error: unknown): error is ClientError;
 export function isClientError<Code extends ClientErrorCode>(

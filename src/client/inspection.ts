@@ -37,12 +37,22 @@ export class Inspection {
   /** @internal */
   constructor(private readonly calls: Calls) {}
 
-  /** Returns the state and a summary of the context of every state machine. */
+  /**
+   * Returns the state and a summary of the context of every state machine.
+   *
+   * @example
+   * console.log(await client.inspection.machines());
+   */
   machines(options: CallOptions = {}): Promise<InspectAnswer> {
     return this.read("machines", isInspectAnswer, { path: "/v1/inspect" }, options);
   }
 
-  /** Returns a page of state transitions with their causes. */
+  /**
+   * Returns a page of state transitions with their causes.
+   *
+   * @example
+   * const { items } = await client.inspection.transitions({ machine: "raft", limit: 20 });
+   */
   transitions(options: TransitionsOptions = {}): Promise<TransitionsAnswer> {
     const { from, limit, machine } = { ...options };
     const request = { path: "/v1/inspect/transitions", query: { from, limit, machine } };
@@ -52,12 +62,20 @@ export class Inspection {
   /**
    * Yields past and future transitions until the signal is aborted, and reconnects when the stream
    * breaks. Each node reports only its own transitions. `timeoutMs` limits each connection attempt.
+   *
+   * @example
+   * for await (const event of client.inspection.follow({ machine: "raft" })) console.log(event);
    */
   follow(options: FollowOptions = {}): AsyncGenerator<Followed, void, undefined> {
     return cancellable(this.calls, "inspection.follow", options, follow);
   }
 
-  /** Returns the statechart definition of a machine. */
+  /**
+   * Returns the statechart definition of a machine.
+   *
+   * @example
+   * console.log(await client.inspection.chart("raft"));
+   */
   chart(machine = "raft", options: CallOptions = {}): Promise<ChartAnswer> {
     return this.read(
       "chart",
@@ -67,7 +85,12 @@ export class Inspection {
     );
   }
 
-  /** Returns the node's current throughput and the replication progress of its peers. */
+  /**
+   * Returns the node's current throughput and the replication progress of its peers.
+   *
+   * @example
+   * console.log(await client.inspection.live());
+   */
   live(options: CallOptions = {}): Promise<LiveAnswer> {
     return this.read("live", isLiveAnswer, { path: "/v1/inspect/live" }, options);
   }
@@ -75,6 +98,9 @@ export class Inspection {
   /**
    * Yields what `live` returns, twice a second, until the signal is aborted. If the connection is
    * lost it continues on the next endpoint, so check `node` in each sample.
+   *
+   * @example
+   * for await (const sample of client.inspection.followLive()) console.log(sample.node, sample);
    */
   followLive(options: ReconnectOptions = {}): AsyncGenerator<LiveAnswer, void, undefined> {
     const buildRequest = () => ({ path: "/v1/inspect/live" });
@@ -83,7 +109,13 @@ export class Inspection {
     );
   }
 
-  /** Explains in plain text why there is no leader, why writes wait or why a follower lags. */
+  /**
+   * Explains in plain text why there is no leader, why writes wait or why a follower lags.
+   *
+   * @example
+   * const { ok, summary } = await client.inspection.why();
+   * if (!ok) console.log(summary);
+   */
   why(options: CallOptions = {}): Promise<WhyAnswer> {
     return this.read("why", isWhyAnswer, { path: "/v1/why" }, options);
   }

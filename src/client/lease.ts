@@ -96,7 +96,14 @@ export class Lease {
     return new Lease(runtime, leases, { lease, ttl_ms }, { renewedAtMs, outlastsOutages: false });
   }
 
-  /** Revokes the lease and deletes its keys. If the call fails, the lease expires after its TTL. */
+  /**
+   * Revokes the lease and deletes its keys. If the call fails, the lease expires after its TTL.
+   *
+   * @example
+   * const lease = await client.lease();
+   * await client.set("workers/1", "busy", { lease: lease.id });
+   * await lease.end(); // Deletes workers/1.
+   */
   async end(options: CallOptions = {}): Promise<void> {
     await this.revoke(options);
   }

@@ -71,7 +71,13 @@ export class Leases {
     return this.run(isLeaseAnswer, { method: "POST", path: PATH, headers, json }, options);
   }
 
-  /** Resets the lease's TTL. */
+  /**
+   * Resets the lease's TTL.
+   *
+   * @example
+   * const { lease } = await client.leases.grant(60_000);
+   * await client.leases.renew(lease); // Expires 60 s from now.
+   */
   async renew(lease: string, options: CallOptions = {}): Promise<LeaseAnswer> {
     this.calls.checkOptions("leases.renew", options);
     return this.run(isLeaseAnswer, { method: "PUT", path: leasePath(lease) }, options);
@@ -102,7 +108,13 @@ export class Leases {
     await this.sendRenewal(isLeaseAnswer, { method: "PUT", path: leasePath(lease) }, options);
   }
 
-  /** Revokes a lease and deletes its keys. */
+  /**
+   * Revokes a lease and deletes its keys.
+   *
+   * @example
+   * const { lease } = await client.leases.grant(60_000);
+   * const { deleted } = await client.leases.revoke(lease);
+   */
   async revoke(
     lease: string,
     options: CallOptions = {},
@@ -111,13 +123,25 @@ export class Leases {
     return this.run(isRevokeAnswer, { method: "DELETE", path: leasePath(lease) }, options);
   }
 
-  /** Returns the status of a lease. */
+  /**
+   * Returns the status of a lease.
+   *
+   * @example
+   * const { lease } = await client.leases.grant(60_000);
+   * const { expires_in_ms, keys } = await client.leases.get(lease);
+   */
   async get(lease: string, options: CallOptions = {}): Promise<LeaseStatus> {
     this.calls.checkOptions("leases.get", options);
     return this.run(isLeaseStatus, { path: leasePath(lease) }, options);
   }
 
-  /** Returns a page of up to 100 leases, ordered by ID. */
+  /**
+   * Returns a page of up to 100 leases, ordered by ID.
+   *
+   * @example
+   * const first = await client.leases.list();
+   * if (first.next_after) await client.leases.list({ after: first.next_after });
+   */
   async list(
     options: CallOptions & { readonly after?: string | undefined } = {},
   ): Promise<LeasePage> {

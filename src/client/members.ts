@@ -21,7 +21,12 @@ export class Members {
   /** @internal */
   constructor(private readonly calls: Calls) {}
 
-  /** Lists all members. */
+  /**
+   * Lists all members.
+   *
+   * @example
+   * for (const { id, state } of (await client.members.list()).members) console.log(id, state);
+   */
   async list(options: CallOptions = {}): Promise<MembersAnswer> {
     this.calls.checkOptions("members.list", options);
     const send = jsonRequest({ path: PATH });
@@ -29,7 +34,12 @@ export class Members {
       .data;
   }
 
-  /** Returns one member. */
+  /**
+   * Returns one member.
+   *
+   * @example
+   * const { state, healthy } = await client.members.get(2);
+   */
   async get(id: number, options: CallOptions = {}): Promise<MemberAnswer> {
     this.calls.checkOptions("members.get", options);
     const send = jsonRequest({ path: `${PATH}/${id}` });
@@ -42,7 +52,7 @@ export class Members {
    * automatically once it has caught up.
    *
    * @example
-   * await client.members.add(4, "10.0.0.4:9081", { wait: true });
+   * const { state } = await client.members.add(4, "10.0.0.4:9081");
    */
   async add(
     id: number,
@@ -56,21 +66,36 @@ export class Members {
     return this.change(isMemberAnswer, request, options);
   }
 
-  /** Promotes a learner to a voter. */
+  /**
+   * Promotes a learner to a voter.
+   *
+   * @example
+   * await client.members.promote(4);
+   */
   async promote(id: number, options: CallOptions = {}): Promise<MemberAnswer> {
     this.calls.checkOptions("members.promote", options);
     const request = { method: "PUT", path: `${PATH}/${id}`, json: { learner: false } } as const;
     return this.change(isMemberAnswer, request, options);
   }
 
-  /** Changes the peer address of a member. */
+  /**
+   * Changes the peer address of a member.
+   *
+   * @example
+   * await client.members.move(3, "10.0.0.7:9081");
+   */
   async move(id: number, peerAddress: string, options: CallOptions = {}): Promise<MemberAnswer> {
     this.calls.checkOptions("members.move", options);
     const json = { peer_address: peerAddress };
     return this.change(isMemberAnswer, { method: "PUT", path: `${PATH}/${id}`, json }, options);
   }
 
-  /** Removes a member permanently. `force` allows it even if no reachable quorum would remain. */
+  /**
+   * Removes a member permanently. `force` allows it even if no reachable quorum would remain.
+   *
+   * @example
+   * await client.members.remove(3);
+   */
   async remove(
     id: number,
     options: CallOptions & { readonly force?: boolean | undefined } = {},

@@ -58,7 +58,14 @@ export class Registration {
     return this;
   }
 
-  /** Updates the value of the key. Has no effect after `end`. */
+  /**
+   * Updates the value of the key. Has no effect after `end`.
+   *
+   * @example
+   * const registration = await client.register("services/web/1", { healthy: true });
+   * await registration.set({ healthy: false });
+   * await registration.end();
+   */
   async set<Value>(
     value: NewValue | (Value & Storable<Value>),
     options: CallOptions = {},
@@ -67,7 +74,13 @@ export class Registration {
     await this.put(options, this.encodeOperation(value));
   }
 
-  /** Deletes the key. If the call fails, the key is deleted when its lease expires. */
+  /**
+   * Deletes the key. If the call fails, the key is deleted when its lease expires.
+   *
+   * @example
+   * const registration = await client.register("services/web/1", { healthy: true });
+   * await registration.end(); // Deletes services/web/1.
+   */
   async end(options: CallOptions = {}): Promise<void> {
     this.parts.calls.checkOptions("registration.end", options);
     const facts = { detail: "the registration was ended", outcome: null, retryable: false };
